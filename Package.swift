@@ -22,10 +22,10 @@ let package = Package(
     ],
     dependencies: [],
     targets: [
-        // What Swift cannot import: thread-local storage, a CPU hint, signal masks.
+        // C helpers for features that Swift cannot import: thread-local storage, a CPU hint, signal masks.
         .target(name: "ConclavePlatform"),
 
-        // The one generator, so that the same seed gives the same numbers everywhere.
+        // The shared random number generator. The same seed gives the same numbers everywhere.
         .target(name: "SeededRandom"),
 
         .target(name: "Conclave", dependencies: ["ConclavePlatform", "SeededRandom"]),
@@ -34,7 +34,7 @@ let package = Package(
         .target(name: "RaftScenario", dependencies: ["RaftCore"]),
         .target(name: "RaftLog", dependencies: ["ConclavePlatform", "RaftCore"]),
         .target(name: "ConclaveRaft", dependencies: ["Conclave", "ConclaveNet", "RaftCore", "RaftLog"]),
-        // What Swift cannot do for a simulation: a word before the process crashes, and notice of tasks that leave it.
+        // C helpers that print a notice if the process crashes, and detect tasks that escape a simulation.
         .target(name: "SimulationPlatform"),
         .target(
             name: "ConclaveSimulation",
@@ -43,7 +43,7 @@ let package = Package(
                 "SimulationPlatform",
             ]
         ),
-        // Known bugs, planted from outside: for `conclave sim --planted` and the tests.
+        // Known bugs that `conclave sim --planted` and the tests inject.
         .target(name: "PlantedBugs", dependencies: ["RaftCore", "RaftScenario"]),
         .target(name: "KeyValue", dependencies: ["Conclave", "ConclaveNet", "ConclaveRaft", "RaftCore"]),
         .executableTarget(
@@ -84,7 +84,7 @@ let package = Package(
         ),
 
         .executableTarget(name: "Trapping", dependencies: ["Conclave"], path: "Tests/Programs/Trapping"),
-        // Random numbers with a printed seed, and the sizes of tests.
+        // Test size settings, and random numbers whose seed is printed.
         .target(name: "TestSupport", dependencies: ["SeededRandom"], path: "Tests/TestSupport"),
         .target(name: "SocketTestSupport", dependencies: ["ConclaveNet"], path: "Tests/SocketTestSupport"),
         .testTarget(name: "ConclaveTests", dependencies: ["Conclave", "TestSupport", "Trapping"]),

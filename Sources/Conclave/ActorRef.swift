@@ -9,9 +9,10 @@ public struct ActorRef<Message>: Sendable {
 
     @usableFromInline init(_ cell: ActorCell) { self.cell = cell }
 
-    /// Sends `message` and returns at once. A message that is not `Sendable` moves: the caller cannot use it again.
+    /// Sends `message` and returns at once.
     ///
-    /// A full bounded mailbox applies its overflow rule. `offer` and `sendWhenRoom` also report the result.
+    /// A message that is not `Sendable` is moved, so the caller cannot use it again. A full bounded mailbox applies its
+    /// overflow rule. `offer` and `sendWhenRoom` also report the result.
     @inlinable @inline(__always)
     public func send(_ message: consuming sending Message) {
         // Relaxed: a hint, see `ActorCell.hasEnded`.
@@ -61,13 +62,15 @@ public struct ActorRef<Message>: Sendable {
         return node
     }
 
-    /// Asks the actor to stop after the current message, with the reason `shutdown`. A permanent actor is then
-    /// restarted. Otherwise the messages that wait become dead letters.
+    /// Asks the actor to stop after the current message, with the reason `shutdown`.
+    ///
+    /// A permanent actor is then restarted. Otherwise its queued messages become dead letters.
     public func stop() { if !ThreadState.current.isDiscarding { cell.header.post(.stop) } }
 
-    /// Like `stop`, with the reason `killed` and without the `stopping` hook. A transient actor is restarted too.
+    /// Like `stop`, but with the reason `killed` and without the `stopping` hook.
     ///
-    /// A handler that has not returned 0.1 s later is abandoned: see <doc:Supervision>.
+    /// A transient actor is restarted too. A handler that has not returned 0.1 s later is abandoned: see
+    /// <doc:Supervision>.
     public func kill() { if !ThreadState.current.isDiscarding { cell.kill() } }
 
     /// Waits until the actor has ended and returns the reason; `noProcess` if it had already ended.
@@ -75,14 +78,14 @@ public struct ActorRef<Message>: Sendable {
     /// - Throws: `CancellationError` as soon as the calling task is cancelled. The actor is not affected.
     public func terminated() async throws(CancellationError) -> ExitReason { try await EndWait.wait(for: cell) }
 
-    /// The actor's place in its system's tree, for people to read.
+    /// The actor's place in its system's tree, in human-readable form.
     public var path: String { cell.path }
 }
 
 extension ActorRef: Hashable {
     /// Whether both refer to the same actor.
     public static func == (a: Self, b: Self) -> Bool { a.cell === b.cell }
-    /// By identity.
+    /// Hashes the actor's identity.
     public func hash(into hasher: inout Hasher) { hasher.combine(ObjectIdentifier(cell)) }
 }
 

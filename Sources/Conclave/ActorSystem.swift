@@ -8,14 +8,14 @@ internal import Synchronization
     internal import Darwin
 #endif
 
-/// A tree of actors with the threads and timers they share. Actors spawned here are children of its root, which
-/// supervises them one for one.
+/// A tree of actors with the threads and timers they share.
 ///
-/// A system lives until `shutdown`, even without references to it.
+/// Actors spawned here are children of its root, which supervises them one for one. A system lives until `shutdown`,
+/// even without references to it.
 public final class ActorSystem: @unchecked Sendable {
     // SAFETY: `liveRoot` and `endReason` are only accessed under `rootLock`. The rest is constant, atomic or locked.
 
-    /// For people to read.
+    /// A human-readable name.
     public let name: String
     @usableFromInline let timers: TimerService
     package let scheduler: any Scheduler
@@ -33,7 +33,7 @@ public final class ActorSystem: @unchecked Sendable {
     private var liveRoot: ActorCell?
     private var endReason: ExitReason?
     let cellCount = ShardedCount()
-    /// Publishes what happens in the system. Its sequences end with the shutdown.
+    /// The system's events, whose sequences end at shutdown.
     public let events = Topic<SystemEvent>()
     let counters = EventCounters()
     let failureOutput: FailureOutput
@@ -45,7 +45,7 @@ public final class ActorSystem: @unchecked Sendable {
     /// Makes a system whose actors run on Dispatch threads.
     ///
     /// - Parameters:
-    ///   - name: for people to read.
+    ///   - name: a human-readable name.
     ///   - workers: the most threads that run actors at the same time; by default one for each processor.
     ///   - restartIntensity: how often actors spawned here may be restarted. One more restart shuts the system down.
     ///     Restarts after `ActorRef.stop` count too.
@@ -53,7 +53,7 @@ public final class ActorSystem: @unchecked Sendable {
     ///     another worker takes over, and `SystemEvent.workerBlocked` names the actor. With nil there is no watchdog:
     ///     the actor that such a handler woke last waits until it returns.
     ///   - trapIsolation: whether an actor that traps fails alone; see `TrapIsolation` for the cost.
-    ///   - instrument: is called for each actor and each message.
+    ///   - instrument: called for each actor and each message.
     ///   - failureOutput: where failures are printed.
     ///   - borrowsTaskThreads: whether an idle actor may handle an ask on the thread of the asking task, as Swift's
     ///     actors do. <doc:FromSwiftActors> has the rules and the reason for the default.
@@ -135,8 +135,7 @@ public final class ActorSystem: @unchecked Sendable {
     /// The number of processors that this process may use.
     public static let processorCount = countProcessors()
 
-    /// The number of processors that the calling thread may use. Dispatch counts the same, and makes as many threads
-    /// for Swift's tasks.
+    /// The processors available to the calling thread. Dispatch sizes Swift's task pool by the same count.
     package static func countProcessors() -> Int {
         #if os(Linux)
             let allowed = Int(conclave_allowed_processors())
@@ -145,7 +144,7 @@ public final class ActorSystem: @unchecked Sendable {
         return max(1, sysconf(Int32(_SC_NPROCESSORS_ONLN)))
     }
 
-    /// Starts an actor below the system's root. Its `started` hook runs on the calling thread before this returns.
+    /// Starts an actor under the system's root, running its `started` hook on the calling thread.
     ///
     /// The parameters are those of `Context.spawn`.
     /// - Throws: `SpawnError`, or the error of `make` or `started`. Then no actor is left behind.
@@ -159,9 +158,9 @@ public final class ActorSystem: @unchecked Sendable {
         return try ActorCell.spawn(under: rootForSpawn(), name, options, make)
     }
 
-    /// Stops an actor that was spawned here, as its `shutdown` option says. It is not restarted. Returns at once.
+    /// Permanently stops an actor spawned here, according to its `shutdown` option.
     ///
-    /// Does nothing if the actor or the system has ended.
+    /// Returns at once. Does nothing if the actor or the system has ended.
     public func stop<Message>(_ actor: ActorRef<Message>) {
         let isOurs = actor.cell.system === self && actor.cell.parent.map { $0.parent == nil } == true
         precondition(isOurs, "\(actor) was not spawned by this system. Stop it from its parent with context.stop.")
@@ -171,12 +170,11 @@ public final class ActorSystem: @unchecked Sendable {
     /// The default time limit of `shutdown`.
     public static var shutdownTime: Duration { .seconds(30) }
 
-    /// Stops all actors in the reverse order of their start, waits for them, and releases all threads and timers.
+    /// Stops all actors in reverse start order, waits for them, and releases all threads and timers.
     ///
     /// Waits even if the calling task is cancelled. Also returns if the system has already been shut down.
     ///
-    /// - Parameter time: the limit for all actors together. After it, the rest are killed. Nil: only their own limits
-    ///   apply.
+    /// - Parameter time: the overall timeout, after which remaining actors are killed. If nil, only their own apply.
     /// - Precondition: the caller is not an actor of this system, which would wait for itself.
     public func shutdown(within time: Duration? = ActorSystem.shutdownTime) async {
         checkCallerIsOutside()
@@ -265,8 +263,7 @@ public final class ActorSystem: @unchecked Sendable {
 extension ActorCell {
     /// Makes, registers and starts an actor on the calling thread.
     ///
-    /// Inlinable, since unspecialised code looks up type metadata for each spawn. An actor that is never restarted has
-    /// no factory.
+    /// Inlinable, since unspecialised code looks up type metadata for each spawn.
     @inlinable
     static func spawn<Child: ActorBehavior>(
         under parent: ActorCell,

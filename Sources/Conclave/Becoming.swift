@@ -1,4 +1,4 @@
-/// A behaviour that is a function. The function returns which one handles the next message.
+/// A behaviour defined by a function that returns the handler for the next message.
 ///
 /// Useful for states that have little in common. If the states share data, an enum in a `Behavior` is simpler. A
 /// restart begins with the first function.
@@ -10,7 +10,7 @@
 /// let door = try system.spawn { Becoming(closed) }
 /// ```
 public struct Becoming<Message>: Behavior {
-    /// Handles one message. Throwing fails the actor, as in `Behavior.receive`.
+    /// Handles one message, failing the actor if it throws.
     public typealias Handler = (consuming Message, borrowing Context<Message>) throws -> Next
 
     /// What handles the next message.

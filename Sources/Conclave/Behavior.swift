@@ -1,18 +1,18 @@
-/// The requirements that all behaviours share. Conform to `Behavior`, or to `AsyncBehavior` for handlers that await.
+/// The requirements shared by `Behavior` and `AsyncBehavior`, the two protocols that your types conform to.
 public protocol ActorBehavior: BehaviorRuntime {
     /// The messages that this actor takes.
     associatedtype Message
 
-    /// Runs before the first message, on the thread that spawns or restarts the actor. If it throws, so does `spawn`.
+    /// Runs before the first message, on the thread that spawns or restarts the actor.
     ///
     /// Messages that it sends to `context.myself` are received before all others, even those that waited for a restart
     /// (OTP's `handle_continue`). So a slow start can return early and continue in a handler.
     ///
-    /// If it calls `stop`, the actor ends with `normal` before `spawn` returns (OTP's `ignore`). Then even a permanent
-    /// actor is not restarted, unless its whole group is.
+    /// If it throws, so does `spawn`. If it calls `stop`, the actor ends with `normal` before `spawn` returns (OTP's
+    /// `ignore`). Then even a permanent actor is not restarted, unless its whole group is.
     mutating func started(_ context: borrowing Context<Message>) throws
 
-    /// Runs once at the end of an incarnation, after its children have stopped. Does not run after a kill.
+    /// Runs once at the end of an incarnation, after its children have stopped, unless the actor was killed.
     mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>)
 }
 
@@ -34,10 +34,10 @@ public protocol Behavior: ActorBehavior {
     /// The messages that this actor takes.
     associatedtype Message
 
-    /// Handles one message to completion. Throwing fails the actor with `ExitReason.failed`.
+    /// Handles one message to completion, failing the actor with `ExitReason.failed` if it throws.
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) throws
 
-    /// Runs when the mailbox is empty or the batch limit is reached. Use it to do work for several messages at once.
+    /// Runs when the mailbox is empty or the batch limit is reached, so that the actor can flush buffered work.
     mutating func batchEnded(_ context: borrowing Context<Message>) throws
 }
 

@@ -1,4 +1,4 @@
-/// An actor's view of itself and of the runtime. It is lent to each handler and cannot be kept.
+/// An actor's view of itself and the runtime, which each handler borrows and cannot store.
 public struct Context<Message>: ~Copyable {
     @usableFromInline let header: CellPointer
 
@@ -6,8 +6,7 @@ public struct Context<Message>: ~Copyable {
 
     @inlinable var cell: ActorCell { header.pointee.cell }
 
-    /// Runs runtime code that changes this actor. Meanwhile no other thread can take the actor away from its handler:
-    /// see `leaveCode`.
+    /// Runs runtime code that changes this actor. The handler cannot be abandoned meanwhile: see `leaveCode`.
     @usableFromInline
     func call<Result, Failure: Error>(_ body: (ActorCell) throws(Failure) -> Result) throws(Failure) -> Result {
         try ThreadState.current.outsideOfCode { () throws(Failure) in try body(header.pointee.cell) }
@@ -26,7 +25,7 @@ public struct Context<Message>: ~Copyable {
     /// Ends this actor after the current message, with the reason `normal`.
     @inlinable public func stop() { header.requestNormalEnd() }
 
-    /// Starts a child. Its `started` hook runs before this returns. The child stops when this actor stops.
+    /// Starts a child that stops with this actor, and runs its `started` hook before returning.
     ///
     /// - Parameters:
     ///   - name: unique among this actor's children.
@@ -46,14 +45,16 @@ public struct Context<Message>: ~Copyable {
         }
     }
 
-    /// Stops a child as its `shutdown` option says. It is not restarted. Returns at once.
+    /// Permanently stops a child according to its `shutdown` option, without waiting for it.
     public func stop<Other>(_ child: ActorRef<Other>) {
         precondition(child.cell.parent === myself.cell, "\(child) is not a child of \(myself)")
         child.cell.orderEnd(isFinal: true)
     }
 
-    /// Sets what happens when a child of this incarnation ends. Call it in `started`, before spawning the first child.
-    /// The default is one for one, with the intensity in this actor's `SpawnOptions`.
+    /// Sets what happens when a child of this incarnation ends.
+    ///
+    /// Call it in `started`, before spawning the first child. The default is one for one, with the intensity in this
+    /// actor's `SpawnOptions`.
     ///
     /// - Parameters:
     ///   - strategy: which children are restarted when one has failed.
@@ -75,13 +76,12 @@ public struct Context<Message>: ~Copyable {
         }
     }
 
-    /// The paths of the live children, in the order of their start.
+    /// The paths of the live children, in start order.
     public var children: [String] { call { $0.relations?.children?.all.map(\.path) ?? [] } }
 
     // MARK: Monitors
 
-    /// Sends this actor `message` when `target` ends. If `target` has already ended, sends it at once, with the reason
-    /// `noProcess`.
+    /// Sends this actor `message` when `target` ends, or at once with `noProcess` if it has already ended.
     ///
     /// The message comes after everything that `target` sent to this actor. Each call makes a separate monitor.
     /// Monitors end with the incarnation that made them.
@@ -95,7 +95,7 @@ public struct Context<Message>: ~Copyable {
         }
     }
 
-    /// Ends a monitor. Its message is no longer received, even if the target has already ended.
+    /// Cancels a monitor and discards its message, even if the target has already ended.
     public func demonitor(_ monitor: Monitor) {
         call { if monitor.watch.watcher === $0 { $0.relations?.endMonitor(monitor.watch) } }
         monitor.watch.cancel()
@@ -110,15 +110,14 @@ public struct Context<Message>: ~Copyable {
         return startTimer(after: delay, every: nil) { message.take().unsafelyUnwrapped }
     }
 
-    /// Sends this actor a message every `interval`, without drift. The first one is sent after one interval. Skips a
-    /// message if the previous one is still in the mailbox.
+    /// Sends this actor a message after every `interval`, without drift, unless the previous one is still queued.
     @discardableResult
     public func every(_ interval: Duration, send message: @escaping () -> Message) -> ActorTimer {
         precondition(interval > .zero, "the interval of a repeating timer must be above zero")
         return startTimer(after: interval, every: interval, message)
     }
 
-    /// Stops a timer. Its message is no longer received, even if it is already in the mailbox.
+    /// Cancels a timer and discards its message, even if it is already in the mailbox.
     public func cancel(_ timer: ActorTimer) {
         call { _ in
             timer.timer.cancel()

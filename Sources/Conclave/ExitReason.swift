@@ -1,4 +1,4 @@
-/// Why an actor, or one incarnation of it, ended. The terms are OTP's.
+/// Why an actor or one of its incarnations ended, in OTP's terms.
 public enum ExitReason: Sendable {
     /// It stopped by itself.
     case normal
@@ -6,14 +6,14 @@ public enum ExitReason: Sendable {
     case shutdown
     /// Its handler or its `started` hook threw this error.
     case failed(any Error)
-    /// It was killed. Its `stopping` hook did not run.
+    /// It was killed without running its `stopping` hook.
     case killed
     /// The actor had already ended when it was monitored or linked.
     case noProcess
     /// The connection to the actor's machine was lost.
     case noConnection
 
-    /// Whether a `transient` child that ended for this reason is not restarted.
+    /// True for `normal` and `shutdown`, after which a `transient` child is not restarted.
     public var isNormal: Bool {
         switch self {
         case .normal, .shutdown: true
@@ -23,7 +23,7 @@ public enum ExitReason: Sendable {
 }
 
 extension ExitReason: CustomStringConvertible {
-    /// For people to read.
+    /// A human-readable description.
     public var description: String {
         switch self {
         case .normal: "normal"

@@ -1,6 +1,6 @@
 /// A message that no actor received.
 public struct DeadLetter: Sendable {
-    /// The message's type. The message itself has been destroyed.
+    /// The type of the message, which has itself been destroyed.
     public let messageType: Any.Type
     /// The path of the actor it was sent to.
     public let recipient: String
@@ -13,9 +13,9 @@ public struct DeadLetter: Sendable {
     public enum Reason: Sendable {
         /// The recipient had already ended, or ended before it received the message.
         case ended(ExitReason)
-        /// The recipient's mailbox was full. This is its overflow rule.
+        /// The recipient's mailbox was full and applied this overflow rule.
         case mailboxFull(Mailbox.Overflow)
-        /// It waited while the recipient failed, and the recipient discards its mailbox on a restart.
+        /// It was queued when the recipient restarted with `discardMailbox`.
         case recipientRestarted
         /// Abandoned code sent it: see `SystemEvent.handlerOverdue`.
         case senderAbandoned
@@ -33,13 +33,13 @@ public enum SystemEvent: Sendable {
     case restartDelayed(path: String, by: Duration)
     /// An actor has ended and is not restarted.
     case actorStopped(path: String, reason: ExitReason)
-    /// A message found a bounded mailbox full. `overflows` counts all such messages of this actor.
+    /// A message found a bounded mailbox full, bringing this actor's total to `overflows`.
     case mailboxOverflowed(path: String, Mailbox.Overflow, overflows: Int)
     /// A handler has held its worker for longer than the system's watchdog allows.
     case workerBlocked(BlockedWorker)
     /// `child` may be restarted only `left` more times before it exceeds its restart intensity.
     case restartsNearlyUsedUp(path: String, child: String, left: Int)
-    /// A child failed too often and is not restarted. Its siblings keep running: see `DynamicSupervisor`.
+    /// A child of a `DynamicSupervisor` failed too often and is not restarted, while its siblings keep running.
     case restartsUsedUp(path: String, child: String)
     /// A handler or hook had not returned when its actor should have ended.
     case handlerOverdue(OverdueHandler)
@@ -48,7 +48,7 @@ public enum SystemEvent: Sendable {
 }
 
 extension DeadLetter.Reason: CustomStringConvertible {
-    /// For people to read.
+    /// A human-readable description.
     public var description: String {
         switch self {
         case .ended(let reason): "ended(\(reason))"
@@ -60,7 +60,7 @@ extension DeadLetter.Reason: CustomStringConvertible {
 }
 
 extension SystemEvent: CustomStringConvertible {
-    /// A sentence for people to read.
+    /// A human-readable description.
     public var description: String {
         switch self {
         case .deadLetter(let letter): "\(letter)"
@@ -89,7 +89,7 @@ extension SystemEvent: CustomStringConvertible {
 }
 
 extension DeadLetter: CustomStringConvertible {
-    /// A sentence for people to read.
+    /// A human-readable description.
     public var description: String {
         let sender = sender.map { " from \($0)" } ?? ""
         return "\(recipient) did not receive a message\(sender) of type \(messageType): \(reason)"

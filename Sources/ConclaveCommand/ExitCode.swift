@@ -1,4 +1,4 @@
-/// The exit codes of the process. From 64 on they are those of sysexits.h.
+/// Process exit codes. Codes 64 and above follow sysexits.h.
 enum ExitCode: Int32, Error, Equatable {
     /// Done, or stopped on request.
     case success = 0

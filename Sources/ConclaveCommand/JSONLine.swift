@@ -1,8 +1,6 @@
 import RaftCore
 
-/// Writes a flat JSON object on one line and keeps the order of its members.
-///
-/// `JSONEncoder` guarantees no order, but the event's name should come first, because people read these lines too.
+/// A flat, one-line JSON object. Unlike `JSONEncoder`, keeps member order, so readers see the event name first.
 struct JSONLine {
     private var members: [String] = []
 

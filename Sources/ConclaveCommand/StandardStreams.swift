@@ -11,15 +11,14 @@ import Synchronization
     import Darwin
 #endif
 
-/// Writes to standard output and standard error without buffering, so that a program that reads a pipe gets each line
-/// immediately.
+/// Unbuffered standard output and standard error, so that a pipe's reader gets each line immediately.
 enum StandardStreams {
     /// Whether some output was lost, for example because the disk is full.
     private static let hasLostOutput = Mutex(false)
 
     static var isOutputComplete: Bool { hasLostOutput.withLock { !$0 } }
 
-    /// - Returns: false if the text cannot be written. Standard error then has the reason, but only once.
+    /// Returns false on failure. The reason is reported once on standard error.
     @discardableResult
     static func writeOutput(_ text: String) -> Bool { writeOutput(Array(text.utf8)) }
 
@@ -54,14 +53,12 @@ enum StandardStreams {
     }
 }
 
-/// Writes all bytes. Continues after interruptions and short writes.
-/// - Returns: false if not all bytes could be written. `errno` has the reason.
+/// Retries interrupted and short writes. Returns false on failure, with `errno` set.
 func writeFully(_ bytes: UnsafeRawPointer?, count: Int, to descriptor: Int32) -> Bool {
     writeAll(UnsafeRawBufferPointer(start: bytes, count: bytes == nil ? 0 : count), to: descriptor) == count
 }
 
-/// Writes all bytes. Continues after interruptions and short writes.
-/// - Returns: the number of bytes written. If this is less than `bytes.count`, `errno` has the reason.
+/// Retries interrupted and short writes. Returns the bytes written; if that falls short, `errno` is set.
 func writeAll(_ bytes: UnsafeRawBufferPointer, to descriptor: Int32) -> Int {
     var written = 0
     while let start = bytes.baseAddress, written < bytes.count {

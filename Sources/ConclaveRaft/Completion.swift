@@ -1,9 +1,7 @@
 import RaftCore
 
-/// The caller that waits for a command or a query. Consensus only passes it on, and need not know the response type.
-///
-/// It is finished exactly once. If the actor that holds it stops, or a message with it is never received, releasing the
-/// last reference finishes it with an error. So no client waits forever for a stopped server.
+/// A type-erased callback for a command or query, finished exactly once. Releasing it unfinished (its actor stopped, or
+/// its message was never received) fails it, so no client waits forever on a stopped server.
 package class Completion: @unchecked Sendable {
     // SAFETY: subclasses change only when they are finished or destroyed, by the one actor that holds them at that
     // time; messages pass them on.
@@ -12,8 +10,7 @@ package class Completion: @unchecked Sendable {
     package func fail(_ error: RaftError) { fatalError("Completion.fail is abstract") }
 }
 
-/// Waits for the result of a log entry. If released early it fails with `serverStopped`, because the entry may be in
-/// the log.
+/// Awaits an entry's result. Early release fails with `serverStopped`, because the entry may be in the log.
 package final class EntryCompletion<Value: Sendable>: Completion, @unchecked Sendable {
     // SAFETY: see `Completion`. Nil once finished.
     private var finish: (@Sendable (Result<Value, RaftError>) -> Void)?

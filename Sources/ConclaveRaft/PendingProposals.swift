@@ -1,6 +1,6 @@
 import RaftCore
 
-/// The commands that clients of this server wait for. A pure value.
+/// Pending commands from this server's clients. A pure value.
 ///
 /// A command is proposed in one term: by the leader in its own, by a follower with a message that names the term.
 /// Leaders of other terms refuse that message. Terms never decrease along the log. So when an entry of a later term is
@@ -22,7 +22,6 @@ struct PendingProposals<Completion> {
     /// All slots before this one are nil.
     private var head = 0
     private(set) var count = 0
-    /// The size of their payloads.
     private(set) var payloadBytes = 0
     private var committedTerm = Term.zero
 
@@ -45,8 +44,7 @@ struct PendingProposals<Completion> {
         return proposal.completion
     }
 
-    /// Call this when an entry of `term` is committed. Returns the commands that were proposed in earlier terms and can
-    /// no longer be committed.
+    /// Call this when an entry of `term` commits. Returns commands from earlier terms, which can no longer commit.
     mutating func lostCommands(committed term: Term) -> [UInt64] {
         guard term > committedTerm else { return [] }
         committedTerm = term
@@ -111,7 +109,7 @@ struct PendingProposals<Completion> {
         count -= 1
         payloadBytes -= proposal.payload.count
         while head < slots.count, slots[head] == nil { head += 1 }
-        // Removing the front costs time for each remaining slot, so it is done rarely.
+        // Removing from the front is O(n), so do it rarely.
         if head > 1024, head * 2 > slots.count {
             slots.removeFirst(head)
             firstSequence += UInt64(head)

@@ -38,7 +38,6 @@ struct PendingReads<Completion> {
         return started.remove(at: place)
     }
 
-    /// Removes and returns the queries whose deadline has passed.
     mutating func expire(at now: UInt64) -> [Completion] {
         let expired = started.prefix { $0.deadline <= now }.flatMap(\.completions)
         started.removeAll { $0.deadline <= now }

@@ -1,7 +1,6 @@
 /// Identifies a command across servers and restarts, so that a server recognises its own commands in the log.
 package struct ProposalID: Hashable, Sendable {
-    /// A random number of the proposing process, so that a restarted server does not mistake an old command for a new
-    /// one.
+    /// Random per process, so that a restarted server does not mistake an old command for a new one.
     package var process: UInt64
     /// The number of the proposal in this process, starting at 1.
     package var sequence: UInt64

@@ -2,8 +2,7 @@
 package enum RaftError: Error, Hashable, Sendable {
     /// The request was not applied and never will be.
     case notDone(Refusal)
-    /// The request may be applied, now or later. Only a session's command can be repeated without the risk of applying
-    /// it twice.
+    /// The request may be applied, now or later. Retrying can apply it twice unless it belongs to a session.
     case unknown(Doubt)
     /// This attempt was not applied. The refusal says what is known about earlier attempts.
     case session(SessionRefusal)
@@ -22,8 +21,7 @@ extension RaftError {
         case diskFull = 4
         /// This server or the leader has reached its memory limit. Commands that free space are still accepted.
         case outOfMemory = 5
-        /// The answer to a query is too long for a message from the leader. This server cannot answer the query itself,
-        /// because its disk is full.
+        /// This server's disk is full, and the leader's response to the forwarded query does not fit in a message.
         case answerTooLarge = 6
     }
 

@@ -1,8 +1,8 @@
 /// A deterministic state machine that all servers of a cluster replicate.
 ///
 /// The same commands in the same order must give the same state and the same responses on every server. So `apply` must
-/// not read a clock, use random numbers, do input or output, or depend on the iteration order of a dictionary or set.
-/// The state is kept in memory. After a restart, the last snapshot is restored and later commands are applied again.
+/// not read a clock, use random numbers, perform I/O, or depend on the iteration order of a dictionary or set. The
+/// state is kept in memory. After a restart, the last snapshot is restored and later commands are applied again.
 ///
 /// All commands that were committed together are applied one by one. Then `batchEnded` is called. If work is cheaper
 /// once per batch, such as a transaction or an index, start it in the first `apply` and finish it in `batchEnded`.
@@ -24,14 +24,12 @@ public protocol StateMachine: Sendable {
     /// - Throws: only if this build cannot read the command. The server then stops, so that its state does not diverge.
     mutating func apply(_ command: ArraySlice<UInt8>, wantsResponse: Bool) throws -> Response
 
-    /// Called after the last command of a batch, before a query, snapshot or hash uses the state. By default does
-    /// nothing.
+    /// Called after each batch, before a query, snapshot or hash uses the state; does nothing by default.
     ///
-    /// - Throws: if the state machine cannot continue. The server then stops. After a restart, it resumes from the last
-    ///   snapshot.
+    /// - Throws: if the state machine cannot continue. The server stops; a restart resumes from the last snapshot.
     mutating func batchEnded() throws
 
-    /// Encodes a response, so that this server or a later one can repeat it.
+    /// Encodes a response so that any server can return it when the command is retried.
     static func encode(_ response: Response) -> [UInt8]
 
     /// Decodes the bytes from `encode`.
@@ -48,8 +46,7 @@ public protocol StateMachine: Sendable {
 
     /// Writes the whole state in chunks of any size.
     ///
-    /// Called for a copy of the state machine on another thread, while the original continues. So copying must be
-    /// cheap.
+    /// Called on a copy, on another thread, while the original keeps running. Copying must therefore be cheap.
     func writeSnapshot(_ write: (UnsafeRawBufferPointer) throws -> Void) throws
 
     /// Restores the state that `writeSnapshot` wrote. The state machine has not applied any command. `read` passes the
@@ -67,14 +64,12 @@ public protocol StateMachine: Sendable {
     /// unreadable one would stop every server. By default true.
     static func canApply(_ command: ArraySlice<UInt8>) -> Bool
 
-    /// Whether a command only frees space. Such commands are accepted even if the disk or the memory is nearly full. By
-    /// default false.
+    /// Whether a command only frees space, and so is accepted when disk or memory is nearly full; false by default.
     static func freesSpace(_ command: [UInt8]) -> Bool
 
-    /// A hash of the whole state. It must not depend on the order of the data in memory, so that equal states have
-    /// equal hashes. By default nil.
+    /// A hash of the whole state; nil by default.
     ///
-    /// Called for a copy on another thread, like `writeSnapshot`.
+    /// Equal states must hash equally, whatever their order in memory. Called on a copy, on another thread.
     var contentHash: UInt64? { get }
 
     /// Answers a query from the current state.

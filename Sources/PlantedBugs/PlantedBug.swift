@@ -26,7 +26,7 @@ package enum PlantedBug: String, CaseIterable, Sendable {
     case ignoresOutgoingVoters
     case appliesByChance
 
-    /// What goes wrong, in one sentence for people.
+    /// What goes wrong, in one sentence.
     package var summary: String {
         switch self {
         case .commitsOldTerms: "A leader commits entries of earlier terms by counting copies."

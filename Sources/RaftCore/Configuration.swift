@@ -68,7 +68,7 @@ package struct Configuration: Hashable, Sendable {
 extension Configuration {
     private static let bareVersion: UInt8 = 1
     private static let version: UInt8 = 2
-    /// Members in one list. Longer lists are refused, so that a damaged count cannot allocate all memory.
+    /// Maximum members per list, so that a corrupt count cannot exhaust memory.
     private static let maximumCount = 1024
 
     /// The payload of a configuration's entry, little endian: the version (1 byte), then for each of the four lists its

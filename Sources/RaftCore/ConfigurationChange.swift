@@ -1,4 +1,3 @@
-/// A change of one member.
 package enum ConfigurationStep: Hashable, Sendable {
     /// Adds a server that receives the log but has no vote.
     case addLearner(NodeID)
@@ -20,7 +19,6 @@ package enum ConfigurationStep: Hashable, Sendable {
     }
 }
 
-/// Why steps cannot change a configuration.
 package enum ConfigurationError: Error, Hashable, Sendable {
     /// A joint configuration has to be left first.
     case isJoint
@@ -81,7 +79,6 @@ extension Configuration {
         )
     }
 
-    /// The configuration that follows a joint one.
     package var left: Configuration {
         Configuration(voters: voters, learners: learners + learnersNext, records: records)
     }

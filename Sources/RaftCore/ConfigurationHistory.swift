@@ -1,4 +1,4 @@
-/// The configurations in the log, after the one in force where the log starts.
+/// The configuration in force at the start of the log, followed by those in the log.
 ///
 /// The last one is in force (rule P3). A follower may have several that it does not know to be committed.
 package struct ConfigurationHistory: Sendable {
@@ -16,7 +16,7 @@ package struct ConfigurationHistory: Sendable {
 
     var current: Configuration { records[records.count - 1].configuration }
 
-    /// The index of its entry, or of the snapshot that it came from. Zero for the cluster's first configuration.
+    /// The index of the entry or snapshot that `current` came from. Zero for the cluster's first configuration.
     var currentIndex: LogIndex { records[records.count - 1].index }
 
     /// The configuration in force at `index`, which must not be before the start of the log.
@@ -61,7 +61,7 @@ package struct ConfigurationHistory: Sendable {
         return found
     }
 
-    /// Returns whether another configuration is now in force.
+    /// Returns whether a different configuration is now in force.
     mutating func truncate(from index: LogIndex) -> Bool {
         let count = records.count
         while records.count > 1 && records[records.count - 1].index >= index { records.removeLast() }

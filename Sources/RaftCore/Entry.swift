@@ -34,8 +34,7 @@ public struct HardState: Hashable, Sendable {
     public var term: Term
     /// The server that this one voted for in `term`.
     public var vote: NodeID?
-    /// The last position that this server may have had before it lost entries without noticing, according to its
-    /// leader. Nil if it knows of no loss (rule P34).
+    /// Where the log may have ended before a silent loss, according to the leader. Nil if none is known (rule P34).
     package var lost: LogPosition?
 
     /// Creates a hard state, by default that of a new server.

@@ -1,4 +1,4 @@
-/// Identifies a server of a cluster. Do not use the number of a removed server for another one.
+/// Identifies a server in a cluster; do not give a removed server's id to a different server.
 public struct NodeID: RawRepresentable, Hashable, Comparable, Sendable, CustomStringConvertible {
     /// The number on disk and in messages.
     public let rawValue: UInt64
@@ -8,11 +8,11 @@ public struct NodeID: RawRepresentable, Hashable, Comparable, Sendable, CustomSt
     @inlinable public init(_ value: UInt64) { self.init(rawValue: value) }
     /// Ordered by number.
     @inlinable public static func < (a: Self, b: Self) -> Bool { a.rawValue < b.rawValue }
-    /// The number after a letter for the type.
+    /// The number with the prefix `n`.
     public var description: String { "n\(rawValue)" }
 }
 
-/// A term of Raft, in which there is at most one leader (Raft §5.1).
+/// A Raft term, which has at most one leader (Raft §5.1).
 public struct Term: RawRepresentable, Hashable, Comparable, Sendable, CustomStringConvertible {
     /// The number on disk and in messages.
     public let rawValue: UInt64
@@ -24,11 +24,11 @@ public struct Term: RawRepresentable, Hashable, Comparable, Sendable, CustomStri
     @inlinable public static func < (a: Self, b: Self) -> Bool { a.rawValue < b.rawValue }
     /// The term before the first election.
     public static let zero = Term(0)
-    /// The latest valid term in a message. Later terms would fit into 64 bits, so that `next` never overflows.
+    /// The highest term allowed in a message. Leaves headroom so that `next` never overflows.
     package static let latest = Term(UInt64.max - (1 << 40))
     /// The term after this one.
     @inlinable public var next: Term { Term(rawValue + 1) }
-    /// The number after a letter for the type.
+    /// The number with the prefix `t`.
     public var description: String { "t\(rawValue)" }
 }
 
@@ -56,6 +56,6 @@ public struct LogIndex: RawRepresentable, Hashable, Comparable, Sendable, Custom
     @inlinable public static func - (a: Self, b: Self) -> Int { Int(Int64(a.rawValue) - Int64(b.rawValue)) }
     /// The position after this one.
     @inlinable public var next: LogIndex { self + 1 }
-    /// The number after a letter for the type.
+    /// The number with the prefix `i`.
     public var description: String { "i\(rawValue)" }
 }

@@ -20,8 +20,7 @@ package struct ReadRound: RawRepresentable, Hashable, Comparable, Sendable, Cust
     package var description: String { "round \(rawValue)" }
 }
 
-/// A follower's number for a question to its leader. Numbers start at random, so that a late answer from before a
-/// restart matches no new question.
+/// Identifies a follower's read request. Starts at random, so a reply from before a restart matches nothing.
 package struct ReadTicket: RawRepresentable, Hashable, Sendable, CustomStringConvertible {
     package let rawValue: UInt64
     package init(rawValue: UInt64) { self.rawValue = rawValue }

@@ -1,4 +1,3 @@
-/// What a leader knows about its replication to a peer.
 package struct PeerStatus: Hashable, Sendable {
     package let id: NodeID
     /// The peer's durable log is known to agree up to here.

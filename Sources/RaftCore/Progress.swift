@@ -55,10 +55,10 @@ struct Progress: Sendable {
     var isCatchingUp = false
     /// An AppendEntries is due even without entries, as a heartbeat or for a read round.
     var messageDue = true
-    /// Clients of the peer wait for entries up to here. The peer is told of their commit at once.
+    /// The peer's clients are waiting for entries up to here, so it is notified as soon as they commit.
     var commitAwaited = LogIndex.zero
     var commitSent = LogIndex.zero
-    /// The tick at which the peer was last heard, or at which it became a peer.
+    /// The tick of the peer's last message, or when it became a peer.
     var heardAt: UInt64
     var confirmedRound = ReadRound.zero
 

@@ -8,10 +8,10 @@
 //
 // Why this is safe:
 //
-// - What a leader can have committed with this server's help is not after the reminder's `bound`. This server
-//   acknowledged it to that leader, or it was committed before that leader's term (leader completeness, Raft §5.4.3).
-// - Until those entries are back, the server behaves as if its log ended at `bound`. To vote less often than Raft
-//   allows is always safe.
+// - Anything committed with this server's help is at or before the reminder's `bound`. This server acknowledged it to
+//   that leader, or it was committed before that leader's term (leader completeness, Raft §5.4.3).
+// - Until those entries are back, the server behaves as if its log ended at `bound`. Voting less often than Raft allows
+//   is always safe.
 // - The vote may be lost too. But a server stores the leader that it follows as its vote, and never votes in an earlier
 //   term.
 //
@@ -21,7 +21,7 @@
 /// What a server may have lost. It does not campaign, because its log looks shorter than it was. It votes only for
 /// candidates that it would have voted for with its whole log, and does not answer others.
 struct Quarantine: Sendable {
-    /// The last position that the server can have had.
+    /// The last position that the server could have held.
     let bound: LogPosition
 
     func joined(with other: Quarantine) -> Quarantine {
@@ -29,16 +29,15 @@ struct Quarantine: Sendable {
         return Quarantine(bound: LogPosition(index: index, term: max(bound.term, other.bound.term)))
     }
 
-    /// Whether everything that this server can have helped to commit is back: up to `bound`, or up to an entry of a
-    /// later term. The leader of that term had all entries committed before (Raft §5.4.3), and this log agrees with it.
+    /// Whether all entries that this server may have helped commit are restored: up to `bound`, or up to an entry of a
+    /// later term. That term's leader had all earlier commits (Raft §5.4.3), and this log matches it.
     func isOver(committed: LogPosition) -> Bool { committed.index >= bound.index || committed.term > bound.term }
 }
 
 // MARK: - Leader
 
 extension RaftCore {
-    /// A peer rejected a position that it has acknowledged. The answer is late, or the peer has lost entries. What it
-    /// acknowledged does not count until it answers again.
+    /// A peer rejected a position it had acknowledged (late reply or lost entries). Discount it until it replies.
     mutating func suspectLoss(byPeerAt place: Int) {
         if leading.peers[place].match > .zero, leading.peers[place].transfer == nil {
             beginSession(withPeerAt: place)

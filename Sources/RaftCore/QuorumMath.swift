@@ -69,7 +69,6 @@ package struct Electorate: Sendable {
     }
 }
 
-/// The answers to one campaign.
 struct VoteTally: Sendable {
     enum Verdict {
         /// Each half has a quorum of granted votes.

@@ -1,8 +1,7 @@
 // Passes committed entries to the state machine, no faster than it applies them.
 
 extension RaftCore {
-    /// The state machine has applied all entries up to `index`, or was restored from a snapshot there. Has no effect if
-    /// that is already known.
+    /// Reports that the state machine has reached `index`, by applying entries or from a snapshot. Idempotent.
     package mutating func applied(_ index: LogIndex) {
         guard index > appliedIndex else { return }
         precondition(index <= handedToApply, "\(index) was applied, and only \(handedToApply) handed over")
@@ -10,8 +9,7 @@ extension RaftCore {
         appliedIndex = index
     }
 
-    /// Whether more than half of the limit for unapplied entries is used. The owner should soon report what it has
-    /// applied.
+    /// Whether the unapplied backlog exceeds half its limit. The owner should call `applied` soon.
     package var isHalfUnapplied: Bool {
         2 * (handedToApply - appliedIndex) > limits.unappliedEntries || 2 * unappliedBytes > limits.unappliedBytes
     }

@@ -70,7 +70,7 @@ extension RaftCore {
 // MARK: - Campaigning
 
 extension RaftCore {
-    /// No leader was heard in time, or a campaign took too long.
+    /// The leader has gone silent, or a campaign has timed out.
     mutating func electionTimeout() {
         checkQuarantineWithoutLeader()
         if mayCampaign { return startPreVote() }
@@ -222,8 +222,8 @@ extension RaftCore {
         }
     }
 
-    /// Whether a quorum was heard within the minimum election timeout (rule P20; dissertation §6.2). Checked at each
-    /// tick, because a check once in a timeout, as in etcd, could take two timeouts.
+    /// Whether a quorum responded within the minimum election timeout (rule P20; dissertation §6.2). Checked every
+    /// tick: checking once per timeout, as etcd does, could take two timeouts.
     var hearsQuorum: Bool { leading.isQuorum { isHeard($0) } }
 
     func isHeard(_ peer: Progress) -> Bool { now - peer.heardAt < UInt64(timing.electionTicks.lowerBound) }

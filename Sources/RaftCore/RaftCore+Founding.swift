@@ -6,12 +6,12 @@
 //
 // - The owner says that the cluster is new (`mayFound`).
 // - All founders have said that their logs are empty (`foundersAgreed`). If there are any committed entries, at least
-//   one founder has a log. An only founder has no other to ask, so its owner must declare the cluster new.
+//   one founder has a log. A sole founder has no peer to ask, so its owner must declare the cluster new.
 // - A leader has contacted it. Then the cluster exists, and this server belongs to it.
 //
-// The agreement protects data on founders. After some were replaced, the data may be on servers that were added later.
-// If then all founders, also the replaced ones, start without data and with the old list of founders, they found an
-// empty cluster. So an operator must start a server that lost its data as one that joins.
+// The agreement protects data on founders. Once some have been replaced, the data may be on servers that were added
+// later. If all founders, including the replaced ones, then start without data and with the old list of founders, they
+// found an empty cluster. So an operator must start a server that lost its data as one that joins.
 //
 // None of this is stored. A server that has voted or campaigned has a term on its disk, and need not wait again.
 
@@ -22,7 +22,7 @@ extension RaftCore {
     /// All founders have said that their logs are empty. This server may take part in elections.
     package mutating func foundersAgreed() { awaitsFounding = false }
 
-    /// A server that waits for the founding handles only a leader's messages, and the first one ends the wait.
+    /// Until the cluster is founded, only a leader's messages are handled. The first one ends the wait.
     mutating func endsWaitForFounding(_ message: RaftMessage) -> Bool {
         switch message.kind {
         case .appendEntries, .installSnapshot, .acknowledged:

@@ -19,7 +19,7 @@ extension RaftCore {
         return .appended(index: append(changed), term: term)
     }
 
-    /// Whether the learner, as a voter, would not delay commits.
+    /// Whether the learner can be promoted without delaying commits.
     private func hasCaughtUp(_ id: NodeID) -> Bool {
         guard let place = place(of: id) else { return false }
         let lag = log.lastIndex - leading.peers[place].match
@@ -53,7 +53,7 @@ extension RaftCore {
         leading.peers.removeAll { !configuration.members.contains($0.id) }
     }
 
-    /// This leader has no vote. That is now committed, so it tells another server to campaign (rule P26).
+    /// This leader's removal or demotion has committed, so it tells another server to campaign (rule P26).
     private mutating func handOverLeadership() {
         requestMessageToAll()
         replicate()
@@ -122,7 +122,7 @@ extension RaftCore {
         if let transfer = leading.transfer, !configuration.isVoter(transfer.target) { abortTransfer() }
     }
 
-    /// Of the voters that were heard recently, the one with the most complete log.
+    /// The recently active voter with the most complete log.
     var bestSuccessor: NodeID? {
         peers.filter { $0.votes.contains(.voters) && isHeard($0) }.max { ($0.match, $1.id) < ($1.match, $0.id) }?.id
     }

@@ -85,7 +85,7 @@ extension RaftCore {
         if leading.peers[place].next <= log.lastIndex { replicationDue = true }
         confirm(round, byPeerAt: place)
         guard grew else {
-            // While the peer receives a snapshot, it rejects nothing that could show a loss of entries.
+            // A peer that is receiving a snapshot sends no rejections, so a loss would otherwise go unnoticed.
             if leading.peers[place].transfer != nil, match < leading.peers[place].acknowledged { remind(peerAt: place) }
             return
         }
@@ -123,7 +123,7 @@ extension RaftCore {
         if configurationIsNews && reached >= configurations.currentIndex { configurationCommitted() }
     }
 
-    /// Clients of `peer` wait for the entry at `index`. The peer is told of its commit at once.
+    /// Notifies `peer` as soon as `index` commits, because its clients are waiting.
     package mutating func awaitCommit(of index: LogIndex, for peer: NodeID) {
         guard role == .leader, let place = place(of: peer) else { return }
         leading.peers[place].commitAwaited = max(leading.peers[place].commitAwaited, index)

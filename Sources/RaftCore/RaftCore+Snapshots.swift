@@ -45,7 +45,7 @@ extension RaftCore {
         return end
     }
 
-    /// The ends of the snapshots that peers are receiving, except for peers that are not heard.
+    /// The positions of the snapshots being sent to responsive peers.
     package var snapshotsUnderWay: Set<LogPosition> { Set(peers.filter(isHeard).compactMap(\.transfer?.snapshot.last)) }
 }
 
@@ -160,8 +160,7 @@ extension RaftCore {
             && receipt.snapshot == received.chunk.snapshot && receipt.stored == received.chunk.offset
     }
 
-    /// Replaces the whole log, in which any later entries conflict with the snapshot (rule P29), and the configuration
-    /// (rule P4).
+    /// Replaces the configuration (rule P4) and the whole log, whose later entries conflict (rule P29).
     private mutating func install(_ chunk: SnapshotChunk, from sender: NodeID) {
         let installed = chunk.snapshot
         // The log may have received these entries meanwhile.

@@ -1,5 +1,3 @@
-// For servers without enough disk space or memory.
-
 extension RaftCore {
     /// The hard state with term `saved` is durable, while earlier entries wait for disk space.
     ///

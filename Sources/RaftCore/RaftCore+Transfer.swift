@@ -7,9 +7,8 @@ struct LeadershipTransfer: Sendable {
 }
 
 extension RaftCore {
-    /// Transfers leadership to `target` (rule P25). This server refuses commands meanwhile, and tells the target to
-    /// campaign as soon as that has the whole log. If the target does not lead within an election timeout, this server
-    /// continues.
+    /// Transfers leadership (rule P25). Refuses commands meanwhile, and tells `target` to campaign once it has the
+    /// whole log. Aborts if the target has not taken over within an election timeout.
     package mutating func transferLeadership(to target: NodeID) -> TransferOutcome {
         guard role == .leader else { return .notLeader(leader: leader) }
         if let transfer = leading.transfer { return .transferring(to: transfer.target) }
@@ -20,7 +19,7 @@ extension RaftCore {
         return .started
     }
 
-    /// The server to which a leader would transfer leadership. Nil if no other voter was heard recently.
+    /// The preferred transfer target. Nil if no other voter has responded recently.
     package var successor: NodeID? { role == .leader ? bestSuccessor : nil }
 
     mutating func checkTransfer() {
@@ -34,7 +33,7 @@ extension RaftCore {
             leading.peers[place].match == log.lastIndex
         else { return }
         leading.transfer?.isTold = true
-        // Its voters will not consider that this leader is alive.
+        // Voters will elect the target even though this leader is alive.
         leading.reads.leaseIsForfeited = true
         send(.timeoutNow, to: transfer.target)
     }
@@ -67,7 +66,7 @@ extension RaftCore {
         openWrite = number >= lastTicket ? nil : (number + 1, now)
     }
 
-    /// The ticks for which the disk has worked on its oldest write. Nil if all are finished.
+    /// Ticks that the disk has spent on its oldest pending write, if any.
     package var oldestWriteAge: UInt64? { openWrite.map { now - $0.since } }
 
     var isDiskStalled: Bool { (oldestWriteAge ?? 0) >= UInt64(timing.electionTicks.upperBound) }

@@ -31,7 +31,7 @@ package struct RaftCore: Sendable {
     /// The last term known to be durable. Invariant: at most `term`.
     package var persistedTerm: Term
     var lastTicket: UInt64 = 0
-    /// The oldest write that is not finished, and the tick since when the disk has worked on it.
+    /// The oldest pending write, and the tick at which the disk started it.
     var openWrite: (ticket: UInt64, since: UInt64)?
     /// The last write whose delay was reported.
     var reportedStall: UInt64 = 0
@@ -147,7 +147,7 @@ extension RaftCore {
     /// Advances the clock. Call this before you pass messages that arrived meanwhile.
     package mutating func timePassed(ticks: UInt64) { now += ticks }
 
-    /// Acts on expired timeouts, on each once, however long the process was paused.
+    /// Fires each expired timeout once, however long the process was paused.
     package mutating func checkTimeouts() {
         if role == .leader {
             if !hearsQuorum { return stepDown() }
@@ -290,13 +290,13 @@ extension RaftCore {
     /// The leader of this term as far as this server knows. May be this server.
     package var leader: NodeID? { role == .leader ? id : state.follower?.leader?.id }
 
-    /// The data of a leader. This server must lead.
+    /// Requires the leader role.
     package var leading: LeaderState {
         _read { yield state.leading }
         _modify { yield &state.leading }
     }
 
-    /// The data of a follower. This server must be one.
+    /// Requires the follower role.
     var following: FollowerState {
         _read { yield state.following }
         _modify { yield &state.following }

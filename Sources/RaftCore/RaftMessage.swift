@@ -34,8 +34,7 @@ package struct RaftMessage: Hashable, Sendable {
     }
 
     package enum Kind: Hashable, Sendable {
-        /// Would you vote for me in the next term? Changes neither the receiver's term nor its vote (dissertation
-        /// §9.6).
+        /// Polls for a vote in the next term without changing the receiver's term or vote (dissertation §9.6).
         case preVoteRequest(last: LogPosition)
         /// `campaignTerm` is the term of the request. Responses to an earlier campaign do not count.
         case preVoteResponse(granted: Bool, campaignTerm: Term)
@@ -57,9 +56,8 @@ package struct RaftMessage: Hashable, Sendable {
         )
         /// The sender's disk lost its entries from here on, including acknowledged ones (rule P34).
         case entriesLost(from: LogIndex, session: ReplicationSession)
-        /// What the receiver has acknowledged to this leader in this term, and the last position that it may have
-        /// helped to commit. Sent if the receiver seems to have lost entries without noticing. The first term is zero
-        /// if unknown.
+        /// Sent on a suspected silent loss: what the receiver acknowledged to this leader in this term (with term zero
+        /// if unknown), and the last position that it may have helped commit.
         case acknowledged(LogPosition, bound: LogPosition, session: ReplicationSession)
         case installSnapshot(SnapshotChunk)
         /// The sender stored or refused the chunk at `offset` of the snapshot up to `last`, and expects `nextOffset`.
@@ -68,8 +66,8 @@ package struct RaftMessage: Hashable, Sendable {
         case timeoutNow
         /// An answer to a leader of an earlier term. It only carries the sender's term (rule P17).
         ///
-        /// A rejection would echo the read round. The old leader might lead again in the new term, and take the round
-        /// for confirmed in that term. The read would be stale (rule P22).
+        /// A rejection would echo the read round. The old leader might lead again in the new term, and treat the round
+        /// as confirmed in that term. The read would be stale (rule P22).
         case termPassed
         case readIndexRequest(ReadTicket)
         /// The follower may read after it has applied `index`. Nil if the sender cannot serve the read.
@@ -87,7 +85,7 @@ package struct AppendEntries: Hashable, Sendable {
     package var leaderCommit: LogIndex
     /// The latest round of read confirmation. An answer confirms it and all earlier rounds.
     package var readRound: ReadRound
-    /// The answer repeats this session (rule P12).
+    /// Echoed in the response (rule P12).
     package var session: ReplicationSession
 
     package init(

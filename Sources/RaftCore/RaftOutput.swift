@@ -30,8 +30,7 @@ package struct RaftOutput: Hashable, Sendable {
     /// Store in order in a temporary file, and call `RaftCore.chunkStored(_:)`.
     package var chunksToStore: [ReceivedChunk] = []
 
-    /// Apply in order, and call `RaftCore.applied(_:)`. Need not wait for the local disk, because a quorum has these
-    /// entries.
+    /// Apply in order, then call `RaftCore.applied(_:)`. A quorum has these, so the local disk may lag.
     package var committed: [Entry] = []
 
     /// Answer each read when the state machine has applied its index.
@@ -96,7 +95,7 @@ package enum RaftEvent: Hashable, Sendable {
     case diskStalled
     /// According to the leader, this server lost acknowledged entries without noticing. It is in quarantine (rule P34).
     case lossFound(ClosedRange<LogIndex>)
-    /// This server has everything again that it may have lost (rule P34).
+    /// This server has recovered everything that it may have lost (rule P34).
     case quarantineOver
     /// Not all founders have said that their logs are empty (rule P28). Repeated at each election timeout.
     case foundersAwaited
@@ -129,7 +128,6 @@ package enum ChangeOutcome: Hashable, Sendable {
     case refused(ChangeRefusal)
 }
 
-/// Why a leader refuses a change of membership.
 package enum ChangeRefusal: Error, Hashable, Sendable {
     /// The leader has not yet committed an entry of its own term (rule P2).
     case termNotCommitted

@@ -2,10 +2,10 @@
 package struct RaftTiming: Hashable, Sendable {
     /// The time between a leader's heartbeats. At least 1.
     package var heartbeatTicks: Int
-    /// A follower asks for pre-votes if it has not heard a leader for a random time from this range (Raft §5.2).
+    /// A follower asks for pre-votes if it has not heard from a leader for a random time from this range (Raft §5.2).
     ///
-    /// The lower bound is also how long a server that has heard a leader refuses to elect another (dissertation
-    /// §4.2.3), and how long a leader that hears no quorum continues to lead (dissertation §6.2).
+    /// The lower bound is also how long a server that has heard from a leader refuses to elect another (dissertation
+    /// §4.2.3), and how long a leader stays leader without a quorum (dissertation §6.2).
     package var electionTicks: Range<Int>
     /// A follower whose connection to the leader closed asks for pre-votes after a random time from this range. It can
     /// be short, because voters that still hear the leader refuse.
@@ -18,11 +18,11 @@ package struct RaftTiming: Hashable, Sendable {
     /// Nil, the default, means no leases: a quorum confirms each read.
     ///
     /// If clocks drift further, reads may be stale (rule P24). All servers must have the same value. With leases, a
-    /// server elects no leader for a minimum election timeout after it has heard the last one, even if the connection
+    /// server elects no leader for a minimum election timeout after hearing from the last one, even if the connection
     /// closes, and after its own start.
     package var leaseDriftPercent: Int?
 
-    /// Defaults for servers in one place, with a tick of 20 ms.
+    /// Defaults for a local network, with a tick of 20 ms.
     package init(
         heartbeatTicks: Int = 5,
         electionTicks: Range<Int> = 15..<30,
@@ -56,12 +56,11 @@ package struct RaftLimits: Hashable, Sendable {
     /// Unacknowledged payload bytes per peer. One message may exceed it.
     package var inflightBytes: Int
     package var committedPerOutput: Int
-    /// Unapplied entries passed to the state machine. At this limit, more wait in the log and a leader refuses
-    /// commands.
+    /// Maximum unapplied entries in the state machine. At the limit, entries wait and a leader refuses commands.
     package var unappliedEntries: Int
     /// Payload bytes of those entries. One entry may exceed it.
     package var unappliedBytes: Int
-    /// Reads that wait on one server. More fail at once.
+    /// Maximum pending reads per server. Further reads fail immediately.
     package var pendingReads: Int
     /// Payload bytes of a leader's uncommitted entries. More commands are refused. A single command may be larger.
     package var uncommittedBytes: Int

@@ -1,7 +1,4 @@
-/// A server's role, with the data that only this role has.
-///
-/// This is a struct, because Swift moves the associated values of an enum out and back to change them. That made each
-/// command take 50% longer.
+/// A role and its data. Not an enum: Swift moves associated values to mutate them, so commands took 50% longer.
 struct RoleState: Sendable {
     let role: RaftRole
     /// Invariant: of these three, only the one for `role` is set.
@@ -14,7 +11,6 @@ struct RoleState: Sendable {
         self.follower = follower
     }
 
-    /// - Parameter tally: the answers to the requests for votes or pre-votes.
     init(_ tally: VoteTally, isPreVote: Bool) {
         role = isPreVote ? .preCandidate : .candidate
         self.tally = tally
@@ -25,19 +21,19 @@ struct RoleState: Sendable {
         self.leader = leader
     }
 
-    /// The data of a follower. This server must be one.
+    /// Requires the follower role.
     var following: FollowerState {
         _read { yield follower! }
         _modify { yield &follower! }
     }
 
-    /// The data of a leader. This server must lead.
+    /// Requires the leader role.
     var leading: LeaderState {
         _read { yield leader! }
         _modify { yield &leader! }
     }
 
-    /// Counts an answer in a campaign. This server must campaign.
+    /// Requires a campaign in progress.
     mutating func count(_ voter: NodeID, granted: Bool) -> VoteTally.Verdict {
         tally!.record(voter, granted: granted)
         return tally!.verdict
@@ -47,9 +43,8 @@ struct RoleState: Sendable {
 struct FollowerState: Sendable {
     /// The leader of this term, once this server has heard from it.
     var leader: FollowedLeader?
-    /// This server knows that it was removed. It does not campaign until it hears from a leader.
+    /// Set once this server learns of its removal. It then campaigns only rarely, until a leader contacts it.
     var knowsItWasRemoved = false
-    /// A snapshot that this server is receiving.
     var receipt: SnapshotReceipt?
 
     mutating func noteLeaderContact(at now: UInt64) {

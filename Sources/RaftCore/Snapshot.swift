@@ -10,8 +10,7 @@ package struct SnapshotMetadata: Hashable, Sendable {
     }
 }
 
-/// The entries to keep although a snapshot covers them, so that followers slightly behind need no snapshot. Both limits
-/// apply.
+/// Entries kept after a snapshot, so that slightly lagging followers do not need it. Both limits apply.
 package struct LogTail: Hashable, Sendable {
     package var entries: Int
     /// In memory, bytes of payload. On disk, bytes of whole segments.
@@ -31,7 +30,7 @@ package struct SnapshotChunk: Hashable, Sendable {
     package var offset: UInt64
     package var bytes: [UInt8]
     package var isLast: Bool
-    /// The answer repeats this session (rule P12).
+    /// Echoed in the response (rule P12).
     package var session: ReplicationSession
 
     package init(
@@ -49,7 +48,6 @@ package struct SnapshotChunk: Hashable, Sendable {
     }
 }
 
-/// A request to read a chunk of a snapshot and send it.
 package struct SnapshotChunkRequest: Hashable, Sendable {
     package let from: NodeID
     package let term: Term
@@ -59,7 +57,6 @@ package struct SnapshotChunkRequest: Hashable, Sendable {
     /// a transfer that takes longer than the next snapshot would never finish.
     package let snapshot: SnapshotMetadata
     package let offset: UInt64
-    /// The maximum number of bytes to read.
     package let sizeBytes: Int
 
     package func message(bytes: [UInt8], isLast: Bool) -> RaftMessage {
@@ -76,7 +73,6 @@ package struct ReceivedChunk: Hashable, Sendable {
     package let chunk: SnapshotChunk
 }
 
-/// A snapshot that this follower is receiving.
 struct SnapshotReceipt: Sendable {
     let leader: NodeID
     let term: Term

@@ -34,7 +34,6 @@ package struct Corruption: Hashable, Sendable {
         /// A batch fails its checksums although a later batch exists.
         case batch
         case missingSegment
-        /// The files have different identities.
         case mixedIdentities
         /// A batch passes its checksums but does not continue the log before it.
         case discontinuity

@@ -18,14 +18,12 @@ package final class WriteAheadLog {
         package init() {}
     }
 
-    /// What to do if the directory has no log.
     package enum IfMissing: Sendable {
         case create
         /// Throw `LogError.missing`.
         case refuse
     }
 
-    /// What to do when acknowledged entries are damaged.
     package enum IfDamaged: Sendable {
         /// Throw `LogError.corrupt`.
         case refuse
@@ -50,9 +48,8 @@ package final class WriteAheadLog {
     /// The position before the first entry.
     package var start: LogPosition { terms.start }
     package var segmentCount: Int { files.count }
-    /// Without allocated but unused space.
+    /// Excludes allocated but unused space.
     package var sizeBytes: Int { files.usedBytes }
-    /// Whether `sync` has something to write.
     package var hasPending: Bool { hardStateIsPending || !pendingEntries.isEmpty || !pendingRepairs.isEmpty }
     /// Not repaired yet. In ascending order.
     package var damagedEntries: [DamagedEntry] { damaged.values.sorted { $0.index < $1.index } }

@@ -14,7 +14,7 @@ final class TransactionalMemory: @unchecked Sendable {
     private let validates: Bool
 
     /// - Parameter validates: whether a commit fails if another one has changed what the transaction read. Tests turn
-    ///   this off to show that updates are lost then.
+    ///   this off to show that updates are lost without it.
     init(validates: Bool = true) { self.validates = validates }
 
     /// Runs `body`, again after each conflict, until its changes are committed. If it throws, nothing changes.

@@ -1,8 +1,8 @@
 /// State that runs the functions sent to it, one at a time, in the order each sender sent them (Clojure's agents).
 ///
 /// **An action that throws changes nothing.** The state stays as it was, and what the action sent to agents is
-/// discarded. Such sends are held until the action succeeds. Not held are messages to closed actors, and sends in the
-/// `started` hook of an actor that the action spawns. `AgentErrorMode` decides what happens after a throw.
+/// discarded. Such sends are held until the action succeeds. Messages to closed actors are not held, nor are sends from
+/// the `started` hook of an actor that the action spawns. `AgentErrorMode` decides what happens after a throw.
 ///
 /// An agent is an actor: a child of its system's root, or of the actor that made it. It lives until `stop`.
 public struct Agent<State: Sendable>: Sendable {
@@ -11,7 +11,7 @@ public struct Agent<State: Sendable>: Sendable {
     private let shared: AgentShared<State>
     private let system: ActorSystem
 
-    /// Makes an agent below the root of `system`. If the system has been shut down, the agent has ended.
+    /// Makes an agent under the root of `system`, or one that has already ended if the system is shut down.
     @inlinable
     public init(_ state: State, in system: ActorSystem, onError mode: AgentErrorMode<State> = .fail) {
         self.init(state, in: system, onError: mode, AgentLoop())
@@ -29,11 +29,11 @@ public struct Agent<State: Sendable>: Sendable {
     /// Makes an agent with a name, or one that its supervisor restarts.
     ///
     /// - Parameters:
-    ///   - state: the first state.
+    ///   - state: the initial state.
     ///   - system: the agent is a child of its root.
     ///   - name: unique among the root's children.
     ///   - options: if the restart type is not `temporary`, an action that throws in mode `fail` fails the actor. Its
-    ///     supervisor restarts it with `state`, and it keeps the actions that wait.
+    ///     supervisor restarts it with `state`, and it keeps its queued actions.
     ///   - mode: what happens after an action that throws.
     /// - Throws: `SpawnError`.
     @inlinable
@@ -73,7 +73,7 @@ public struct Agent<State: Sendable>: Sendable {
 }
 
 extension Context {
-    /// Makes an agent as a child of this actor. The parameters are those of `Agent.init`.
+    /// Makes an agent as a child of this actor, with the same parameters as `Agent.init`.
     /// - Throws: `SpawnError`.
     @inlinable
     public func spawnAgent<State: Sendable>(
@@ -105,7 +105,7 @@ extension Context {
 // MARK: - Sending code
 
 extension Agent {
-    /// Runs `action` on the state, on one of the system's workers. It must not block.
+    /// Runs `action`, which must not block, on the state, using one of the system's workers.
     @inlinable
     public func send(_ action: @escaping @Sendable (inout State) -> Void) { submit(.run(action)) }
 
@@ -114,7 +114,7 @@ extension Agent {
     /// The old state is kept until the action succeeds, so the first change copies the storage of a large array.
     public func send(_ action: @escaping @Sendable (inout State) throws -> Void) { submit(.attempt(action)) }
 
-    /// Like `send`, but runs `action` on a thread that may block. Later actions wait for it.
+    /// Like `send`, but runs `action` on a thread that may block, while later actions wait.
     public func sendBlocking(_ action: @escaping @Sendable (inout State) throws -> Void) { submit(.block(action)) }
 
     @inlinable
@@ -146,7 +146,7 @@ extension Agent {
 // MARK: - Observing
 
 extension Agent {
-    /// The state after a recent batch, never in the middle of an action. Does not wait.
+    /// The state after a recent batch, read without waiting and never in the middle of an action.
     ///
     /// A batch ends when no more actions wait, or after 0.5 ms and the current action. After `settled` or `get`
     /// returns, the snapshot contains everything they waited for.
@@ -160,8 +160,9 @@ extension Agent {
         return try await ref.ask(timeout: timeout) { .get($0) }.get()
     }
 
-    /// Waits until everything that this sender has sent so far has run. Returns false if the agent has failed or ended,
-    /// or if the task is cancelled.
+    /// Waits until everything that this sender has sent so far has run.
+    ///
+    /// Returns false if the agent has failed or ended, or if the task is cancelled.
     @discardableResult
     public func settled() async -> Bool {
         guard let ref else { return false }
@@ -189,7 +190,7 @@ extension Agent {
         try await ref.ask { .restart(state, discardingHeld: discardingHeld, $0) }.get()
     }
 
-    /// Ends the agent. It is not restarted, and actions that have not run become dead letters.
+    /// Stops the agent permanently, turning actions that have not run into dead letters.
     public func stop() { ref?.cell.orderEnd(isFinal: true) }
 
     /// Waits until the agent has ended and returns the reason.

@@ -8,7 +8,6 @@ enum AgentAction<State: Sendable>: Sendable {
     case restart(State, discardingHeld: Bool, Reply<Result<Void, AgentError>>)
     /// The blocking action with this number has ended.
     case returned(Result<State, any Error>, turn: Int)
-    /// The actor that runs blocking actions has ended.
     case runnerEnded(ExitReason)
     /// Run more of the held actions.
     case resume

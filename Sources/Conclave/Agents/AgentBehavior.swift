@@ -34,7 +34,7 @@ struct AgentBehavior<State: Sendable>: Behavior {
     /// Whether `condition` is ready and nothing is held.
     @usableFromInline var isOpen: Bool
 
-    /// Held actions that run before other messages have their turn.
+    /// How many held actions run before yielding to other messages.
     private static var resumedPerTurn: Int { 64 }
 
     init(
@@ -54,7 +54,7 @@ struct AgentBehavior<State: Sendable>: Behavior {
 
     @usableFromInline
     static func runBatch(_ runnable: RunnableCell) -> BatchEnd {
-        // Without these there may be no behaviour. A new incarnation needs attention before it has one.
+        // Otherwise the behaviour may not exist yet: a new incarnation needs attention first.
         guard runnable.header.pointee.isReceiving, !runnable.header.pointee.needsAttention else {
             return .needsAttention
         }

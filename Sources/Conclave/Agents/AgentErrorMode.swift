@@ -1,7 +1,8 @@
 /// What an agent does after an action that throws.
 public enum AgentErrorMode<State: Sendable>: Sendable {
-    /// It fails: no more actions run until `restart` is called. If its restart type is not `temporary`, the actor fails
-    /// instead, and its supervisor restarts it with its first state.
+    /// The agent runs no more actions until `restart` is called.
+    ///
+    /// Unless its restart type is `temporary`, the actor fails instead and is restarted with its initial state.
     case fail
     /// Calls the handler, which may repair the state, and continues with the next action.
     case `continue`(@Sendable (any Error, inout State) -> Void)
@@ -13,12 +14,12 @@ public enum AgentError: Error {
     case failed(any Error)
     /// The agent has not failed, so it cannot be restarted.
     case notFailed
-    /// The actor that runs blocking actions ended during one.
+    /// The actor that runs blocking actions ended while running one.
     case runnerEnded(ExitReason)
 }
 
 extension AgentError: CustomStringConvertible {
-    /// For people to read.
+    /// A human-readable description.
     public var description: String {
         switch self {
         case .failed(let error): "the agent has failed: \(error)"

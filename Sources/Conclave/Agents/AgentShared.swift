@@ -32,7 +32,7 @@ final class AgentShared<State: Sendable>: @unchecked Sendable {
     }
 }
 
-/// Makes dead letters of the held actions when an agent ends, since they are in no mailbox.
+/// Turns held actions into dead letters when an agent ends, since they are not in its mailbox.
 private final class HeldActionsWatch<State: Sendable>: Watch, @unchecked Sendable {
     // SAFETY: constant.
     private let shared: AgentShared<State>

@@ -3,14 +3,14 @@ extension ActorRef {
     ///
     /// The task may lend its thread to an idle actor that has answered quickly before: see <doc:FromSwiftActors>. Until
     /// the handler returns, the task notices neither timeout nor cancellation, and the handler sees the task's
-    /// task-local values, its priority and in `Task.isCancelled` whether the task is cancelled.
+    /// task-local values, priority and `Task.isCancelled`.
     ///
     /// - Parameters:
     ///   - timeout: how long to wait.
     ///   - request: makes the message with the token that the actor replies through.
     /// - Throws: what the actor replied with `reply(throwing:)`; `AskError`; `CancellationError` if the task is
-    ///   cancelled. After `timeout`, `restarted` or a cancellation the outcome is unknown: the actor may or may not have
-    ///   handled the request, or may still do so.
+    ///   cancelled. After `timeout`, `restarted` or a cancellation the outcome is unknown: the actor may have handled
+    ///   the request, or may still do so.
     @inlinable
     nonisolated(nonsending) public func ask<Value>(
         timeout: Duration = .seconds(5),
@@ -28,9 +28,9 @@ extension ActorRef {
 }
 
 extension Context {
-    /// Sends a request to another actor. The reply, or the error, comes back as a message made by `message`.
+    /// Sends a request to another actor and receives the reply or error as a message.
     ///
-    /// Never blocks: this actor continues with its mailbox. The reply keeps its order with other messages from
+    /// Never blocks: this actor continues with its mailbox. The reply arrives in order with other messages from
     /// `target`. Only the incarnation that asked receives it.
     ///
     /// - Parameters:
@@ -58,7 +58,7 @@ extension Context {
         return PendingAsk(promise: promise)
     }
 
-    /// Stops waiting: no message is received, even if it is on its way. The other actor may still handle the request.
+    /// Cancels an ask and discards its reply, even one on its way, though the target may still handle the request.
     public func cancel(_ ask: PendingAsk) { ask.promise.withdraw() }
 }
 

@@ -1,16 +1,16 @@
 /// Why an ask failed.
 public enum AskError: Error, Sendable {
-    /// No reply came in time. The actor may still handle the request.
+    /// No reply came in time, though the actor may still handle the request.
     case timeout
     /// The actor had stopped before it received the request.
     case noProcess
     /// The actor ended without a reply, or had already failed or been killed.
     case stopped(ExitReason)
-    /// The actor's incarnation ended for this reason before it replied. The next one does not have the request.
+    /// The incarnation ended before it replied, and the next one does not receive the request.
     case restarted(after: ExitReason)
     /// The actor dropped the reply token.
     case unanswered
-    /// An actor asked itself. It could not reply while it waits.
+    /// An actor asked itself, which would deadlock.
     case selfCall
     /// The actor's bounded mailbox was full.
     case mailboxFull
@@ -22,8 +22,7 @@ public enum AskError: Error, Sendable {
 
     static func restarted(by reason: ExitReason) -> AskError { .restarted(after: firstCause(of: reason)) }
 
-    /// If an actor failed because its own ask failed, the reason for that. Otherwise an error that passes through a
-    /// chain of actors would grow with each of them.
+    /// Unwraps a failure caused by another failed ask, so that errors do not grow along a chain of actors.
     private static func firstCause(of reason: ExitReason) -> ExitReason {
         guard case .failed(let error) = reason, let failure = error as? AskError else { return reason }
         return switch failure {
@@ -34,7 +33,7 @@ public enum AskError: Error, Sendable {
 }
 
 extension AskError: CustomStringConvertible {
-    /// For people to read.
+    /// A human-readable description.
     public var description: String {
         switch self {
         case .timeout: "the actor did not reply in time"

@@ -29,7 +29,7 @@ class AskPromise: TimerEntry, @unchecked Sendable {
 
     /// Delivers the outcome. Called once.
     ///
-    /// - Parameter isAwaited: a task is suspended until the outcome is there.
+    /// - Parameter isAwaited: a task is suspended until the outcome is available.
     func conclude(_ outcome: AskOutcome, isAwaited: Bool) { fatalError("AskPromise.conclude is abstract") }
 
     override func fire() { fail(.timeout) }
@@ -37,7 +37,7 @@ class AskPromise: TimerEntry, @unchecked Sendable {
     @usableFromInline
     final var isPending: Bool { phase.load(ordering: .relaxed) < Phase.settled }
 
-    /// Returns false if the ask was already settled. The caller keeps the node and its value then.
+    /// Returns false if the ask was already settled. The caller then keeps the node and its value.
     @usableFromInline
     final func succeed(_ value: NodePointer) -> Bool {
         settle(with: .value(value))
@@ -69,7 +69,7 @@ class AskPromise: TimerEntry, @unchecked Sendable {
     @usableFromInline
     final func noteLateReply() { asked.owningSystem._withUnsafeGuaranteedRef { $0.noteLateReply() } }
 
-    /// Settles the ask and returns whether a task is suspended. Nil: it was already settled.
+    /// Settles the ask and returns whether a task is suspended, or nil if it was already settled.
     final func settle() -> Bool? {
         var before = phase.load(ordering: .relaxed)
         while before < Phase.settled {

@@ -1,6 +1,6 @@
 internal import Synchronization
 
-/// What asks have shown about an actor: whether it is quick enough for the threads of Swift's tasks.
+/// Tracks whether an actor answers quickly enough to borrow a task's thread.
 ///
 /// A task that lends its thread can notice neither timeout nor cancellation, and Swift has only one such thread for
 /// each processor. So an actor must first answer some asks quickly on its own system's threads.
@@ -13,10 +13,9 @@ struct AskRecord: Equatable, AtomicRepresentable {
 
     /// Quick answers before the first loan.
     static var trial: UInt8 { 8 }
-    /// Quick loans that make up for one slow loan. The thread was probably preempted then: on a busy machine this
-    /// happens once in some hundred loans.
+    /// Quick loans needed to offset a slow one. A busy machine preempts one in every few hundred loans.
     static var amends: UInt8 { 100 }
-    /// Nanoseconds. The kernel rarely preempts a thread for longer, so a longer loan is never made up for.
+    /// Nanoseconds. The kernel rarely preempts a thread for longer, so a longer loan disqualifies the actor.
     static var longestPreemption: UInt64 { 20_000_000 }
     private static var best: UInt8 { new.score + trial + amends }
 
@@ -35,7 +34,7 @@ struct AskRecord: Equatable, AtomicRepresentable {
         score = score == Self.best && nanoseconds <= Self.longestPreemption ? score - Self.amends : 0
     }
 
-    /// Nanoseconds. An actor's batch on a worker may take as long.
+    /// The longest quick answer in nanoseconds, the same as a batch's time limit.
     static var limit: UInt64 { BatchLimit.nanoseconds }
 
     static func encodeAtomicRepresentation(_ value: consuming AskRecord) -> UInt8.AtomicRepresentation {

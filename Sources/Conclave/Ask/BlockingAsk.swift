@@ -1,7 +1,7 @@
 internal import Dispatch
 
 extension ActorRef {
-    /// Like `ask`, for threads that run neither actors nor tasks. Blocks the calling thread.
+    /// Like `ask`, but blocks the calling thread, which must not be running an actor or a task.
     ///
     /// - Precondition: no actor runs on the calling thread. Actors use `Context.ask`.
     /// - Throws: what the actor replied with `reply(throwing:)`, or `AskError`.
@@ -19,7 +19,6 @@ extension ActorRef {
     }
 }
 
-/// A thread's ask.
 private final class BlockingAsk: AskPromise, @unchecked Sendable {
     // SAFETY: the thread that settles the ask writes `outcome` before it signals, and the asker reads it after that.
     // `request` is set before the request is sent.

@@ -1,18 +1,18 @@
 internal import Synchronization
 
 extension ThreadState {
-    /// How often in a row a task may lend its thread. Without a limit it might never be suspended.
+    /// The maximum number of consecutive loans by one task. Without a limit it might never suspend.
     static var lendings: Int { 64 }
 }
 
 extension UnsafeMutablePointer where Pointee == ThreadState {
-    /// Notes that the task has lent the thread. All its lendings together may take about as long as one batch.
+    /// Records a loan. A task's loans may add up to about the length of one batch.
     ///
-    /// - Parameter left: lendings that were left, including this one.
+    /// - Parameter left: the remaining loans, including this one.
     fileprivate func noteLending(_ left: Int) {
         pointee.lendingsLeft = left - 1
         let lent = ThreadState.lendings - left + 1
-        // Reads the clock at 2, 4, 8 and so on lendings, as in a batch.
+        // Reads the clock after 2, 4, 8, … loans, as a batch does.
         guard lent > 1, lent & (lent - 1) == 0 else { return }
         let now = MonotonicClock.now
         if pointee.lentSince == 0 { pointee.lentSince = now }
@@ -21,11 +21,10 @@ extension UnsafeMutablePointer where Pointee == ThreadState {
 }
 
 extension ActorCell {
-    /// Whether the calling task may run this actor on its thread: a worker of this actor's scheduler, or a thread of
-    /// Swift's global executor.
+    /// Whether the calling task may run this actor here, on one of its workers or on Swift's global executor.
     ///
     /// False if the worker's next-slot is in use, because no other worker takes from it. False with trap isolation,
-    /// because a trap would take the task with its thread.
+    /// because a trap would lose the task along with its thread.
     @usableFromInline @inline(never)
     var canBorrowThread: Bool {
         let thread = ThreadState.current

@@ -1,4 +1,4 @@
-/// A single-use token to reply with. It travels inside a message and may be kept and called later.
+/// A single-use reply token that travels inside a message and may be stored and called later.
 ///
 /// The first call wins. Later calls, and calls after the asker stopped waiting, are discarded and counted in
 /// `ActorSystem.lateReplyCount`.
@@ -10,7 +10,7 @@ public struct Reply<Value>: Sendable {
 
     @inlinable init(_ promise: AskPromise) { token = ReplyToken(promise) }
 
-    /// Replies. The value moves to the asker.
+    /// Replies by moving the value to the asker.
     @inlinable
     public func callAsFunction(_ value: consuming sending Value) {
         guard token.promise.isPending, ThreadState.sender != nil || !ThreadState.current.isDiscarding else {
@@ -36,7 +36,7 @@ public struct Reply<Value>: Sendable {
         }
     }
 
-    /// Whether the asker still waits: false after a reply, a timeout or a cancellation.
+    /// Whether the asker is still waiting: false after a reply, a timeout or a cancellation.
     public var isAwaited: Bool { token.promise.isPending }
 }
 

@@ -7,9 +7,9 @@ internal import Synchronization
 private enum TaskThreads {
     private static let lent = Atomic<Int>(0)
 
-    /// Returns false if `limit` threads are lent and none comes back within the time of a short handler.
+    /// Returns false if `limit` threads are still on loan after a brief spin.
     static func take(limit: Int) -> Bool {
-        // Relaxed: a limit, which orders nothing.
+        // Relaxed: no other data depends on the count.
         for _ in 0..<BatchLimit.linkSpins {
             if lent.wrappingAdd(1, ordering: .relaxed).newValue <= limit { return true }
             giveBack()
@@ -38,9 +38,9 @@ struct LoanSeries {
     /// Whether the next task that asks must be suspended. True once the series is as long as a batch.
     var isOver: Bool { end &- start > BatchLimit.nanoseconds }
 
-    /// Returns the series with another loan. It begins anew if more than a batch's time has passed since the last loan.
+    /// Adds a loan, or starts a new series if the gap since the last one is longer than a batch.
     ///
-    /// Not a mutating function, because the thread sanitizer would take a call for a change of the whole thread state.
+    /// Not a mutating function, because the thread sanitizer would treat a call as a write to the whole thread state.
     func adding(from start: UInt64, to end: UInt64) -> LoanSeries {
         LoanSeries(start: start &- self.end > BatchLimit.nanoseconds ? start : self.start, end: end)
     }
@@ -89,7 +89,7 @@ extension ActorCell {
         change { if isQuick { $0.noteQuickAnswer() } else { $0.noteSlowLoan(end &- start) } }
     }
 
-    /// Keeps this actor from the threads of tasks, because its handlers block or hang.
+    /// Stops this actor from borrowing task threads, because its handlers block or hang.
     func refuseTaskThreads() { askRecord.store(.refused, ordering: .relaxed) }
 
     private func change(_ body: (inout AskRecord) -> Void) {
@@ -119,7 +119,7 @@ extension RunnableCell {
         thread.pointee.current = nil
         if end == .idle { return }
         thread.leave()
-        // The code may have been abandoned. It is over now.
+        // Any abandoned code has returned by now.
         thread.restoreDelivery()
         if end == .needsAttention || !header.becomeIdleIfEmpty(thread) { header.schedule(thread) }
     }

@@ -19,7 +19,7 @@ struct WaitingRequest {
 }
 
 extension ActorCell {
-    /// Nil unless asks of this actor wait for room.
+    /// Nil unless the overflow policy is `suspendSender`.
     func makeWaitingRequest() -> WaitingRequest? {
         guard let lane, lane.overflow == .suspendSender else { return nil }
         return WaitingRequest(self, lane)

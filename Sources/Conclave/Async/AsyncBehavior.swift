@@ -11,10 +11,10 @@ public protocol AsyncBehavior: ActorBehavior, SendableMetatype {
     /// The messages that this actor takes.
     associatedtype Message
 
-    /// Handles one message. The next one waits until this returns. Throwing fails the actor with `ExitReason.failed`.
+    /// Handles one message before the next is received, failing the actor with `ExitReason.failed` if it throws.
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) async throws
 
-    /// Runs when the mailbox is empty or the batch limit is reached. Flush here what several messages have gathered.
+    /// Runs when the mailbox is empty or the batch limit is reached, so that the actor can flush buffered work.
     mutating func batchEnded(_ context: borrowing Context<Message>) async throws
 }
 

@@ -65,7 +65,7 @@ extension AsyncBehavior {
         let header = runnable.header
         let behavior = header.behavior(Self.self)
         var received = 0
-        // The time of the first message is known, so the clock is read after it.
+        // Timing starts before the first message, so the first check can follow it.
         var nextClockCheck = 1
         loop: while true {
             do {
@@ -96,7 +96,7 @@ extension AsyncBehavior {
         let thread = ThreadState.current
         thread.leaveCode()
         while true {
-            // Abandoned code finds another phase.
+            // Abandoned code also exits here.
             if header.pointee.needsAttention || !header.pointee.isReceiving { return .finish }
             // Relaxed: a hint, as in `Behavior.runBatch`.
             if header.pointee.systemLane.load(ordering: .relaxed) != 0 { return .finish }
@@ -120,8 +120,7 @@ extension AsyncBehavior {
         }
     }
 
-    /// Whether the batch is over after `received` messages. Time counts from the task's last suspension, because a task
-    /// that awaits holds no worker.
+    /// Measures time from when the task last resumed, because a suspended task holds no worker.
     @inlinable
     static func isBatchOver(_ received: Int, _ nextClockCheck: inout Int, _ thread: ThreadPointer) -> Bool {
         if received >= BatchLimit.messages { return true }

@@ -1,9 +1,6 @@
-// An actor as a parent. Performs what its supervision decides.
-
 internal import Synchronization
 
 extension ActorCell {
-    /// The child table, created at first use.
     var children: ChildTable {
         let relations = require()
         if let children = relations.children { return children }
@@ -14,7 +11,6 @@ extension ActorCell {
         return made
     }
 
-    /// Adds a child to the table. Returns the error if that fails.
     func add(_ child: ActorCell) -> SpawnError? {
         let table = childTable ?? Unmanaged.passUnretained(children)
         return table._withUnsafeGuaranteedRef { table in
@@ -30,8 +26,7 @@ extension ActorCell {
     /// Rejects options that could never have an effect.
     func checkSignificant(_ options: SpawnOptions) throws(SpawnError) {
         if options.restart == .permanent { throw .significantAndPermanent }
-        // The root of a system never shuts down automatically. Any thread may ask it, so its supervision must not be
-        // read here.
+        // The root never shuts down automatically. Any thread may spawn under it, so don't read its supervision.
         guard parent != nil, children.supervision.rules.autoShutdown != .never else {
             throw .significantWithoutAutoShutdown
         }
@@ -39,13 +34,12 @@ extension ActorCell {
 
     /// Removes a child after its last drain. Called by the child.
     func childIsGone(_ child: ActorCell, byItself: Bool) {
-        // The child, or the actor that is ordering it to end, keeps this parent alive. The parent keeps the table
-        // alive.
+        // The child, or the actor that is ending it, keeps this parent alive, and therefore the table.
         let isReported = childTable?._withUnsafeGuaranteedRef { $0.remove(child, byItself: byItself) }
         if isReported == true || child.isSignificant { header.post(.childGone(child, byItself: byItself)) }
     }
 
-    /// A group restart starts this actor again even if it ended by itself and normally.
+    /// Whether a group restart includes this actor even after it has exited normally.
     private var isStartedWithItsGroup: Bool { restart == .transient || (restart == .permanent && life.isIgnored) }
 
     /// What a group restart needs to start this actor again.
@@ -80,7 +74,6 @@ extension ActorCell {
         )
     }
 
-    /// Makes this actor's name available to its siblings, if it has one.
     func releaseName() {
         guard ownsName else { return }  // only ever set before the start
         parent?.relations?.children?.releaseName(of: self)
@@ -92,8 +85,7 @@ extension ActorCell {
 
     // MARK: Supervision
 
-    /// Passes an event of a child to the supervision and performs the actions that it decides. Ignored if this actor is
-    /// ending, because it then stops all children anyway.
+    /// Passes a child's event to the supervision. Ignored while this actor is ending: all children stop anyway.
     func supervise(
         _ child: ActorCell?,
         _ event: (inout SupervisionState, UInt64, () -> [SupervisionState.Child]) -> SupervisionState.Action?
@@ -128,8 +120,7 @@ extension ActorCell {
             if let failed = find(number, child) {
                 system.counters.restartLimitsExceeded.add(1, ordering: .relaxed)
                 system.publishAndPrint(.restartIntensityExceeded(path: path, child: failed.path))
-                // The root of a system has no supervisor. Its exit reason goes to the callers that wait for the
-                // system's end.
+                // The root has no supervisor, so the reason goes to callers that await the system's termination.
                 if parent == nil {
                     reason = .failed(SupervisionError.restartIntensityExceeded(child: failed.path))
                 }
@@ -141,8 +132,7 @@ extension ActorCell {
         return nil
     }
 
-    /// The live child with that number. If children are restarted one by one, a decision is always about the child of
-    /// the event.
+    /// The live child with that number. With `oneForOne`, it is always the child that caused the event.
     private func find(_ number: ChildNumber, _ child: ActorCell?) -> ActorCell? {
         if let child, child.number == number { return child }
         return relations?.children?.member(number)

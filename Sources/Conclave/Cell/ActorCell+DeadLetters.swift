@@ -1,10 +1,7 @@
-// Messages that no handler receives.
-
 internal import Synchronization
 
 extension ActorCell {
-    /// Discards all messages before the next incarnation. Signals stay, because each one checks whether it is still
-    /// expected.
+    /// Discards all messages before a restart. Signals stay: each checks whether it is still expected.
     func discardMessages() {
         let thread = ThreadState.current
         thread.withAskFailure(.restarted(by: life.endReason ?? .shutdown)) {
@@ -48,8 +45,7 @@ extension ActorCell {
         return true
     }
 
-    /// Whether the sender must make a dead letter itself: the actor has ended, and another thread is draining the
-    /// mailbox.
+    /// Whether the sender must make the dead letter: the actor has ended and another thread is draining it.
     func mustSenderDiscard(_ thread: ThreadPointer) -> Bool {
         // Acquiring: see `terminate`. Relaxed: if the mailbox becomes idle just now, either thread may make the dead
         // letter. Messages from subscribers to dead letters go into the mailbox, because a dead letter made now would
@@ -63,8 +59,7 @@ extension ActorCell {
     /// - Parameters:
     ///   - sender: the actor that sent the first message, if known.
     ///   - limit: the maximum number of dead letters to make.
-    /// - Returns: false if there is more to drain. The caller then keeps the scheduling right, and other actors may go
-    ///   first.
+    /// - Returns: false if there is more to drain. The caller then keeps the scheduling right and may yield.
     @discardableResult
     func drainTerminated(sender: CellPointer?, atMost limit: Int = .max) -> Bool {
         let thread = ThreadState.current

@@ -1,11 +1,10 @@
-// Handler or hook code that does not return: it trapped, or it runs longer than the actor may take to end.
+// Handlers and hooks that never return, because they trapped or overran the actor's shutdown timeout.
 
 internal import Dispatch
 internal import Synchronization
 
 extension ActorCell {
-    /// Ends the incarnation after its running code, a handler or a hook, was lost. The caller has the scheduling right
-    /// and gives it up.
+    /// Ends the incarnation after its running handler or hook was lost. Releases the scheduling right.
     ///
     /// - Parameter isFirstStart: the lost code was the actor's first start, so there will be no other incarnation.
     func loseCode(_ reason: ExitReason, isFirstStart: Bool) {
@@ -33,7 +32,7 @@ extension ActorCell {
 
     // MARK: The time limit
 
-    /// Nanoseconds that code may still run after its actor was killed or its time to stop is over.
+    /// How long code may keep running after a kill or after the shutdown timeout.
     static var graceNanoseconds: UInt64 { 100_000_000 }
 
     /// Sets the time by which the actor must end. Code that has not returned `graceNanoseconds` later is abandoned.
@@ -66,8 +65,7 @@ extension ActorCell {
 
     // MARK: Abandoning code
 
-    /// Handles the mail in the system lane. While an item of mail runs code of the actor, which may be abandoned, the
-    /// rest waits in `unreadMail`.
+    /// Handles system mail. While one item runs actor code, which may be abandoned, the rest waits in `unreadMail`.
     func handleMail() {
         let memory = header
         guard memory.hasSystemMail || relations?.unreadMail.isEmpty == false else { return }
@@ -91,8 +89,7 @@ extension ActorCell {
         }
     }
 
-    /// Leaves this actor's memory to the code that runs, or awaits, in it. The actor continues in new memory with the
-    /// same mailbox.
+    /// Moves the actor and its mailbox to new memory, leaving the old memory to the code that still uses it.
     ///
     /// The caller has the scheduling right, or holds the thread that has it: see `ThreadPointer.leaveCode`. The context
     /// of the abandoned code then leads to a separate actor that has ended, so the code can neither change nor send
@@ -134,7 +131,7 @@ extension ActorCell {
         old.pointee.needsAttention = true
         old.pointee.cellReference = .passUnretained(abandoned)
         fresh.pointee.cellReference = .passUnretained(self)
-        // Releasing: a thread that finds the memory finds it complete. Retained until the code is over.
+        // Releasing: other threads see the memory fully initialised. Retained until the code returns.
         fresh.pointee.sharedCellReference.store(.passUnretained(self), ordering: .releasing)
         abandoned.headerAddress.store(old, ordering: .releasing)
         headerAddress.store(fresh, ordering: .releasing)
@@ -164,7 +161,6 @@ extension ActorCell {
         )
     }
 
-    /// The actor whose abandoned code this is.
     @usableFromInline var successor: ActorCell { relations?.successor?.takeUnretainedValue() ?? self }
 
     /// Enough: a thread would have to pause between two instructions while this many handlers are abandoned.
@@ -201,7 +197,7 @@ extension ActorCell {
     }
 }
 
-/// When code of an actor is overdue. Takes half the memory of a full timestamp, because every actor has one.
+/// The time at which an actor's code becomes overdue. Only 32 bits, because every actor has one.
 struct CodeDeadline: Equatable, AtomicRepresentable {
     /// In units of 2²⁴ ns, about 17 ms, modulo 2³². 0 means never.
     private let ticks: UInt32
@@ -213,9 +209,7 @@ struct CodeDeadline: Equatable, AtomicRepresentable {
 
     private init(ticks: UInt32) { self.ticks = ticks }
 
-    /// - Parameters:
-    ///   - wait: nanoseconds from `now`.
-    ///   - now: nanoseconds of the system's clock.
+    /// `wait` and `now` are in nanoseconds, on the system's clock.
     init(in wait: UInt64, at now: UInt64) {
         if wait >= Self.longestWait {
             self = .none
@@ -252,7 +246,7 @@ extension UnsafeMutablePointer where Pointee == CellHeader {
 }
 
 extension StartFrame {
-    /// Ends the start. If no other actor runs on the thread, abandoned code is over too, and the thread may send again.
+    /// Restores delivery if no other actor is running on the thread, since any abandoned code has then returned.
     func noteEnd(_ thread: ThreadPointer) { if outer == nil, running <= ThreadState.job { thread.restoreDelivery() } }
 }
 
@@ -262,13 +256,13 @@ public struct OverdueHandler: Sendable {
     public let actor: String
     /// The type of the actor's messages.
     public let messageType: Any.Type
-    /// Whether the handler was abandoned, and its actor has ended or was restarted. If false, abandoned handlers
-    /// already occupy too many threads, and the actor's parent waits until one of them returns.
+    /// Whether the handler was abandoned, so that its actor could end or restart.
+    ///
+    /// If false, abandoned handlers already occupy too many threads, and the parent waits until one of them returns.
     public let isAbandoned: Bool
 }
 
 extension UInt64 {
-    /// The sum, or `UInt64.max` if it overflows.
     func addingWithoutOverflow(_ other: UInt64) -> UInt64 {
         let (sum, overflow) = addingReportingOverflow(other)
         return overflow ? .max : sum

@@ -1,12 +1,9 @@
-// An actor as the runtime sees it. What every message needs is in `CellHeader`.
-
 internal import Dispatch
 public import Synchronization
 
-/// The reference-counted part of an actor.
+/// The reference-counted part of an actor. The fields that every message needs are in `CellHeader`.
 ///
-/// The parent's child table retains it until the actor has terminated and its last drain is over. Scheduling a live
-/// actor therefore never counts a reference.
+/// The parent's child table retains it until its final drain, so scheduling a live actor needs no reference counting.
 @usableFromInline
 final class ActorCell: @unchecked Sendable {
     // SAFETY: `headerAddress` is atomic and changes only under the scheduling right, which also guards the memory that
@@ -14,28 +11,25 @@ final class ActorCell: @unchecked Sendable {
     // `ownsName`, which the lock of the parent's child table guards.
     //
     // Unchecked: only one thread uses the variables at a time, and no access to one runs other code. Swift's own checks
-    // take a sixth of an actor's whole cost.
+    // account for a sixth of an actor's total cost.
 
     /// The address of the last node in the mailbox, or `idle`.
     ///
     /// One exchange enqueues a message and shows whether the mailbox was idle. A separate count could disagree with the
     /// list, and two threads would run the actor.
     ///
-    /// The first word after the reference count: most senders change that count too, so they need this cache line
-    /// anyway.
+    /// Placed right after the reference count, whose cache line most senders write to anyway.
     @usableFromInline let tail: Atomic<UInt>
     /// Changes when a handler is abandoned, because the abandoned code keeps its memory.
     @usableFromInline let headerAddress: Atomic<CellPointer>
-    /// Holds the waiting messages and signals if the mailbox is bounded. Next to `headerAddress` because senders read
-    /// both.
+    /// The queue of a bounded mailbox. Next to `headerAddress` because senders read both.
     @usableFromInline let lane: BoundedLane?
     /// Messages go straight into the lock-free mailbox. True for a started actor with an unbounded mailbox, unless the
     /// system has an instrument or watches senders.
     @usableFromInline let isPlain = Atomic<Bool>(false)
-    /// Set at termination. Senders then make dead letters themselves, so that the last drain ends even if they keep
-    /// sending.
+    /// Set at termination. Senders then make dead letters themselves, so they cannot prolong the final drain.
     let hasEnded = Atomic<Bool>(false)
-    /// `started` has not returned. For other threads.
+    /// True until `started` returns. Other threads may read it.
     let isStarting: Atomic<Bool>
     let restart: RestartType
     let isSignificant: Bool
@@ -52,14 +46,13 @@ final class ActorCell: @unchecked Sendable {
     @exclusivity(unchecked) var hasBehavior = false
     /// The parent has been notified that it need not wait for this actor any longer.
     @exclusivity(unchecked) private var isGone = false
-    /// Changed by threads that ask. Here, because other places would need padding.
+    /// Updated by asking threads. Declared here to avoid padding.
     let askRecord: Atomic<AskRecord>
-    /// Not retained, because all actors of a system would contend for one reference count. Each actor retains its
-    /// parent, and the root retains the system.
+    /// Not retained, to avoid contention on one count. Each actor retains its parent, and the root the system.
     let owningSystem: Unmanaged<ActorSystem>
     /// Retained; released by `deinit`. Nil for the root of a system.
     @exclusivity(unchecked) private(set) var parentReference: Unmanaged<ActorCell>?
-    /// Makes the behaviour of later incarnations. Nil if there will be no other.
+    /// Makes the behaviour on a restart. Nil if the actor will not restart.
     @exclusivity(unchecked) private(set) var factory: AnyObject?
 
     @exclusivity(unchecked) var previousSibling: Unmanaged<ActorCell>?
@@ -68,14 +61,13 @@ final class ActorCell: @unchecked Sendable {
     @exclusivity(unchecked) var number = ChildNumber(0)
     /// Children, monitors and timers. Nil until the first one is needed.
     @exclusivity(unchecked) var relations: CellRelations?
-    /// The address of the child table in `relations`. For snapshots, and for children that are added or removed on
-    /// other threads, where no reference to the table is counted.
+    /// The address of `relations.children`, so that snapshots and other threads can use it without retaining it.
     let childTableAddress = Atomic<UInt>(0)
     /// The name and the shutdown, if either was given.
     private let particulars: Particulars?
     /// Counts the starts, including failed ones. Answers to the asks of an earlier incarnation are not received.
     @exclusivity(unchecked) private(set) var incarnation: UInt32 = 0
-    /// When code of this actor that still runs is abandoned.
+    /// The time at which any code still running in this actor is abandoned.
     let endDeadline = Atomic(CodeDeadline.none)
 
     init(
@@ -107,8 +99,7 @@ final class ActorCell: @unchecked Sendable {
         let memory = NodePool.allocateMemory(layout.byteCount, alignment: layout.alignment, thread)
         let header = memory.bindMemory(to: CellHeader.self, capacity: 1)
         headerAddress = Atomic(header)
-        // The spawning thread has the scheduling right until the start is over. The mailbox is therefore not idle, but
-        // holds a hollow node.
+        // A hollow node keeps the mailbox from being idle: the spawner holds the scheduling right during the start.
         let first = NodePool.allocate(0, thread)
         first.pointee.kind = .hollow
         tail = Atomic(first.address)
@@ -166,7 +157,6 @@ final class ActorCell: @unchecked Sendable {
     /// `hasEnded`. Reads only the two fields of `life` that no longer change then.
     var exitReason: ExitReason? { life.phase == .terminated ? life.endReason : nil }
 
-    /// Nil for the root of a system.
     var parent: ActorCell? { parentReference?.takeUnretainedValue() }
 
     var system: ActorSystem { owningSystem.takeUnretainedValue() }
@@ -179,7 +169,6 @@ final class ActorCell: @unchecked Sendable {
         particulars?.shutdown ?? (header.pointee.runtime.isSupervisor ? .infinite : .default)
     }
 
-    /// Returns the relations. Creates them at first use.
     func require() -> CellRelations {
         if let relations { return relations }
         let made = CellRelations()
@@ -216,8 +205,7 @@ final class ActorCell: @unchecked Sendable {
         let running = thread.pointee.running.load(ordering: .relaxed)
         let memory = header
         var frame = StartFrame(header: memory, outer: thread.pointee.starting, running: running)
-        // An agent's action may be spawning this actor. The actor's own messages must not be held back with the
-        // agent's.
+        // If an agent's action is spawning this actor, the actor's sends must not be held with the agent's.
         let held = thread.pointee.heldSends
         thread.pointee.heldSends = nil
         defer { thread.pointee.heldSends = held }
@@ -243,8 +231,7 @@ final class ActorCell: @unchecked Sendable {
             }
             throw error
         }
-        // An actor that stopped itself in `started` ends here. Otherwise it would have to be scheduled to end, and a
-        // parent that stops next would have to order it to.
+        // An actor that stopped itself in `started` ends here, which saves scheduling it and an order from its parent.
         if header.pointee.needsAttention {
             guard attendInPassing() else { return }
             if life.phase == .terminated { return header.schedule(thread) }
@@ -270,8 +257,7 @@ final class ActorCell: @unchecked Sendable {
         }
     }
 
-    /// Notes that the thread runs a hook of this actor. If another actor is spawning this one, the thread runs both,
-    /// and a trap in the hook fails both.
+    /// Marks the start of a hook. If another actor is spawning this one, a trap in the hook fails both.
     private func enterHook(_ thread: ThreadPointer) {
         if let frame = thread.pointee.starting, frame.pointee.header == header {
             thread.pointee.running.store(frame.pointee.running, ordering: .relaxed)
@@ -338,8 +324,7 @@ final class ActorCell: @unchecked Sendable {
         header.pointee.needsAttention = true
     }
 
-    /// Fails the asks whose tokens were dropped. Called when the handler is over, and when it awaits or blocks, which
-    /// may take long.
+    /// Fails asks whose tokens were dropped. Called when the handler returns, and before it awaits or blocks.
     func failDroppedAsks() {
         guard let relations, !relations.droppedAsks.isEmpty else { return }
         let failure: AskError =
@@ -353,11 +338,9 @@ final class ActorCell: @unchecked Sendable {
         for ask in relations.takeDroppedAsks() { ask.fail(failure) }
     }
 
-    /// Handles everything that is not a message. Returns true if the caller still has the scheduling right and must
-    /// schedule the actor again.
+    /// Handles everything but messages. Returns true if the caller keeps the scheduling right and must reschedule.
     ///
-    /// No handler is running, so a token that is dropped in here fails its ask at once. The last reference to this
-    /// actor may be released in here.
+    /// No handler is running, so a dropped token fails its ask at once. May release the last reference to this actor.
     func attend() -> Bool {
         let thread = ThreadState.current
         thread.leave()
@@ -380,7 +363,7 @@ final class ActorCell: @unchecked Sendable {
         case goesOn
         /// The scheduling right has been released.
         case isDone
-        /// The code that ran on this thread was abandoned. The caller has the right only to what is left of that code.
+        /// This thread's code was abandoned. The caller's scheduling right now covers only the abandoned memory.
         case isAbandoned
     }
 
@@ -394,7 +377,7 @@ final class ActorCell: @unchecked Sendable {
             switch life.phase {
             case .starting: preconditionFailure("\(path) was scheduled before its start was over")
             case .running:
-                // A handler that awaits continues with system mail. Even if that has arrived, other actors go first.
+                // System mail resumes a suspended handler. Yield to other actors even if it has already arrived.
                 return memory.pointee.isAwaiting && memory.park() ? .isDone : .goesOn
             case .ending:
                 let isAlone = isLastChildGone  // also stops children while a handler awaits
@@ -410,7 +393,7 @@ final class ActorCell: @unchecked Sendable {
                 if memory.park() { return .isDone }
             case .terminated:
                 // Read and set before the drain, which releases the scheduling right. After it, another thread may
-                // already be handling a late order of the parent.
+                // already be handling a late order from the parent.
                 let (wasGone, byItself) = (isGone, !life.isFinal)
                 isGone = true
                 guard drainTerminated(sender: nil, atMost: BatchLimit.messages) else {
@@ -549,7 +532,7 @@ final class ActorCell: @unchecked Sendable {
         header.post(.end(order))
     }
 
-    /// Whether no child is left. Stops the next child if the last one that was told to stop is gone.
+    /// Whether all children are gone. Stops the next child once the previous one has ended.
     private var isLastChildGone: Bool {
         guard let children = relations?.children else { return true }
         guard let last = children.last else {
@@ -599,7 +582,6 @@ final class ActorCell: @unchecked Sendable {
         }
     }
 
-    /// When the next incarnation may start.
     private func endOfBackoff() -> UInt64 {
         guard let backoff = relations?.backoff else { return 0 }
         let now = system.timers.now

@@ -3,19 +3,17 @@
 public import ConclavePlatform
 public import Synchronization
 
-/// What the runtime calls on a behaviour. `Behavior` and `AsyncBehavior` implement all of it; do not implement it
-/// yourself.
+/// The runtime's entry points into a behaviour, which `Behavior` and `AsyncBehavior` implement for you.
 ///
-/// The requirements are static and have inlinable default implementations, so that the compiler specialises them for
-/// each conforming type. A method of a generic class, called through its vtable, is not specialised and is several
-/// times slower.
+/// Do not implement them yourself. They are static and have inlinable default implementations, so that the compiler
+/// specialises them for each conforming type. A method of a generic class, called through its vtable, is not
+/// specialised and is several times slower.
 public protocol BehaviorRuntime {
-    /// Receives messages until the mailbox is empty, the batch limit is reached or something other than a message needs
-    /// attention.
+    /// Receives messages until the mailbox is empty, the batch limit is reached or the actor needs attention.
     static func runBatch(_ runnable: RunnableCell) -> BatchEnd
     /// Like `runBatch`, but reports each message to the system's instrument.
     static func runInstrumentedBatch(_ runnable: RunnableCell) -> BatchEnd
-    /// Makes the behaviour and calls `started`. If either throws, throws the same error and leaves no behaviour behind.
+    /// Makes the behaviour and calls `started`, leaving no behaviour behind if either throws.
     static func startBehavior(_ runnable: RunnableCell) throws
     /// Calls `stopping`, unless `reason` is `killed`, and destroys the behaviour.
     static func endBehavior(_ runnable: RunnableCell, _ reason: ExitReason)
@@ -25,28 +23,25 @@ public protocol BehaviorRuntime {
     static var messageType: Any.Type { get }
     /// The behaviour's size and alignment in bytes.
     static var behaviorLayout: (size: Int, alignment: Int) { get }
-    /// Whether the actor only supervises children. By default, its parent then waits for it to stop without a time
-    /// limit.
+    /// Whether the actor only supervises children, and so has no shutdown timeout by default.
     static var isSupervisor: Bool { get }
 }
 
-/// Why a batch ended. This decides what happens to the scheduling right.
+/// Why a batch ended, which determines what happens to the scheduling right.
 public enum BatchEnd: Sendable {
-    /// The mailbox was empty and is idle now. Another thread may already run the actor, so its memory must not be
-    /// touched.
+    /// The mailbox is idle, so another thread may be running the actor and its memory must not be touched.
     case idle
     /// There is more to do, but other actors may go first.
     case yielded
-    /// A failure, a stop or system mail. See `ActorCell.attend`.
+    /// The runtime must handle a failure, a stop or system mail.
     case needsAttention
 }
 
 /// The progress of a batch. All methods are inlined into the mailbox loop, which keeps the fields in registers.
 @usableFromInline
 struct Batch {
-    /// The first node in the mailbox.
     @usableFromInline var node: NodePointer
-    /// Received messages, without signals, that the idle timer has not been notified of.
+    /// Messages, excluding signals, not yet reported to the idle timer.
     @usableFromInline var messages = 0
     /// Whether `batchEnded` was called after the last message.
     @usableFromInline var isFlushed: Bool
@@ -70,7 +65,7 @@ struct Batch {
         node = NodePointer.at(next)
     }
 
-    /// Stores what other code with the scheduling right needs to continue.
+    /// Saves the position for the next holder of the scheduling right.
     @inlinable @inline(__always)
     mutating func save(to header: CellPointer) {
         header.pointee.head = node
@@ -83,7 +78,7 @@ struct Batch {
         header.pointee.owesBatchEnd = !isFlushed
     }
 
-    /// Counts a message. Returns true if other actors may go first now.
+    /// Counts a message. Returns true if the actor should yield.
     @inlinable @inline(__always)
     mutating func isOver(_ header: CellPointer, _ thread: ThreadPointer) -> Bool {
         received += 1
@@ -220,8 +215,7 @@ extension Behavior {
         thread.leaveCode()
     }
 
-    /// Waits briefly for a sender that has exchanged the tail but not linked its node yet. Returns false if the node is
-    /// still not linked: the sender was probably preempted.
+    /// Spins until a sender that exchanged the tail links its node. Returns false if it seems to be preempted.
     @inlinable @inline(never)
     static func awaitLink(_ node: NodePointer) -> Bool {
         for _ in 0..<BatchLimit.linkSpins {

@@ -1,8 +1,8 @@
-// The part of an actor that every message uses. It is raw memory, so that no reference is counted.
+// The part of an actor that every message uses, kept in raw memory to avoid reference counting.
 
 public import Synchronization
 
-/// An actor's frequently used words. Its behaviour follows in the same allocation.
+/// An actor's frequently used fields. Its behaviour follows in the same allocation.
 ///
 /// **Scheduling right.** At most one party at a time may run the actor: the worker that runs it, the queue that it
 /// waits in, or the sender that found its mailbox idle and is about to schedule it. The right guards everything here
@@ -13,7 +13,7 @@ public import Synchronization
 /// moves with the scheduling right.
 @usableFromInline
 struct CellHeader: ~Copyable {
-    /// Calls the behaviour's specialised code. A metatype, so that the call counts no reference.
+    /// Calls the behaviour's specialised code. A metatype, to avoid reference counting.
     @usableFromInline let runtime: any BehaviorRuntime.Type
     /// The `schedulerID` of the workers that may run this actor next. 0 if it has its own thread or has terminated.
     @usableFromInline let workersID: Atomic<UInt>
@@ -32,7 +32,6 @@ struct CellHeader: ~Copyable {
     @usableFromInline let isTerminated: Atomic<Bool>
     /// The system has an instrument: messages carry a mark, and the mailbox loop reports each one.
     @usableFromInline let isInstrumented: Bool
-    /// Runs on a thread of its own, because its handlers may block.
     @usableFromInline let runsOnOwnThread: Bool
 
     /// Whether `ActorCell.life` is in the phase `running`. A copy for the mailbox loop.
@@ -81,7 +80,7 @@ struct CellHeader: ~Copyable {
 
 @usableFromInline typealias CellPointer = UnsafeMutablePointer<CellHeader>
 
-/// A running actor as the runtime passes it around. Opaque to users.
+/// An opaque handle to a running actor.
 public struct RunnableCell: @unchecked Sendable {
     // SAFETY: the memory is guarded by the scheduling right described at `CellHeader`.
     @usableFromInline let header: CellPointer

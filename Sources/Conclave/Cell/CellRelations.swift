@@ -1,6 +1,3 @@
-// An actor's relations to others: children, monitors and timers. Most actors have none, so they are created at first
-// use.
-
 internal import Dispatch
 
 /// Guarded by the actor's scheduling right, except the child table, which has its own lock.
@@ -13,10 +10,8 @@ final class CellRelations {
     /// Starts the next incarnation of this actor when its backoff is over.
     var restartTimer: TimerEntry?
     var backoff: BackoffHistory?
-    /// Successful restarts so far.
     var restartCount = 0
-    /// The links of the current incarnation, by the actor at the other end. Two actors that linked to each other at the
-    /// same moment have two links.
+    /// This incarnation's links, keyed by the other actor. Two actors that link simultaneously have two.
     var links = OrderedEntries<[Link]>()
     /// Turns exit signals into messages, if this incarnation traps them.
     var exitTrap: AnyExitTrap?
@@ -28,13 +23,11 @@ final class CellRelations {
     var monitoring = WaitingLine<Watch>()
     /// Timers of the current incarnation that will still fire.
     var timers = WaitingLine<AnyMessageTimer>()
-    /// Names reserved in `started`. They can be found once it has returned.
+    /// Names reserved in `started`. They become visible when it returns.
     var reservedNames: [String] = []
-    /// Fires when no message was received for a while.
     var idleTimer: AnyIdleTimer?
-    /// Background work of the current incarnation whose result it has not received.
+    /// This incarnation's background work that has not delivered its result yet.
     var work = WaitingLine<AnyMessageWork>()
-    /// Messages that a handler has put aside.
     var stash: NodeChain?
     /// The stashed messages are to be received again.
     var unstashes = false
@@ -46,7 +39,6 @@ final class CellRelations {
     var system: ActorSystem?
     /// The task that runs an asynchronous handler.
     var handler: Task<Void, Never>?
-    /// The executor of that task.
     var handlerExecutor: HandlerExecutor?
     /// System mail that was taken out of its lane and waits until the running code returns.
     var unreadMail: ArraySlice<SystemMail> = []
@@ -55,7 +47,6 @@ final class CellRelations {
     /// The latest objects that stand for abandoned code of this actor. Another thread may have looked up their memory
     /// just before it was abandoned and be about to use it. That thread keeps this actor alive.
     var abandoned: [ActorCell] = []
-    /// The queue of an actor that has its own thread.
     var ownQueue: DispatchQueue?
 
     func clearTimers(_ service: TimerService) {
@@ -71,10 +62,9 @@ final class CellRelations {
         return dropped
     }
 
-    /// Whether the incarnation expects something else than messages of others.
+    /// Whether timers, background work or stashed messages are pending.
     var isBusy: Bool { !timers.isEmpty || !work.isEmpty || stash != nil }
 
-    /// Ends the timers, background work and monitors of the incarnation.
     func endActivities() {
         idleTimer?.cancel()
         while let timer = timers.popFirst() { timer.cancel() }
@@ -83,7 +73,6 @@ final class CellRelations {
         exitTrap = nil
     }
 
-    /// Adds a watch that is notified when this actor ends.
     func add(_ watch: Watch) {
         watch.placeAtTarget = watch.comesFirst ? listings.join(watch) : watches.join(watch)
     }
@@ -92,16 +81,13 @@ final class CellRelations {
         _ = watch.comesFirst ? listings.leave(watch.placeAtTarget) : watches.leave(watch.placeAtTarget)
     }
 
-    /// Removes this actor's watch on another one.
     func endMonitor(_ watch: Watch) { _ = monitoring.leave(watch.placeAtWatcher) }
 
-    /// Notifies all watches that this actor has ended.
     func deliverDowns(_ reason: ExitReason) {
         while let watch = listings.popFirst() { watch.deliverDown(reason) }
         while let watch = watches.popFirst() { watch.deliverDown(reason) }
     }
 
-    /// Adds a link, one end of which is this actor.
     func add(_ link: Link, of end: ActorCell) {
         let other = ObjectIdentifier(link.other(than: end))
         _ = links.set((links[other] ?? []) + [link], for: other)
@@ -114,7 +100,6 @@ final class CellRelations {
         _ = left.isEmpty ? links.remove(id) : links.set(left, for: id)
     }
 
-    /// Notifies the actors linked to `end` that its incarnation is over.
     func endLinks(of end: ActorCell, _ reason: ExitReason) {
         let ended = links.all
         links = OrderedEntries()

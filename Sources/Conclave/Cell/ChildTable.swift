@@ -1,5 +1,3 @@
-// An actor's children in the order of their start.
-
 /// A linked list of the live children, with their names. It holds the one strong reference to each child.
 ///
 /// It has its own lock, because threads other than the parent's remove children. They also add children to the root.
@@ -7,14 +5,13 @@ final class ChildTable: @unchecked Sendable {
     // SAFETY: `lock` guards everything declared below it, and the children's `sibling` links, `number` and `ownsName`.
     // The parent's scheduling right guards what is declared above it.
 
-    /// Decides what happens when children end.
     var supervision: SupervisionState
     /// The children do not depend on each other, so they all stop at the same time when the parent ends.
     var stopTogether = false
     /// The child that was told to stop last.
     var stoppingChild: ActorCell?
 
-    // Unchecked: the lock excludes overlapping accesses, and Swift's own checks take a tenth of an actor's whole cost.
+    // Unchecked: the lock excludes overlapping accesses, and Swift's own checks add up to a tenth of an actor's cost.
     private let lock = SpinLock()
     @exclusivity(unchecked) private var first: Unmanaged<ActorCell>?
     @exclusivity(unchecked) private var newest: Unmanaged<ActorCell>?
@@ -28,7 +25,6 @@ final class ChildTable: @unchecked Sendable {
 
     init(_ intensity: RestartIntensity) { supervision = SupervisionState(SupervisionRules(intensity: intensity)) }
 
-    /// The youngest child.
     var last: ActorCell? { lock.withLock { newest?.takeUnretainedValue() } }
 
     /// The children, oldest first.
@@ -44,7 +40,6 @@ final class ChildTable: @unchecked Sendable {
         }
     }
 
-    /// The oldest children, at most `limit`.
     func oldest(_ limit: Int) -> [ActorCell] {
         lock.withLock {
             var cells: [ActorCell] = []
@@ -120,8 +115,7 @@ final class ChildTable: @unchecked Sendable {
         group?.moved = entry
     }
 
-    /// Makes the name available again, before any notification of the child's end. Only the first call has an effect,
-    /// because another child may have the name by the time of a second one.
+    /// Frees the name before the child's exit is announced. Repeat calls do nothing: a sibling may have it by then.
     func releaseName(of child: ActorCell) {
         guard let name = child.name else { return }
         lock.lock()
@@ -155,7 +149,7 @@ final class ChildTable: @unchecked Sendable {
 
     /// The caller holds the lock.
     private func unlink(_ child: ActorCell) {
-        // Counts no references to siblings: they may be running on other threads, which would lose the cache line.
+        // Avoids retaining siblings, which would take their cache lines from the threads running them.
         if let previous = child.previousSibling {
             previous._withUnsafeGuaranteedRef { $0.nextSibling = child.nextSibling }
         } else {
@@ -171,7 +165,7 @@ final class ChildTable: @unchecked Sendable {
         group?.forget(child)
     }
 
-    /// Called if the parent restarts its children in groups. It is then notified of every end.
+    /// Enables group restarts. The parent is then notified of every exit.
     func becomeGroup() { lock.withLock { group = GroupIndex() } }
 
     /// Ended children that a group restart starts again, oldest first.
@@ -180,10 +174,8 @@ final class ChildTable: @unchecked Sendable {
     /// Removes and returns an ended child, to start it again. Nil if another child has taken its name.
     func takeEnded(_ number: ChildNumber) -> EndedChild? { lock.withLock { group?.takeEnded(number) } }
 
-    /// Puts back an ended child that could not be started.
     func putBack(_ ended: EndedChild) { lock.withLock { group?.add(ended) } }
 
-    /// Rejects new children from now on.
     func close() {
         var freed = GoneChildren()
         lock.lock()
@@ -206,7 +198,7 @@ final class ChildTable: @unchecked Sendable {
     }
 }
 
-/// Finds the children of a parent that restarts them in groups, without a search of the list. Guarded by its owner.
+/// Looks up children for group restarts without searching the list. Guarded by its owner.
 private struct GroupIndex {
     /// The live children, not retained: the table holds the reference to each.
     var live: [ChildNumber: Unmanaged<ActorCell>] = [:]
@@ -301,7 +293,6 @@ extension ChildTable {
     }
 }
 
-/// What a group restart needs to start a child again that ended normally.
 struct EndedChild: @unchecked Sendable {
     // SAFETY: a value; the factory is `Sendable` whatever it makes.
     var number: ChildNumber

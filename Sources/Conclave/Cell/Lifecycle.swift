@@ -1,44 +1,39 @@
-// The phases of an actor's life, and what each event leads to.
-
-/// Where an actor is in its life, from its first start to its end. A pure value; `ActorCell` does what it says.
+/// The state machine of an actor's life. A pure value: `ActorCell` performs the steps it returns.
 ///
-/// An actor lives through one or more incarnations. When one ends, the actor is suspended until its parent decides, or
-/// it terminates.
+/// When an incarnation ends, the actor either terminates or is suspended until its parent decides whether to restart.
 struct Lifecycle {
     enum Phase {
         /// `started` has not returned.
         case starting
-        /// The actor receives messages.
         case running
-        /// The incarnation is ending: its children stop, or its handler is waited for.
+        /// Waiting for the children to stop or the handler to return.
         case ending
         /// The incarnation has ended. The mailbox is kept until the parent decides whether another follows.
         case suspended
-        /// The end. Messages become dead letters.
+        /// Messages become dead letters.
         case terminated
     }
 
-    /// What an exit signal or an order of the parent leads to.
+    /// The response to an exit signal or an order from the parent.
     enum Step {
         case nothing
-        /// The incarnation begins to end.
         case beginEnding
-        /// It has been ending, and must not wait for its children any longer.
+        /// Already ending: stop waiting for the children.
         case killChildren
-        /// It has been ending, and may take until the time in the order.
+        /// Already ending: apply the order's deadline.
         case limitTime
-        /// No incarnation runs, and none will.
+        /// Suspended, and will not restart.
         case terminate(ExitReason)
-        /// No incarnation runs. The parent decides about the next one.
+        /// Already suspended: confirm the stop to the parent.
         case confirm
     }
 
     /// When the parent restarts the actor. The root of a system has no parent and is temporary.
     let restart: RestartType
     private(set) var phase = Phase.starting
-    /// Why the incarnation, or the actor, ends. Nil while neither does.
+    /// Why the incarnation or actor is ending. Nil until then.
     private(set) var endReason: ExitReason?
-    /// The parent ordered this end, and does not need to decide about it.
+    /// The parent ordered this exit, so it has nothing to decide.
     private(set) var isEndOrdered = false
     /// The incarnation stopped itself in `started`, like a process whose `init` returns `ignore` in OTP.
     private(set) var isIgnored = false
@@ -47,7 +42,7 @@ struct Lifecycle {
 
     init(restart: RestartType) { self.restart = restart }
 
-    /// Whether a handler or an event has ended the incarnation, which still runs.
+    /// Whether an exit was requested but has not begun.
     var mustEnd: Bool { phase == .running && endReason != nil }
 
     /// Whether another incarnation follows one that ends for `reason`.
@@ -72,25 +67,20 @@ struct Lifecycle {
         phase = .running
     }
 
-    /// The incarnation ends after the current handler. A failure replaces a normal end. No effect from abandoned code,
-    /// whose actor has ended.
+    /// Ends the incarnation after the current handler. A failure overrides a normal exit. Ignores abandoned code.
     mutating func requestEnd(_ reason: ExitReason) {
         if phase == .terminated { return }
         if endReason == nil || !reason.isNormal { endReason = reason }
     }
 
-    /// The incarnation ends now.
-    ///
-    /// - Parameters:
-    ///   - reason: nil if a handler has given it.
-    ///   - isFinal: no incarnation follows.
+    /// Pass nil for `reason` to keep the one that a handler set.
     mutating func beginEnding(_ reason: ExitReason? = nil, isFinal: Bool = false) {
         if let reason { endReason = reason }
         if isFinal { self.isFinal = true }
         phase = .ending
     }
 
-    /// Another actor, or a program, asks this one to end. Its parent may restart it.
+    /// Handles a stop or kill from outside. The parent may restart the actor.
     mutating func receiveExit(_ reason: ExitReason) -> Step {
         switch phase {
         case .starting, .running:
@@ -105,7 +95,6 @@ struct Lifecycle {
         }
     }
 
-    /// The parent orders the end.
     mutating func receiveOrder(_ order: EndOrder) -> Step {
         if order.isFinal { isFinal = true }
         isEndOrdered = true
@@ -122,17 +111,15 @@ struct Lifecycle {
         }
     }
 
-    /// The shutdown timeout is over. Returns false if nothing is ending.
+    /// Handles the shutdown timeout. Returns false if the actor is not ending.
     mutating func killWhileEnding() -> Bool {
         guard phase == .ending else { return false }
         endReason = .killed
         return true
     }
 
-    /// The incarnation has ended, and another one may follow.
     mutating func suspend() { phase = .suspended }
 
-    /// The next incarnation starts.
     mutating func restartIncarnation() {
         endReason = nil
         isEndOrdered = false
@@ -140,7 +127,6 @@ struct Lifecycle {
         phase = .starting
     }
 
-    /// The actor has ended for good.
     mutating func terminate(_ reason: ExitReason) {
         endReason = reason
         phase = .terminated

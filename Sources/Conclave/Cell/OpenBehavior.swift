@@ -1,6 +1,4 @@
-// Actors that receive closures as well as messages.
-
-/// An actor that also receives closures. `ActorRef.run` sends a closure, which runs on the behaviour as one message.
+/// An actor that also accepts closures from `ActorRef.run`, each of which runs on the behaviour as one message.
 ///
 /// There is nothing to implement. Actors that do not conform have no extra cost.
 public protocol OpenBehavior: Behavior {}
@@ -26,7 +24,6 @@ extension ActorRef {
     }
 }
 
-/// A closure sent to a behaviour.
 private final class CodeSignal<Opened: OpenBehavior>: Signal {
     private let code: @Sendable (inout Opened, borrowing Context<Opened.Message>) throws -> Void
 

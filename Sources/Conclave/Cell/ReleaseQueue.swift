@@ -33,7 +33,7 @@ extension UnsafeMutablePointer where Pointee == ThreadState {
         }
     }
 
-    /// Fails an ask whose token was dropped: now, or after the release that this thread is in.
+    /// Fails an ask whose token was dropped, after any release in progress on this thread.
     func fail(_ ask: AskPromise, _ error: AskError) {
         if beginReleasing() {
             ask.fail(error)

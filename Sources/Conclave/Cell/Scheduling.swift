@@ -1,5 +1,3 @@
-// When an actor runs, on which thread, and for how long.
-
 internal import ConclavePlatform
 public import Synchronization
 
@@ -18,7 +16,7 @@ enum BatchLimit {
     /// quick can therefore hold its worker for up to four slow messages, or for 16 that follow many quick ones.
     @inlinable static var firstClockCheck: Int { 2 }
 
-    /// A batch reads the clock after 2, 4, 8, 16, 32, 48 and so on messages: soon for slow handlers, seldom for fast.
+    /// A batch reads the clock after 2, 4, 8, 16, 32, 48 and so on messages: early for slow handlers, then rarely.
     @inlinable
     static func messagesToNextClockCheck(after received: Int) -> Int { received < 16 ? received : 16 }
 
@@ -27,7 +25,7 @@ enum BatchLimit {
     /// Actors that a batch may add to the run queue before it ends, checked when it reads the clock. The queue holds
     /// twice as many, and the caches far fewer.
     static var wakes: Int { 128 }
-    /// How often a batch checks for a message whose sender has taken its place in the mailbox but not linked it yet.
+    /// How many times a batch polls for a node that its sender has enqueued but not yet linked.
     @inlinable static var linkSpins: Int { 64 }
 }
 
@@ -53,7 +51,7 @@ extension ActorCell {
     }
 }
 
-// In all of these the caller has the scheduling right, and gives it up.
+// The caller of these methods holds the scheduling right and releases it.
 extension UnsafeMutablePointer where Pointee == CellHeader {
     /// Schedules an actor that was idle.
     @inlinable @inline(__always)
@@ -130,7 +128,7 @@ extension UnsafeMutablePointer where Pointee == CellHeader {
 }
 
 extension UnsafeMutablePointer where Pointee == CellHeader {
-    /// For an actor whose last batch was too long: after how many messages the next one reads the clock, and its start.
+    /// The first clock check (in messages) and start time for an actor whose last batch overran.
     @usableFromInline @inline(never)
     func timeFromFirstMessage(_ thread: ThreadPointer) -> (firstCheck: Int, start: UInt64) {
         // The length of a simulated batch must not depend on the real clock.
@@ -139,7 +137,7 @@ extension UnsafeMutablePointer where Pointee == CellHeader {
 }
 
 extension RunnableCell {
-    /// Runs one batch. True: the caller still holds the right to run the actor and must schedule it again.
+    /// Runs one batch. Returns true if the caller keeps the scheduling right and must reschedule the actor.
     package func runBatch() -> Bool {
         let thread = ThreadState.current
         let before = thread.pointee.current

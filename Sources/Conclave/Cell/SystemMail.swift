@@ -1,26 +1,21 @@
-// System mail: orders and notifications of the runtime. An actor handles it before its waiting messages.
+// Orders and notifications from the runtime. An actor handles them before its queued messages.
 
 internal import ConclavePlatform
 internal import Synchronization
 
-/// One item of system mail.
 enum SystemMail {
     /// An exit signal from outside: stop after the current message. The parent decides what follows.
     case stop
     /// Like `stop`, but without the `stopping` hook.
     case kill
-    /// The parent orders this actor to end.
     case end(EndOrder)
     /// The time limit for stopping has passed.
     case endTimeOver(TimerEntry)
-    /// Another party monitors this actor's end.
     case watch(Watch)
     case unwatch(Watch)
-    /// Another actor linked itself to this one, or removed the link.
     case link(Link)
     case unlink(Link)
-    /// A child's incarnation ended by itself. The child is suspended until this actor decides. Its backoff ends at
-    /// `notBefore`.
+    /// A child exited on its own and is suspended until this actor decides. Its backoff ends at `notBefore`.
     case childEnded(ActorCell, notBefore: UInt64)
     /// A child's incarnation ended on this actor's order. The child is suspended.
     case childStopped(ActorCell)
@@ -30,12 +25,10 @@ enum SystemMail {
     case childGone(ActorCell, byItself: Bool)
     /// The parent's decision about a suspended actor: start a new incarnation, but not before `notBefore`.
     case restart(notBefore: UInt64, isAnswered: Bool)
-    /// The backoff is over.
     case backoffOver(TimerEntry)
     /// A request for this actor's part of a snapshot.
     case inspect(Inquiry)
-    /// The actor's handler blocks, and other threads have taken over its worker's actors. The batch ends after this
-    /// message.
+    /// Ends the batch after this message: the handler is blocked and its worker has been replaced.
     case endBatch
     /// A message found the mailbox full, and the overflow policy is to fail the actor.
     case mailboxOverflowed
@@ -93,8 +86,7 @@ final class SystemMessage {
 }
 
 extension UnsafeMutablePointer where Pointee == CellHeader {
-    /// Adds mail to the system lane and makes sure that the actor handles it. Any thread may call this; the caller
-    /// keeps the actor alive.
+    /// Posts mail and wakes the actor. Safe on any thread, as long as the caller keeps the actor alive.
     func post(_ mail: SystemMail) {
         // Acquiring: a thread that sees that abandoned code keeps this memory also sees where the actor is now. The
         // cell is loaded first, so that it is the actor that had this memory before the lane was marked.

@@ -10,7 +10,7 @@ public final class Channel<Element: Sendable>: @unchecked Sendable {
 
     private typealias State = ChannelState<Element, ChannelWaiter<Void>, ChannelWaiter<Element?>>
 
-    /// - Parameter capacity: the maximum number of waiting values. With 0, a sender waits until its value is received.
+    /// Makes a channel that buffers up to `capacity` values, or hands each directly to a receiver if it is 0.
     public init(capacity: Int) {
         precondition(capacity >= 0, "a channel's capacity cannot be negative")
         state = State(capacity: capacity)
@@ -19,13 +19,13 @@ public final class Channel<Element: Sendable>: @unchecked Sendable {
     /// The values may own other channels.
     deinit { ThreadState.current.release(state) { state = State(capacity: 0) } }
 
-    /// The number of values that wait to be received. Other threads may change it at once.
+    /// The number of buffered values, which other threads may change at any time.
     public var count: Int { lock.withLock { state.count } }
 
-    /// Whether `close` was called. Values sent before that may still wait.
+    /// Whether `close` was called, even if values are still buffered.
     public var isClosed: Bool { lock.withLock { state.isClosed } }
 
-    /// Closes the channel. Waiting senders fail with `ChannelError.closed`. Values sent before can still be received.
+    /// Closes the channel, failing waiting senders with `ChannelError.closed` but keeping buffered values.
     public func close() {
         lock.lock()
         let waiting = state.close()
@@ -57,7 +57,7 @@ extension Channel {
         }
     }
 
-    /// Sends `value` without waiting. Returns false if the channel is full or closed.
+    /// Sends `value` without waiting, or returns false if the channel is full or closed.
     public func trySend(_ value: Element) -> Bool { (try? sendAtOnce(value)) ?? false }
 
     private func sendAtOnce(_ value: Element) throws(ChannelError) -> Bool {
@@ -119,9 +119,9 @@ extension Channel {
 // MARK: - Receiving
 
 extension Channel {
-    /// Receives the next value, and waits while the channel is empty. Nil: the channel is closed and empty.
+    /// Waits for the next value, or returns nil once the channel is closed and empty.
     ///
-    /// - Throws: `CancellationError` if the task is cancelled while it waits. No value is lost then.
+    /// - Throws: `CancellationError` if the task is cancelled while it waits. No value is lost in that case.
     public func receive() async throws -> Element? {
         switch receiveAtOnce() {
         case .take(let value, _): return value
@@ -136,7 +136,7 @@ extension Channel {
         }
     }
 
-    /// The next value, or nil if none waits.
+    /// Returns the next value without waiting, or nil if the channel is empty.
     public func tryReceive() -> Element? {
         if case .take(let value, _) = receiveAtOnce() { value } else { nil }
     }
@@ -183,7 +183,7 @@ extension Channel {
 // MARK: - Receiving from several channels
 
 extension Channel {
-    /// Serves `receiver` if there is a value, or lets it wait.
+    /// Serves `receiver` if there is a value, or else queues it.
     func join(_ receiver: ChannelWaiter<Element?>) {
         lock.lock()
         let hasValue = state.count > 0 || state.waitingSenders > 0
@@ -210,7 +210,7 @@ extension Channel {
 }
 
 extension Channel: AsyncSequence {
-    /// Receives until the channel is closed and empty, or the task is cancelled. Each value goes to only one iterator.
+    /// An iterator that competes with others for values until the channel is closed and empty or its task is cancelled.
     public struct AsyncIterator: AsyncIteratorProtocol {
         let channel: Channel
 
@@ -227,7 +227,7 @@ extension Channel: AsyncSequence {
     public func makeAsyncIterator() -> AsyncIterator { AsyncIterator(channel: self) }
 }
 
-/// A task's place in the line of a channel.
+/// A task waiting on a channel.
 class ChannelWaiter<Value: Sendable>: @unchecked Sendable {
     // SAFETY: all properties are written under the channel's lock. `continuation` does not change after that, and only
     // the thread that removes the waiter from its line uses it.
@@ -236,7 +236,7 @@ class ChannelWaiter<Value: Sendable>: @unchecked Sendable {
     /// Cancelled before it joined the line.
     final var isCancelled = false
 
-    /// Whether the waiter can still be served. Called under the channel's lock. After true it must be resumed.
+    /// Whether the waiter can still be served. Called under the channel's lock. If true, it must be resumed.
     func claim() -> Bool { true }
     func resume(returning value: Value) { continuation.unsafelyUnwrapped.resume(returning: value) }
     final func resume(throwing error: any Error) { continuation.unsafelyUnwrapped.resume(throwing: error) }

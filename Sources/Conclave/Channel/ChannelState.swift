@@ -2,7 +2,7 @@
 ///
 /// The caller holds the lock, and resumes the waiting tasks that an action returns after releasing it.
 ///
-/// Invariant: receivers wait only without values and waiting senders. Senders wait only if the buffer is full.
+/// Invariant: receivers wait only if no value or sender is waiting. Senders wait only if the buffer is full.
 struct ChannelState<Element, Sender, Receiver> {
     /// The maximum number of waiting values. With 0, a sender hands its value to a receiver.
     let capacity: Int
@@ -15,7 +15,7 @@ struct ChannelState<Element, Sender, Receiver> {
 
     init(capacity: Int) { self.capacity = capacity }
 
-    /// Values that wait to be received. Does not count those of waiting senders.
+    /// Buffered values, excluding those of waiting senders.
     var count: Int { buffer.count }
     var waitingSenders: Int { senders.count }
     var waitingReceivers: Int { receivers.count }
@@ -42,10 +42,10 @@ struct ChannelState<Element, Sender, Receiver> {
         return .full(value)
     }
 
-    /// Lets a sender wait. Call this directly after `send` returned `full`, under the same lock.
+    /// Queues a sender. Call this directly after `send` returned `full`, under the same lock.
     mutating func wait(_ sender: Sender, with value: Element) -> Ticket { senders.join((value, sender)) }
 
-    /// Removes a waiting sender. Nil: its value has been taken, or the channel has been closed.
+    /// Removes a waiting sender. Returns nil if its value has been taken, or the channel has been closed.
     mutating func cancelSend(_ ticket: Ticket) -> (value: Element, sender: Sender)? { senders.leave(ticket) }
 
     // MARK: Receiving
@@ -54,7 +54,6 @@ struct ChannelState<Element, Sender, Receiver> {
         /// A value, and the sender to resume, if the value was its own or made room for it.
         case take(Element, resume: Sender?)
         case empty
-        /// The channel is closed and empty.
         case finished
     }
 
@@ -68,10 +67,10 @@ struct ChannelState<Element, Sender, Receiver> {
         return isClosed ? .finished : .empty
     }
 
-    /// Lets a receiver wait. Call this directly after `receive` returned `empty`, under the same lock.
+    /// Queues a receiver. Call this directly after `receive` returned `empty`, under the same lock.
     mutating func wait(_ receiver: Receiver) -> Ticket { receivers.join(receiver) }
 
-    /// Removes a waiting receiver. Nil: it has received a value, or the channel has been closed.
+    /// Removes a waiting receiver. Returns nil if it has received a value, or the channel has been closed.
     mutating func cancelReceive(_ ticket: Ticket) -> Receiver? { receivers.leave(ticket) }
 
     // MARK: Closing

@@ -1,9 +1,9 @@
-/// Receives the next value from any of several channels, and waits while all are empty. Nil: all are closed and empty.
+/// Waits for the next value from any of several channels, or returns nil once all are closed and empty.
 ///
 /// Takes one value from one channel. If several have a value, the first in `cases` is served. So a channel that always
 /// has one delays those after it.
 ///
-/// - Throws: `CancellationError` if the task is cancelled while it waits. No value is lost then.
+/// - Throws: `CancellationError` if the task is cancelled while it waits. No value is lost in that case.
 public func select<Output: Sendable>(_ cases: [SelectCase<Output>]) async throws -> Output? {
     for channel in cases {
         if let output = channel.receiveAtOnce() { return output }
@@ -26,10 +26,10 @@ public func select<Output: Sendable>(_ cases: [SelectCase<Output>]) async throws
 /// A channel that `select` receives from.
 public struct SelectCase<Output: Sendable>: Sendable {
     fileprivate let receiveAtOnce: @Sendable () -> Output?
-    /// Lets the selection wait for the channel. Returns a function that ends this.
+    /// Queues the selection on the channel. Returns a function that removes it.
     fileprivate let join: @Sendable (Selection<Output>) -> () -> Void
 
-    /// Receives from `channel`. `transform` runs in the task that calls `select`.
+    /// Receives from `channel` and runs `transform` in the task that calls `select`.
     public static func receive<Element>(
         from channel: Channel<Element>,
         _ transform: @escaping @Sendable (Element) -> Output
@@ -58,7 +58,7 @@ private final class Selection<Output: Sendable>: @unchecked Sendable {
 
     init(openChannels: Int) { self.openChannels = openChannels }
 
-    /// Returns false if the task was cancelled before.
+    /// Returns false if the task was already cancelled.
     func start(_ continuation: UnsafeContinuation<MakeOutput?, any Error>) -> Bool {
         lock.lock()
         self.continuation = continuation
@@ -95,7 +95,7 @@ private final class Selection<Output: Sendable>: @unchecked Sendable {
     }
 }
 
-/// A selection's place in the line of one channel.
+/// A selection waiting on one channel.
 private final class SelectingReceiver<Element: Sendable, Output: Sendable>: ChannelWaiter<Element?>,
     @unchecked Sendable
 {

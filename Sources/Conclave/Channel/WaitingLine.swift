@@ -26,7 +26,7 @@ struct WaitingLine<Waiter> {
 
     var all: [Waiter] { (0..<places.count).compactMap { places[$0].waiter } }
 
-    /// Removes a waiter. Nil: it is not in the line.
+    /// Returns nil if the waiter is not queued.
     mutating func leave(_ ticket: Ticket) -> Waiter? {
         guard let offset = find(ticket), let waiter = places[offset].waiter else { return nil }
         places[offset].waiter = nil

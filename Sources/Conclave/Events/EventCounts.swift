@@ -16,7 +16,7 @@ public struct EventCounts: Hashable, Sendable {
     public var restartLimitsExceeded: Int
 }
 
-/// The counters behind `EventCounts`. Relaxed: they order nothing.
+/// The counters behind `EventCounts`. Relaxed: no other data depends on them.
 final class EventCounters: Sendable {
     let deadLetters = Atomic<Int>(0)
     let failures = Atomic<Int>(0)
@@ -44,13 +44,12 @@ extension ActorSystem {
     /// The number of messages since the system's start that no actor received.
     public var deadLetterCount: Int { counts.deadLetters }
 
-    /// The number of replies since the system's start that came too late: their ask had been answered, had timed out or
-    /// was cancelled.
+    /// The total number of replies that arrived after their ask was answered, timed out or was cancelled.
     public var lateReplyCount: Int { counts.lateReplies }
 
     func noteLateReply() { counters.lateReplies.add(1, ordering: .relaxed) }
 
-    /// Calls `handler` for each event from now on, on the thread where it happens. It must be short and not block.
+    /// Calls `handler`, which must be short and must not block, for each future event on the thread where it occurs.
     public func onEvent(_ handler: @escaping @Sendable (SystemEvent) -> Void) { events.observe(handler) }
 
     /// Publishes an event. Events that this causes are only counted, to prevent an endless loop.

@@ -3,7 +3,7 @@ internal import Synchronization
 /// Events from any number of publishers for any number of subscribers: actors, and tasks that iterate.
 ///
 /// Each subscriber gets the events of one publisher in the order published. Publishing never waits. An event goes to an
-/// actor's mailbox, as far as its bound allows, or into the limited buffer of a sequence.
+/// actor's mailbox, subject to its capacity, or into the limited buffer of a sequence.
 public final class Topic<Event: Sendable>: @unchecked Sendable {
     private enum Subscriber {
         case actor(watch: ListingWatch, deliver: @Sendable (Event) -> Void)
@@ -43,7 +43,7 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
         }
     }
 
-    /// The number of actors, sequences and handlers that subscribe.
+    /// The number of subscribed actors, sequences and handlers.
     public var subscriberCount: Int {
         lock.lock()
         defer { lock.unlock() }
@@ -77,13 +77,14 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
         watch.begin()
     }
 
-    /// Ends a subscription. The actor may still receive events published before.
+    /// Ends a subscription, though the actor may still receive events that were already published.
     public func unsubscribe<Message>(_ actor: ActorRef<Message>) { remove(ObjectIdentifier(actor.cell)) }
 
     // MARK: Tasks
 
-    /// The events from now on, for one task to iterate. The sequence ends when the task is cancelled or `finish` is
-    /// called, even before this call.
+    /// Returns a sequence of future events for one task to iterate.
+    ///
+    /// The sequence ends when the task is cancelled, or once `finish` has been called.
     ///
     /// - Parameter limit: the maximum number of waiting events. Beyond it the oldest are dropped and counted.
     public func events(limit: Int = 1024) -> TopicEvents<Event> {
@@ -101,7 +102,7 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
         return TopicEvents(stream: stream, dropped: dropped)
     }
 
-    /// Ends all sequences after the events published so far. Later sequences end at once. Actors are not affected.
+    /// Ends all current and future sequences after any events they have buffered, without affecting actors.
     public func finish() {
         lock.lock()
         isFinished = true

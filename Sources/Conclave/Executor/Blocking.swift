@@ -1,15 +1,13 @@
-// Declared blocking code: another thread takes over the worker's other actors in the meantime.
-
 internal import Synchronization
 
 /// Why `Context.blocking` did not run its code.
 public enum BlockingError: Error, Hashable {
-    /// Blocking code already keeps `limit` threads of the process. One more could leave none to run actors.
+    /// Blocking code already occupies `limit` threads, and one more could leave none to run actors.
     case tooManyThreads(limit: Int)
 }
 
 extension BlockingError: CustomStringConvertible {
-    /// A message for people to read.
+    /// A human-readable description.
     public var description: String {
         switch self {
         case .tooManyThreads(let limit): "\(limit) threads of this process are kept by code that blocks"
@@ -27,8 +25,7 @@ extension Context {
     public func blocking<Result>(_ body: () throws -> Result) throws -> Result { try runBlocking(body) }
 }
 
-/// Like `Context.blocking`, for code of this package that has no context. Outside a system's workers it only runs
-/// `body`.
+/// `Context.blocking` for code without a context. On a thread that is not a worker, it just runs `body`.
 package func runBlocking<Result>(_ body: () throws -> Result) throws -> Result {
     let thread = ThreadState.current
     if let header = thread.pointee.current {
@@ -62,7 +59,7 @@ extension DispatchScheduler {
             awake.subtract(1, ordering: .sequentiallyConsistent)
             handOnPolling()
         }
-        // The seat already holds one if it was replaced, or if this is the second blocking call in the batch.
+        // The seat already has a reservation if it was replaced, or has blocked earlier in this batch.
         let hasTwo = seat.holdsBudget
         seat.holdsBudget = true
         lock.unlock()
@@ -70,8 +67,7 @@ extension DispatchScheduler {
         if isWorkQueued { notifyOfWork() }
     }
 
-    /// Called when the thread resumes. If another thread took its place, it may be surplus and then leaves after the
-    /// batch.
+    /// Called when the thread resumes. If it was replaced and is now surplus, it parks after the batch.
     fileprivate func endBlocking(_ worker: WorkerPointer) {
         lock.lock()
         let seat = seats[worker.pointee.index]

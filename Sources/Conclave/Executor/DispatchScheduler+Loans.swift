@@ -1,4 +1,4 @@
-// The watchdog for handlers that run on the thread of a task that asks.
+// The watchdog for handlers that run on an asking task's thread.
 
 internal import ConclavePlatform
 internal import Dispatch
@@ -9,17 +9,17 @@ struct Loan {
     let actor: ActorCell
     /// The address of the thread's state.
     let thread: UInt
-    /// By the monotonic clock.
+    /// Nanoseconds on the monotonic clock.
     let start: UInt64
 }
 
 /// Decides which loans to report, each once.
 struct LoanDetector {
-    /// The start of each thread's loan that was reported and is not over.
+    /// Start times of open loans that were already reported, by thread.
     private var reported: [UInt: UInt64] = [:]
 
     /// - Parameters:
-    ///   - open: the start of each thread's loan now.
+    ///   - open: start times of the current loans, by thread.
     ///   - limit: how long a loan may take, in nanoseconds.
     /// - Returns: the threads whose loans to report, and the nanoseconds until the next check, if one is needed.
     mutating func check(_ open: [UInt: UInt64], limit: UInt64, now: UInt64) -> (long: Set<UInt>, next: UInt64?) {

@@ -5,8 +5,7 @@ internal import Dispatch
 internal import Synchronization
 
 extension DispatchScheduler {
-    /// The maximum number of threads of one system that abandoned code may keep. Beyond it, parents wait for their
-    /// children.
+    /// The most threads that abandoned code may occupy per system. Beyond that, parents wait for their children.
     package static let abandonedLimit = ThreadBudget.limit / 2
 
     /// Minimum running time before code is checked.
@@ -18,7 +17,6 @@ extension DispatchScheduler {
     private struct Found {
         let actor: ActorCell
         let isFirstStart: Bool
-        /// The task to cancel.
         let task: Task<Void, Never>?
         let isAbandoned: Bool
     }

@@ -1,4 +1,4 @@
-// Who waits for events from outside: a worker without work.
+// An idle worker waits for external events, such as bytes on a socket.
 
 internal import Synchronization
 
@@ -7,20 +7,20 @@ extension DispatchScheduler {
     ///
     /// The right belongs to one seat at a time. Its thread takes the right when it parks, and waits in the poller
     /// instead of on its semaphore. It keeps the right until it has delivered what it found. A worker that runs actors
-    /// does not have the right, except briefly between two batches. So if all threads that are awake stop in a handler,
-    /// nothing waits for events any more. Then `isPollingDue` wakes another worker.
+    /// does not have the right, except briefly between two batches. So if all awake threads are stuck in handlers, no
+    /// thread waits for events. Then `isPollingDue` wakes another worker.
     struct Polling {
-        /// Holds a reservation in `ThreadBudget`: one thread waits in it while the system is idle.
+        /// Holds a reservation in `ThreadBudget`: one thread waits in the poller while the system is idle.
         var poller: (any ReadinessPoller)?
         /// The seat that has the right. If it is `parked`, its thread waits in the poller or is about to.
         var seat: Seat?
-        /// Whether a seat has returned the right since the watchdog's last check.
+        /// Whether a seat has released the right since the watchdog's last check.
         var wasUsed = false
     }
 
     var attachedPoller: (any ReadinessPoller)? { lock.withLock { polling.poller } }
 
-    /// Returns the poller in use: `poller`, or the one of another thread that was faster. Nil if the system has
+    /// Returns the poller in use: `poller`, or the one that another thread attached first. Nil if the system has
     /// stopped, or if the process has no thread left that could wait.
     func attach(_ poller: any ReadinessPoller) -> (any ReadinessPoller)? {
         lock.lock()
@@ -35,7 +35,7 @@ extension DispatchScheduler {
         return attached
     }
 
-    /// Called when a worker has stopped to count as awake without parking. If it was the last one, another must wait
+    /// Called when a worker no longer counts as awake but has not parked. If it was the last one, another must wait
     /// for events. The caller holds the lock, and then calls `notifyOfWork` if `isWorkQueued`.
     func handOnPolling() {
         // A worker that is awake polls when it parks.
@@ -50,8 +50,7 @@ extension DispatchScheduler {
         isPollingDue.store(true, ordering: .relaxed)
     }
 
-    /// Called by the watchdog, under the lock. Handlers that compute for long keep the threads that are awake from
-    /// polling.
+    /// Called by the watchdog, under the lock. Long-running handlers can keep all awake threads from polling.
     func requirePollingIfUnused() {
         if !polling.wasUsed { requirePolling() }
         polling.wasUsed = false
@@ -65,18 +64,18 @@ extension DispatchScheduler {
         return poller
     }
 
-    /// Returns the right to poll. The caller holds the lock, and then calls `notifyOfWork`, or counts as searching.
+    /// Releases the right to poll. The caller holds the lock, and then calls `notifyOfWork`, or counts as searching.
     func returnPolling() {
         polling.seat = nil
         polling.wasUsed = true
-        // Without a watchdog, nothing notices a handler that keeps this thread. So another worker waits from now on.
+        // Without a watchdog, nothing notices a handler that holds this thread. So another worker waits from now on.
         if watchPeriod == nil { requirePolling() }
     }
 
     /// Waits for events or work. The seat is `parked` and has the right to poll. The result is that of `park`.
     func waitForEvents(_ seat: Seat, _ poller: any ReadinessPoller) -> Bool {
         var hasEvents = false
-        // An interruption may be a late one, meant for the thread that waited before.
+        // An interrupt may be stale: it was meant for the previous polling thread.
         while !hasEvents, isParked(seat) { hasEvents = poller.wait() }
         if unpark(seat, to: .running) {
             searching.add(1, ordering: .sequentiallyConsistent)
@@ -90,8 +89,8 @@ extension DispatchScheduler {
 
     private func isParked(_ seat: Seat) -> Bool { lock.withLock { seat.occupancy == .parked } }
 
-    /// Delivers events for which enough workers are awake. Leaves the actors and all later events to them: they take
-    /// these in portions, between their batches.
+    /// Delivers events without unparking, because enough workers are awake. Those workers run the woken actors, and
+    /// poll for later events between their batches.
     private func leaveEvents(_ seat: Seat, _ poller: any ReadinessPoller) -> Bool {
         let thread = ThreadState.current
         thread.pointee.worker = nil
@@ -118,7 +117,7 @@ extension DispatchScheduler {
         if poller.look() { poller.deliver() }
         lock.withLock {
             returnPolling()
-            // The worker that was to wait for events may have parked in the meantime, without the right.
+            // The worker that was meant to poll may have parked in the meantime, without the right.
             if isDue { requirePolling() }
         }
         if isPollingDue.load(ordering: .relaxed) { notifyOfWork() }

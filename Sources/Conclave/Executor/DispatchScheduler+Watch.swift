@@ -6,13 +6,13 @@ internal import Synchronization
 
 /// A thread whose handler blocks or computes for too long outside of `Context.blocking`.
 public struct BlockedWorker: Sendable {
-    /// The path of the actor whose handler runs. Nil if the worker runs a task on the system's executor, or if the
-    /// kernel offers no safe way to find out.
+    /// The actor's path, or nil if the worker is running a task or the kernel offers no safe way to find out.
     public let actor: String?
-    /// The type of the actor's messages. Nil if `actor` is nil.
+    /// The type of the actor's messages, or nil if `actor` is nil.
     public let messageType: Any.Type?
-    /// Whether another worker took its place. False if the process has no thread left for one, or if the handler runs
-    /// on the thread of a task that asks.
+    /// Whether another worker took its place.
+    ///
+    /// False if the process has no thread to spare, or if the handler is running on an asking task's thread.
     public let isReplaced: Bool
 }
 
@@ -52,8 +52,6 @@ extension DispatchScheduler {
         lock.withLock { watch.onBlocked = handler }
     }
 
-    /// Schedules the next check.
-    ///
     /// - Parameter isWave: a worker is stuck and more may follow, so the check runs after half the period.
     func scheduleCheck(isWave: Bool = false) {
         guard let period = watchPeriod else { return }
@@ -128,8 +126,7 @@ extension DispatchScheduler {
         return isVisitor
     }
 
-    /// Stops counting the worker as awake, so that another may take its place. Returns false if no thread is left for
-    /// that. The caller holds the lock.
+    /// Lets another worker take this one's place. Returns false if no thread is left. The caller holds the lock.
     func replace(_ seat: Seat) -> Bool {
         guard seat.holdsBudget || ThreadBudget.take() else { return false }
         seat.holdsBudget = true

@@ -1,20 +1,15 @@
-// The worker loop: take, run, search, park.
-
 internal import Dispatch
 internal import Synchronization
 
 extension DispatchScheduler {
     /// How long an idle worker keeps its thread.
     static var linger: DispatchTimeInterval { .milliseconds(200) }
-    /// How many times a worker searches all queues before it parks.
     private static var searchRounds: Int { 4 }
     /// The maximum number of consecutive items from the next-slot while others wait in the run queue.
     private static var nextSlotLimit: Int { 64 }
-    /// The poller and the shared queue go first once per this number of batches, so that busy workers cannot starve
-    /// them.
+    /// Every N batches, the poller and the shared queue go first, so that busy workers cannot starve them.
     private static var sharedQueueInterval: UInt32 { 61 }
 
-    /// Runs the worker loop on the calling thread.
     func run(_ seat: Seat) { traps.isolate { loop(seat) } }
 
     /// The worker counts as searching when the loop starts.
@@ -37,8 +32,7 @@ extension DispatchScheduler {
             }
             if isSearching {
                 isSearching = false
-                // This was the last searching worker, and others relied on its search. If there is more work, wake
-                // another.
+                // Other threads relied on this last searching worker, so wake another if there is more work.
                 if searching.subtract(1, ordering: .sequentiallyConsistent).newValue == 0, isWorkQueued {
                     notifyOfWork()
                 }
@@ -140,8 +134,7 @@ extension DispatchScheduler {
         return true
     }
 
-    /// Removes a parked seat from the list. Returns false if another thread is waking it, or if enough workers are
-    /// awake.
+    /// Returns false if another thread is already waking the seat, or if enough workers are awake.
     func unpark(_ seat: Seat, to occupancy: Seat.Occupancy) -> Bool {
         lock.lock()
         let mayRun = occupancy != .running || awake.load(ordering: .relaxed) < workerCount
@@ -162,8 +155,7 @@ extension DispatchScheduler {
         return true
     }
 
-    /// Called when a handler that kept its thread has returned. Returns false if enough other workers are awake; the
-    /// seat is then parked.
+    /// Called after a blocking handler returns. Parks the seat and returns false if enough other workers are awake.
     private func checkIn(_ seat: Seat) -> Bool {
         lock.lock()
         seat.worker.pointee.needsCheckIn.store(false, ordering: .relaxed)
@@ -187,8 +179,7 @@ extension DispatchScheduler {
         return false
     }
 
-    /// Counts a stuck seat as running again. The caller holds the lock. The watchdog is on already: it runs as long as
-    /// a worker is stuck.
+    /// The caller holds the lock. The watchdog is already on, because it runs as long as a worker is stuck.
     private func resumeStuck(_ seat: Seat) {
         _ = beginRunning(seat)
         seat.worker.pointee.needsCheckIn.store(false, ordering: .relaxed)

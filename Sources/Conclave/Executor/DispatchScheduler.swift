@@ -5,14 +5,12 @@ internal import Synchronization
 
 /// Runs actors on `workerCount` threads. Each runs a loop on its own serial Dispatch queue.
 ///
-/// A new serial queue gets a thread at once. A concurrent or global queue can wait up to a second behind blocked
-/// threads.
+/// A new serial queue gets a thread at once. Concurrent and global queues can wait a second behind blocked threads.
 ///
 /// The wake-up protocol is Go's. A wake-up starts at most one searching worker, and the last searching worker that
 /// finds work wakes the next. So a burst of work wakes as many workers as it needs, and a single item only one.
 ///
-/// A thread that a handler keeps does not count. Another thread, with its own seat, replaces it as soon as there is
-/// work.
+/// A thread blocked in a handler does not count. Another thread, with its own seat, replaces it once there is work.
 package final class DispatchScheduler: Scheduler, @unchecked Sendable {
     // SAFETY: `seats`, their contents, `parked`, `polling`, `isStopping`, `stopWaiters`, `ownThreads`,
     // `abandonedOwnThreads`, `visitors` and `watch` are only accessed under `lock`, and the shared queue under
@@ -31,16 +29,14 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
     private var stopWaiters: [CheckedContinuation<Void, Never>] = []
     /// Running or waiting activations of actors that have their own thread.
     var ownThreads = 0
-    /// Own threads whose code was abandoned, by the addresses of their states.
+    /// The `ThreadState` addresses of actors' own threads whose code was abandoned.
     var abandonedOwnThreads: Set<UInt> = []
     /// When to check for overdue code next. `.max` if no check is scheduled.
     let nextOverdueCheck = Atomic<UInt64>(.max)
-    /// Threads outside this scheduler that briefly hold one of its actors: the watchdog's, and the one that cleans up
-    /// after traps.
+    /// Outside threads that briefly retain one of this scheduler's actors: the watchdog and trap clean-up.
     var visitors = 0
     var watch: Watch
-    /// Nanoseconds between two checks of the watchdog. Nil if it is off. A copy from `watch` that can be read without
-    /// the lock.
+    /// A copy of `watch.period`, in nanoseconds, that can be read without the lock.
     let watchPeriod: Int?
     let traps: TrapWatch
     let loans = LoanWatch()
@@ -96,7 +92,7 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
 
     func worker(_ index: Int) -> WorkerPointer { workers[index] }
 
-    /// False with trap isolation: a trap would take the task with its thread.
+    /// False with trap isolation: a trap would lose the task along with its thread.
     package var allowsTaskThreads: Bool { !traps.areSurvived }
 
     // MARK: Scheduling
@@ -117,7 +113,6 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
         notifyOfWork()
     }
 
-    /// Adds an item to the end of the queue that all workers share.
     func inject(_ item: WorkItem) {
         sharedLock.lock()
         shared.append(item)
@@ -149,15 +144,14 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
         } while isWorkQueued
     }
 
-    /// Wakes or starts a worker, which takes over the search that the caller has counted. Returns false if enough
-    /// workers are awake.
+    /// Wakes or starts a worker, which inherits the caller's `searching` count. Returns false if enough are awake.
     private func wakeWorker() -> Bool {
         lock.lock()
         guard awake.load(ordering: .relaxed) < workerCount else {
             lock.unlock()
             return false
         }
-        // The one that waits for events first: it ran last, and the others may give their threads back.
+        // Prefer the polling worker: it ran last, and the others can then release their threads.
         let poller = polling.seat?.occupancy == .parked ? polling.poller : nil
         let waiting = poller == nil ? parked.last : polling.seat
         if let waiting { parked.removeAll { $0 === waiting } }
@@ -175,8 +169,7 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
         return true
     }
 
-    /// Counts the seat's thread as awake. Returns true if the caller must schedule the watchdog's next check. The
-    /// caller holds the lock.
+    /// Returns true if the caller, which holds the lock, must schedule the watchdog's next check.
     func beginRunning(_ seat: Seat) -> Bool {
         seat.occupancy = .running
         awake.add(1, ordering: .relaxed)
@@ -185,8 +178,7 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
 
     /// Whether any queue holds work. Called after a worker has stopped searching or parked.
     var isWorkQueued: Bool {
-        // Sequentially consistent, see `notifyOfWork`: a thread that queues work after this check sees the caller's
-        // decrement.
+        // Sequentially consistent (see `notifyOfWork`): a thread that queues work later sees the caller's decrement.
         atomicMemoryFence(ordering: .sequentiallyConsistent)
         if sharedCount.load(ordering: .relaxed) > 0 || isPollingDue.load(ordering: .relaxed) { return true }
         for index in 0..<seatCount.load(ordering: .acquiring) where !workers[index].pointee.runQueue.isEmpty {
@@ -232,7 +224,7 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
             lock.unlock()
             for seat in idle { if seat === pollingSeat { poller?.interrupt() } else { seat.wakeUp.signal() } }
             reportIfStopped()
-            // A task that was abandoned may keep a thread by now.
+            // An abandoned task may be occupying a thread by now.
             expectEnd(by: MonotonicClock.now + ActorCell.graceNanoseconds)
         }
     }

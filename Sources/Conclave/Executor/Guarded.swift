@@ -1,8 +1,6 @@
-// A value and the lock that guards it. On Linux, the toolchain's Mutex is slow under contention and unknown to the
-// thread sanitizer.
+// Replaces Mutex, which on Linux is slow under contention and invisible to the thread sanitizer.
 
-/// A value that is only accessed under a `SpinLock`. For sections of a few instructions that neither block nor call
-/// out.
+/// A value guarded by a `SpinLock`. For sections of a few instructions that neither block nor call out.
 package struct Guarded<Value>: ~Copyable {
     private let lock = SpinLock()
     private let value: UnsafeMutablePointer<Value>
@@ -17,7 +15,6 @@ package struct Guarded<Value>: ~Copyable {
         value.deallocate()
     }
 
-    /// Runs `body` with exclusive access to the value.
     package borrowing func withLock<Result: ~Copyable, Failure: Error>(
         _ body: (inout sending Value) throws(Failure) -> sending Result
     ) throws(Failure) -> sending Result {

@@ -8,18 +8,17 @@ package protocol Scheduler: TaskExecutor {
     func scheduleOnOwnThread(_ actor: RunnableCell)
     /// Runs a job of a task soon. May be called from any thread, and after `shutdown` too: a task is never lost.
     func schedule(_ job: RunnableJob)
-    /// The actors whose handlers its workers run now. Only for comparison: callers must not access the actors.
+    /// The actors currently running on workers. For comparison only: callers must not access them.
     func runningCells() -> [RunnableCell]
     /// Abandons an actor's code if it has not returned by `deadline`.
     func expectEnd(by deadline: UInt64)
-    /// For a simulation: called before a message from a thread that runs no simulation is delivered, on that thread.
+    /// In a simulation, called on a non-simulated thread before its message is delivered.
     var onOutsider: (@Sendable () -> Void)? { get }
     /// Whether an actor may also run on the thread of a task that asks it.
     var allowsTaskThreads: Bool { get }
     /// Called on such a thread before the actor runs.
     func watchLoan()
-    /// Returns once the scheduler has no threads left, except those that abandoned code keeps. Called when no actor is
-    /// left.
+    /// Waits for all threads except those running abandoned code. Called when no actor is left.
     func shutdown() async
 }
 
@@ -31,10 +30,8 @@ extension Scheduler {
     package var allowsTaskThreads: Bool { false }
     package func watchLoan() {}
 
-    /// Returns none by default.
     package func runningCells() -> [RunnableCell] { [] }
 
-    /// Called by Swift's tasks.
     package func enqueue(_ job: consuming ExecutorJob) { schedule(RunnableJob(UnownedJob(job), on: self)) }
 }
 
@@ -49,6 +46,5 @@ package struct RunnableJob: @unchecked Sendable {
         self.executor = executor.asUnownedTaskExecutor()
     }
 
-    /// Runs the job on the calling thread, up to its next suspension.
     package func run() { job.runSynchronously(on: executor) }
 }

@@ -1,9 +1,6 @@
-// A worker as its scheduler sees it: its thread, if any, and how to wake that thread.
-
 internal import Dispatch
 
-/// A worker's place in the scheduler. A system has one seat for each thread that may run actors at a time, and one more
-/// for each thread that a handler keeps.
+/// A worker's slot in the scheduler. There are `workerCount` seats, plus one per thread blocked in a handler.
 final class Seat: @unchecked Sendable {
     // SAFETY: the variables are only accessed under the scheduler's `lock`. `WorkerState` documents how its own fields
     // are guarded.

@@ -1,5 +1,3 @@
-// A counter that many threads change and few read.
-
 internal import Synchronization
 
 /// Workers add to separate cache lines. The value is the sum of all shards.

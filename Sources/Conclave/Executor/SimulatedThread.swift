@@ -1,5 +1,3 @@
-// What a simulation needs from the runtime besides the scheduler and the time source.
-
 /// A thread that runs actors for a simulation. A message count, not the clock, limits how long an actor runs.
 package enum SimulatedThread {
     /// Makes actors on the calling thread yield after `messagesPerBatch` messages.
@@ -10,7 +8,6 @@ package enum SimulatedThread {
         thread.pointee.yieldsAtCheck = true
     }
 
-    /// Restores the normal batch limits of the calling thread.
     package static func leave() {
         let thread = ThreadState.current
         thread.pointee.messagesToFirstCheck = BatchLimit.firstClockCheck
@@ -24,7 +21,6 @@ extension RunnableCell {
 }
 
 extension ActorSystem {
-    /// Fires all remaining timers early. For a simulated machine that has crashed, where no caller waits for the
-    /// results.
+    /// Fires all remaining timers early. For a crashed simulated machine, where no caller awaits the results.
     package func releaseTimers() { timers.release() }
 }

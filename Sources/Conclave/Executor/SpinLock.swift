@@ -39,8 +39,7 @@ struct SpinLock: ~Copyable, Sendable {
     /// The lock's owner must stay alive until this returns: another thread may already hold the lock by then.
     func unlock() {
         state.store(State.free, ordering: .releasing)
-        // Relaxed: a full fence would cost as much as the lock. A sleeper that this check misses wakes up after a
-        // timeout.
+        // Relaxed: a full fence would cost as much as the lock. A missed sleeper wakes after a timeout.
         if sleepers.load(ordering: .relaxed) != 0 { wakeSleeper() }
         conclave_leave_section()
     }
@@ -66,7 +65,7 @@ struct SpinLock: ~Copyable, Sendable {
     private func wakeSleeper() { withUnsafePointer(to: state) { conclave_wake_sleeper($0) } }
 }
 
-/// Waits in rounds for another thread that is in the middle of a few instructions.
+/// Backs off while another thread finishes a few instructions.
 ///
 /// The thread first spins, then yields, then sleeps. Yielding alone gives no processor to a thread of lower priority.
 struct Pause {

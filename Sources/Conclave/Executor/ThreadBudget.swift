@@ -1,5 +1,3 @@
-// Limits how many threads of the process may be kept from running actors.
-
 internal import Dispatch
 
 /// Dispatch creates at most 255 threads. After that, nothing queued on it runs until a thread is free.
@@ -12,7 +10,6 @@ package enum ThreadBudget {
         /// Callers that wait for a thread, oldest first. Invariant: empty while `taken` is below `limit`.
         var waiting = Ring<@Sendable () -> Void>()
 
-        /// Returns false if none is left.
         mutating func take() -> Bool {
             if taken >= limit { return false }
             taken += 1
@@ -55,6 +52,5 @@ package enum ThreadBudget {
 
     private static let turns = DispatchQueue(label: "conclave.threads")
 
-    /// The number of threads reserved now, for tests.
     package static var inUse: Int { state.withLock { $0.taken } }
 }

@@ -1,5 +1,3 @@
-// The runtime's state for each thread that sends or runs messages.
-
 public import ConclavePlatform
 public import Synchronization
 
@@ -9,8 +7,7 @@ public import Synchronization
     internal import Darwin
 #endif
 
-/// One thread's runtime state, reached through thread-local storage. Only the thread itself accesses the fields that
-/// are not atomic.
+/// Thread-local runtime state. Only the owning thread accesses the non-atomic fields.
 @usableFromInline
 struct ThreadState: ~Copyable {
     /// The address of the actor that this thread runs, `job` while it runs a job of a task, or 0. Other threads may
@@ -24,12 +21,10 @@ struct ThreadState: ~Copyable {
     @usableFromInline let isHeld = Atomic<Bool>(false)
     /// When the current task began to lend this thread to the actor in `running`. 0 while no task does.
     let loanStart = Atomic<UInt64>(0)
-    /// The thread's `conclave_sender_slot`. The slot holds null if the code that runs here was abandoned: its messages
-    /// are discarded.
+    /// The thread's `conclave_sender_slot`. Null there means the code was abandoned and its messages are discarded.
     fileprivate let senderSlot = conclave_own_sender_slot()!
     /// `SizeClass.count` lists of free mailbox nodes.
     @usableFromInline let freeLists: UnsafeMutablePointer<FreeList>
-    /// The worker whose loop runs on this thread, if any.
     @usableFromInline var worker: WorkerPointer?
     /// The actor whose handler runs on this thread, if any.
     @usableFromInline var current: CellPointer?
@@ -43,9 +38,9 @@ struct ThreadState: ~Copyable {
     var releases = ReleaseQueue()
     /// How many more times the current task may lend this thread to an actor that it asks. 0 outside tasks on workers.
     var lendingsLeft = 0
-    /// When the time that the current task has lent this thread was first checked. 0 before that.
+    /// The first clock reading since the current task began lending this thread, or 0.
     var lentSince: UInt64 = 0
-    /// The loans of this thread to actors that tasks on Swift's global executor ask.
+    /// Recent loans of this thread by tasks on Swift's global executor.
     var loanSeries = LoanSeries.none
     /// When the current asynchronous handler first took a message since it began or resumed. 0 before that.
     @usableFromInline var jobStart: UInt64 = 0
@@ -102,7 +97,6 @@ struct ThreadState: ~Copyable {
         return key
     }()
 
-    /// The addresses of the states of all threads that have one.
     private static let all = Guarded<Set<UInt>>([])
 
     /// The number of nodes in all free lists. See `NodePool.inUse` for when it may be read.
@@ -115,7 +109,7 @@ struct ThreadState: ~Copyable {
         }
     }
 
-    /// What each thread runs that is in an actor's code or batch, by the address of the thread's state.
+    /// The `running` value of each thread that is in actor code or a batch, keyed by the address of its state.
     static var runningActors: [UInt: UInt] {
         all.withLock { states in
             var found: [UInt: UInt] = [:]
@@ -194,8 +188,7 @@ struct StartFrame {
 @usableFromInline typealias ThreadPointer = UnsafeMutablePointer<ThreadState>
 
 extension UnsafeMutablePointer where Pointee == ThreadState {
-    /// Runs `body`. Meanwhile, an ask whose token is destroyed fails with `error`, or as in any handler if `error` is
-    /// nil.
+    /// Asks whose tokens are destroyed during `body` fail with `error`, or as in any handler if it is nil.
     func withAskFailure<Result>(_ error: AskError?, _ body: () -> Result) -> Result {
         let before = pointee.askFailure
         pointee.askFailure = error
@@ -205,8 +198,7 @@ extension UnsafeMutablePointer where Pointee == ThreadState {
 
     /// Marks the start of running an actor. The thread holds the right to schedule it.
     ///
-    /// Releasing: a watchdog that sees the actor here also sees that the new batch was counted and the next-slot
-    /// emptied for it.
+    /// Releasing: a watchdog that sees the actor also sees the new batch count and the emptied next-slot.
     @inlinable
     func enter(_ header: CellPointer) { pointee.running.store(UInt(bitPattern: header), ordering: .releasing) }
 
@@ -237,8 +229,7 @@ extension UnsafeMutablePointer where Pointee == ThreadState {
 
     // MARK: The actor's code
 
-    /// Marks the start of a handler or a hook. Releasing: a thread that takes the actor away sees the state of the
-    /// mailbox.
+    /// Marks the start of a handler or hook. Releasing: a thread that takes the actor over sees the mailbox's state.
     @inlinable @inline(__always)
     func enterCode() { pointee.runsCode.store(true, ordering: .releasing) }
 
@@ -255,8 +246,7 @@ extension UnsafeMutablePointer where Pointee == ThreadState {
         if pointee.isHeld.load(ordering: .acquiring) { waitWhileHeld() }
     }
 
-    /// Counts as running code while it waits. Otherwise an actor that calls the runtime constantly would never be found
-    /// in its code.
+    /// The wait counts as actor code, or an actor that constantly calls the runtime could never be abandoned.
     @usableFromInline @inline(never)
     func waitWhileHeld() {
         repeat {
@@ -282,12 +272,10 @@ extension UnsafeMutablePointer where Pointee == ThreadState {
     /// Discards messages from this thread from now on. Called by the thread itself, or while it is held.
     func cutOff() { conclave_store_sender(pointee.senderSlot, nil) }
 
-    /// Delivers messages from this thread again.
     func restoreDelivery() { conclave_store_sender(pointee.senderSlot, self) }
 
     var isCutOff: Bool { conclave_load_sender(pointee.senderSlot) == nil }
 
-    /// Whether messages from this thread are discarded. True for abandoned code, but not for subscribers to events that
-    /// it causes.
+    /// Whether this thread's messages are discarded: true for abandoned code, but not for subscribers it triggers.
     @usableFromInline var isDiscarding: Bool { isCutOff && !pointee.isPublishing }
 }

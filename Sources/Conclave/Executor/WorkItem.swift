@@ -1,7 +1,4 @@
-// An item in a worker's queues: an actor, or a job of a task.
-
-/// One word: the address of a `CellHeader`, or of a task's job with the lowest bit set. Both are aligned to at least 8
-/// bytes.
+/// The address of a `CellHeader`, or of a task's job with the lowest bit set. Both are at least 8-byte aligned.
 struct WorkItem {
     let bits: UInt
 
@@ -10,7 +7,6 @@ struct WorkItem {
     // SAFETY: an unowned job is one pointer to an aligned object that lives until the job has run.
     init(_ job: UnownedJob) { bits = unsafeBitCast(job, to: UInt.self) | Self.jobBit }
 
-    /// The actor, or nil if this is a job.
     var header: CellPointer? { bits & Self.jobBit == 0 ? CellPointer(bitPattern: bits) : nil }
 
     /// The job. Valid only if `header` is nil.

@@ -1,5 +1,3 @@
-// One worker: the queues from which an executor thread runs actors.
-
 internal import ConclavePlatform
 public import Synchronization
 
@@ -22,8 +20,7 @@ struct WorkerState: ~Copyable {
     private let owner: Unmanaged<DispatchScheduler>
     @usableFromInline let schedulerID: UInt
     let index: Int
-    /// Whether other threads may empty the next-slot at any time. True if no heavy fence is available to exclude a
-    /// race.
+    /// Whether other threads may empty the next-slot at any time, because no heavy fence can rule out a race.
     let isRescuedAnytime = !DispatchScheduler.canObserveThreads
 
     init(index: Int, scheduler: DispatchScheduler) {
@@ -43,12 +40,10 @@ struct WorkerState: ~Copyable {
 @usableFromInline typealias WorkerPointer = UnsafeMutablePointer<WorkerState>
 
 extension UnsafeMutablePointer where Pointee == WorkerState {
-    /// Runs an actor next on this worker. The previous next item moves to the run queue. Called by the worker's own
-    /// thread.
+    /// Runs an actor next, moving the previous next item to the run queue. Only on the worker's own thread.
     @inlinable
     func wakeNext(_ header: CellPointer) { wakeNext(bits: UInt(bitPattern: header)) }
 
-    /// Like `wakeNext(_:)`, for the bits of a `WorkItem`.
     @inlinable
     func wakeNext(bits woken: UInt) {
         // Releasing: a thief sees what we wrote before the wake-up. Only this thread fills the slot, so an empty slot
@@ -90,8 +85,7 @@ extension UnsafeMutablePointer where Pointee == WorkerState {
             && pointee.wakingBatch.load(ordering: .relaxed) == pointee.batches.load(ordering: .relaxed)
     }
 
-    /// Adds an item to the end of the run queue, or to the shared queue if that is full. Called by the worker's own
-    /// thread.
+    /// Appends to the run queue, or to the shared queue if it is full. Only on the worker's own thread.
     func push(_ item: WorkItem) {
         if !pointee.runQueue.push(item) { pointee.withScheduler { $0.inject(item) } }
     }
@@ -170,8 +164,7 @@ struct RunQueue: ~Copyable {
         return nil
     }
 
-    /// Moves half of `victim`'s items here and returns one of them. Called by this queue's owner while the queue is
-    /// empty.
+    /// Moves half of `victim`'s items here and returns one. Called by the owner while this queue is empty.
     func steal(from victim: borrowing RunQueue) -> WorkItem? {
         let ownEnd = tail.load(ordering: .relaxed)
         while true {

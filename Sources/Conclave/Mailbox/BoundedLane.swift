@@ -1,7 +1,7 @@
 internal import ConclavePlatform
 internal import Synchronization
 
-/// The messages and signals of a bounded actor, in one order.
+/// A single queue for the messages and signals of an actor with a bounded mailbox.
 ///
 /// They wait here, and one doorbell node in the lock-free mailbox stands for them. The lock-free mailbox itself can
 /// neither refuse messages nor drop the oldest, and counting them would slow down every unbounded actor. Senders ring
@@ -41,7 +41,7 @@ final class BoundedLane: @unchecked Sendable {
         return verdict
     }
 
-    /// Returns `withdrawn` if the waiter had already given up. The caller keeps the message then.
+    /// Returns `withdrawn` if the waiter had already given up. The caller then keeps the message.
     func addOrWait(_ waiter: RoomWaiter, for header: CellPointer) -> WaitVerdict {
         conclave_enter_section()
         defer { conclave_leave_section() }
@@ -73,7 +73,7 @@ final class BoundedLane: @unchecked Sendable {
         return waiter.message
     }
 
-    /// Returns false if the actor has ended. The caller keeps the signal then.
+    /// Returns false if the actor has ended. The caller then keeps the signal.
     func addSignal(_ signal: NodePointer, for header: CellPointer) -> Bool {
         conclave_enter_section()
         defer { conclave_leave_section() }
@@ -138,7 +138,7 @@ final class BoundedLane: @unchecked Sendable {
 
     // MARK: For observers
 
-    /// Messages and signals that wait, and the number of messages so far that found the mailbox full.
+    /// The number of queued messages and signals, and of overflows so far.
     var counts: (waiting: Int, overflows: Int) {
         lock.lock()
         defer { lock.unlock() }

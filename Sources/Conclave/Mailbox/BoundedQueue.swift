@@ -1,6 +1,6 @@
 internal import Synchronization
 
-/// A queue of at most `capacity` messages and any number of signals, in one order. A plain value.
+/// A single queue of at most `capacity` messages and any number of signals. A plain value.
 ///
 /// It owns its nodes. The caller holds the lock that guards it, and destroys payloads after releasing the lock.
 struct BoundedQueue {
@@ -66,7 +66,7 @@ struct BoundedQueue {
         }
     }
 
-    /// Adds the message of `waiter`, or returns nil and lets the sender wait. Never returns `full`.
+    /// Adds the message of `waiter`, or returns nil and queues the sender. Never returns `full`.
     mutating func addOrWait(_ waiter: RoomWaiter) -> Verdict? {
         if end == nil, messageCount == capacity, overflow != .dropOldest {
             overflowCount += 1
@@ -78,7 +78,7 @@ struct BoundedQueue {
         return verdict
     }
 
-    /// Adds a signal, even beyond the capacity. Returns false if the actor has ended; the caller keeps the signal then.
+    /// Adds a signal, even beyond the capacity. Returns false if the actor has ended; the caller then keeps the signal.
     mutating func addSignal(_ signal: NodePointer) -> Bool {
         if end != nil { return false }
         append(signal)
@@ -158,7 +158,7 @@ struct BoundedQueue {
 
     private mutating func append(_ node: NodePointer) {
         node.pointee.next.store(0, ordering: .relaxed)
-        // Signals lead as long as there is no message.
+        // A signal is leading if no message precedes it.
         if node.pointee.kind == .signal, last == lastLeadingSignal { lastLeadingSignal = node }
         if let last { last.pointee.next.store(node.address, ordering: .relaxed) } else { first = node }
         last = node
@@ -178,7 +178,7 @@ struct BoundedQueue {
         count -= 1
     }
 
-    /// Never passes a signal twice: `lastLeadingSignal` keeps the position.
+    /// Never scans a signal twice, because it resumes from `lastLeadingSignal`.
     private mutating func removeOldestMessage() -> NodePointer {
         var previous = lastLeadingSignal
         var oldest = previous.map { next($0) } ?? first

@@ -1,7 +1,7 @@
 internal import Synchronization
 
 extension ActorRef {
-    /// Sends `message`, or returns it if the mailbox is full. Nil: the message was accepted.
+    /// Sends `message` and returns nil, or returns the message if the mailbox is full.
     ///
     /// `dropOldest` and `fail` never return a message: they make room or fail the receiver. A message to an actor that
     /// has ended becomes a dead letter.
@@ -15,10 +15,10 @@ extension ActorRef {
         return Transferred(rejected).value
     }
 
-    /// Sends `message`, and waits for room if the mailbox is full. Waiting senders are served in order of arrival.
+    /// Sends `message`, waiting in line for room if the mailbox is full.
     ///
-    /// Messages that one task sends in this way arrive in the order sent. Waits with every overflow rule except
-    /// `dropOldest`, which makes room at once.
+    /// Senders are served in order of arrival, and each task's messages arrive in the order sent. Waits with every
+    /// overflow rule except `dropOldest`, which makes room at once.
     ///
     /// - Throws: `SendError.ended` if the actor ends before there is room; the message becomes a dead letter.
     ///   `CancellationError` if the task is cancelled first; the message is lost. An unbounded mailbox never throws.
@@ -56,13 +56,13 @@ extension ActorCell {
         enqueue(node, thread)
     }
 
-    /// Tells a simulation of mail from a thread that runs no simulation.
+    /// Notifies the simulation, if any, when mail comes from a thread that is not simulated.
     private func noteSender(_ thread: ThreadPointer) {
         if thread.pointee.yieldsAtCheck { return }
         owningSystem._withUnsafeGuaranteedRef { $0.onOutsider?() }
     }
 
-    /// Returns false if the actor has ended. The caller keeps the signal then.
+    /// Returns false if the actor has ended. The caller then keeps the signal.
     func addSignal(_ node: NodePointer, _ thread: ThreadPointer) -> Bool {
         noteSender(thread)
         if let lane { return lane.addSignal(node, for: header) }
@@ -71,7 +71,7 @@ extension ActorCell {
         return true
     }
 
-    /// A message becomes a dead letter, and so does a signal that is code.
+    /// A message becomes a dead letter, and so does a signal that carries a closure.
     func refuseAfterEnd(_ node: NodePointer) { refuse(node, .ended(exitReason ?? .noProcess)) }
 
     @usableFromInline @inline(never)
@@ -87,7 +87,7 @@ extension ActorCell {
         }
     }
 
-    /// Returns false if there is no room. The caller keeps the message then.
+    /// Returns false if there is no room. The caller then keeps the message.
     @usableFromInline
     func offer(_ message: NodePointer) -> Bool {
         guard let lane, !ThreadState.current.isDiscarding else {
@@ -174,7 +174,7 @@ extension ActorCell {
         refuse(message, sender: ThreadState.current.pointee.current, reason)
     }
 
-    /// Makes a dead letter of a message, or of a signal that is code, that is not in the mailbox.
+    /// Turns a message, or a signal that carries a closure, into a dead letter. It must not be in the mailbox.
     private func refuse(_ message: NodePointer, sender: CellPointer?, _ reason: DeadLetter.Reason) {
         let failure: AskError
         switch reason {
@@ -209,7 +209,7 @@ extension ActorCell {
 }
 
 extension CellPointer {
-    /// Takes the next message or signal behind a doorbell, with the scheduling right. Nil: system mail goes first.
+    /// Takes the next node behind a doorbell, or nil if system mail comes first. Requires the scheduling right.
     @usableFromInline @inline(never)
     func takeWaiting(behind doorbell: NodePointer) -> NodePointer? {
         guard let lane = pointee.cell.lane else { preconditionFailure("a doorbell without a bounded mailbox") }

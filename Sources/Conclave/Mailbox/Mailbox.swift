@@ -3,24 +3,26 @@
 /// The capacity limits only messages. Monitors, exits, timers and answers are never refused, and keep their place among
 /// the messages. Each monitor, link, timer and open ask adds at most one node.
 public enum Mailbox: Hashable, Sendable {
-    /// Accepts every message. This is the default and the fastest.
+    /// The default and fastest mailbox, which accepts every message.
     case unbounded
-    /// At most `capacity` messages wait, not counting the one that is being handled. `capacity` is at least 1.
+    /// Holds up to `capacity` messages (at least 1), not counting the one being handled.
     case bounded(_ capacity: Int, overflow: Overflow)
 
-    /// What happens to a message that is sent to a full mailbox. Each overflow is counted and published as an event.
+    /// What happens to a message sent to a full mailbox, besides being counted and reported in an event.
     public enum Overflow: Hashable, Sendable {
-        /// `ActorRef.offer` returns the new message to its sender. `send` cannot, and makes it a dead letter.
+        /// `ActorRef.offer` returns the new message to its sender, and `send` makes it a dead letter.
         case rejectNewest
-        /// The message that has waited longest becomes a dead letter and makes room.
+        /// The oldest message becomes a dead letter to make room.
         case dropOldest
         /// The new message becomes a dead letter.
         case dropNewest
-        /// The sender waits for room: `ActorRef.sendWhenRoom` suspends it, and an ask waits within its timeout. `send`
-        /// cannot wait, and makes the new message a dead letter.
+        /// The sender waits for room: `ActorRef.sendWhenRoom` suspends it, and an ask waits within its timeout.
+        ///
+        /// `send` cannot wait, and makes the new message a dead letter.
         case suspendSender
-        /// The new message becomes a dead letter, and the receiver fails with `MailboxOverflow` after the current
-        /// message. The sender is not affected. A restart keeps the mailbox.
+        /// The new message becomes a dead letter, and the receiver fails with `MailboxOverflow`.
+        ///
+        /// It finishes its current message first. The sender is not affected. A restart keeps the mailbox.
         case fail
     }
 }
@@ -35,7 +37,7 @@ public struct MailboxOverflow: Error, Hashable {
 }
 
 extension MailboxOverflow: CustomStringConvertible {
-    /// For people to read.
+    /// A human-readable description.
     public var description: String {
         "the mailbox already held \(capacity) messages, its maximum"
     }
@@ -43,12 +45,12 @@ extension MailboxOverflow: CustomStringConvertible {
 
 /// Why `ActorRef.sendWhenRoom` did not deliver a message.
 public enum SendError: Error {
-    /// The actor ended before there was room. The message became a dead letter.
+    /// The actor ended before there was room, so the message became a dead letter.
     case ended(ExitReason)
 }
 
 extension SendError: CustomStringConvertible {
-    /// For people to read.
+    /// A human-readable description.
     public var description: String {
         switch self {
         case .ended(let reason): "the actor ended before its mailbox had room: \(reason)"

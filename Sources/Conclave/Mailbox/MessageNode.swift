@@ -17,9 +17,9 @@ struct NodeHeader: ~Copyable {
 enum NodeKind: UInt32 {
     /// A user's message, initialised at the payload offset.
     case message
-    /// Nothing: its message was taken, or it was only sent to wake the actor.
+    /// No payload: its message was taken, or it was only sent to wake the actor.
     case hollow
-    /// Nothing itself. It announces what waits in the actor's `BoundedLane`.
+    /// No payload: it stands for the contents of the actor's `BoundedLane`.
     case doorbell
     /// A retained `Signal`, which may become a message when it is received.
     case signal
@@ -33,8 +33,7 @@ extension UnsafeMutablePointer where Pointee == NodeHeader {
     @inlinable static func at(_ address: UInt) -> NodePointer { NodePointer(bitPattern: address).unsafelyUnwrapped }
 }
 
-/// Waits in order with an actor's messages, and becomes a message only when it is received: a DOWN, a timer or the
-/// answer to an ask. It may be cancelled before that.
+/// A DOWN, timer or reply, queued in order with messages. It can be cancelled until it is received as a message.
 @usableFromInline
 class Signal {
     /// Writes the message at `destination`. Returns false if there is no message to receive.
@@ -42,7 +41,7 @@ class Signal {
         fatalError("Signal.makeMessage is abstract")
     }
 
-    /// Whether this is code to run on the behaviour. Then `run` is called, and its loss makes a dead letter.
+    /// Whether this is a closure for `run`. Discarding one produces a dead letter.
     @usableFromInline var isCode: Bool { false }
 
     @usableFromInline func run(on behavior: UnsafeMutableRawPointer, _ header: CellPointer) throws {

@@ -149,7 +149,7 @@ enum NodePool {
 
     // MARK: For tests
 
-    /// Nodes cut from slabs so far, and live larger nodes. Relaxed: the numbers order nothing.
+    /// Nodes cut from slabs so far, and live larger nodes. Relaxed: no other data depends on them.
     private static let pooled = Atomic<Int>(0)
     private static let unpooled = ShardedCount()
 

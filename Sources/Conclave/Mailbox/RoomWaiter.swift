@@ -15,7 +15,7 @@ final class RoomWaiter: @unchecked Sendable {
 
     init(_ message: NodePointer?) { self.message = message }
 
-    /// Ends the wait, with an error unless the message is in the mailbox. Called once, under no lock.
+    /// Ends the wait, with an error unless the message is in the mailbox. Called once, outside any lock.
     func resume(throwing error: (any Error)? = nil) {
         if let error { continuation?.resume(throwing: error) } else { continuation?.resume() }
     }

@@ -39,7 +39,7 @@ public struct StashFull: Error, Hashable {
 }
 
 extension StashFull: CustomStringConvertible {
-    /// For people to read.
+    /// A human-readable description.
     public var description: String { "the stash already holds \(limit) messages, its maximum" }
 }
 
@@ -74,7 +74,7 @@ extension ActorCell {
         if let stash = relations.stash.take() { putInFront(stash) }
     }
 
-    /// Puts a message that `started` sends to its own actor first. Returns false if such messages fill the mailbox.
+    /// Queues a self-send from `started` ahead of other messages. Returns false if such sends fill the mailbox.
     func sendAhead(_ node: NodePointer) -> Bool {
         let relations = require()
         let ahead = relations.sentInStart ?? NodeChain()

@@ -54,7 +54,7 @@ enum MessageLayout<Message> {
 }
 
 extension ActorCell {
-    /// The system's instrument. Does not count a reference to the system.
+    /// The system's instrument, read without retaining the system.
     var instrument: UnsafePointer<any Instrument>? { owningSystem._withUnsafeGuaranteedRef { $0.instrument } }
 
     @usableFromInline @inline(never)

@@ -7,18 +7,17 @@ internal import Dispatch
     internal import Darwin
 #endif
 
-/// Where a system prints that an actor has failed, is restarted too often or is not restarted any more.
+/// Where a system reports actor failures and restart limits.
 ///
 /// Each failure is one line. Actors never wait for the output. The process prints at most ten lines per second, and
 /// then the number of lines left out. A failed start is not printed if `spawn` throws its error.
 public enum FailureOutput: Sendable {
     case standardError
-    /// Nowhere. `ActorSystem.events` has the same information.
+    /// Prints nothing, leaving the same information available in `ActorSystem.events`.
     case none
 }
 
 extension SystemEvent {
-    /// Whether the event is printed.
     private var isFailure: Bool {
         switch self {
         case .actorFailed, .restartsNearlyUsedUp, .restartsUsedUp, .restartIntensityExceeded, .handlerOverdue: true
@@ -42,7 +41,6 @@ struct LineLimit {
         case count(after: UInt64?)
     }
 
-    /// Lines per period.
     static var lines: Int { 10 }
     /// Nanoseconds.
     static var period: UInt64 { 1_000_000_000 }

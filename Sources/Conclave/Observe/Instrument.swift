@@ -1,24 +1,24 @@
-/// Follows each actor and message of a system, for traces and metrics. Without one a system has no extra cost.
+/// An optional observer of every actor and message, for traces and metrics, that costs nothing when absent.
 ///
 /// Many threads may call it at the same time. The calls must be short and must not block. Each has an empty default.
 ///
 /// A mark is a number that the instrument chooses, such as a time. It travels with the message. <doc:Observability> has
 /// an example.
 public protocol Instrument: Sendable {
-    /// A message is about to be sent, by `sender` if an actor sends it. Returns the message's mark.
+    /// Returns the mark for a message that is about to be sent, by `sender` if it comes from an actor.
     func messageSent(to actor: ActorInfo, from sender: ActorInfo?) -> UInt64
-    /// The actor begins to handle a message on this thread. `mark` is nil for DOWNs, timers, replies and the stash.
+    /// Called on a handler's thread before it runs, with a nil `mark` for DOWNs, timers, replies and stashed messages.
     func handlerBegins(in actor: ActorInfo, mark: UInt64?)
-    /// The handler that this thread began last has ended. `error` is what it threw.
+    /// Called when this thread's most recent handler ends, with the error it threw, if any.
     func handlerEnded(in actor: ActorInfo, error: (any Error)?)
-    /// An incarnation has started. The first is number 1. Failed starts count, but are not reported.
+    /// Called after each successful start, with `incarnation` counting from 1 and including failed starts.
     func actorStarted(_ actor: ActorInfo, incarnation: Int)
-    /// The actor has ended and is not restarted.
+    /// Called when the actor has ended and will not restart.
     func actorEnded(_ actor: ActorInfo, reason: ExitReason)
 }
 
 extension Instrument {
-    /// No mark: 0.
+    /// Returns 0.
     public func messageSent(to actor: ActorInfo, from sender: ActorInfo?) -> UInt64 { 0 }
     /// Does nothing.
     public func handlerBegins(in actor: ActorInfo, mark: UInt64?) {}
@@ -30,7 +30,7 @@ extension Instrument {
     public func actorEnded(_ actor: ActorInfo, reason: ExitReason) {}
 }
 
-/// An actor, as instruments see it. Cheap to copy. The properties are computed when they are read.
+/// An instrument's view of an actor, which is cheap to copy and computes its properties on demand.
 public struct ActorInfo: Sendable, Hashable {
     private let cell: ActorCell
 
@@ -43,6 +43,6 @@ public struct ActorInfo: Sendable, Hashable {
 
     /// Whether both are the same actor.
     public static func == (a: Self, b: Self) -> Bool { a.cell === b.cell }
-    /// By identity.
+    /// Hashes the actor's identity.
     public func hash(into hasher: inout Hasher) { hasher.combine(ObjectIdentifier(cell)) }
 }

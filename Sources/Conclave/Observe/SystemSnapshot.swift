@@ -11,7 +11,7 @@ public struct SystemSnapshot: Sendable {
     public let deadLetterCount: Int
     /// Replies so far that came after their ask was over.
     public let lateReplyCount: Int
-    /// There were more actors than allowed. Some on the lowest levels are missing.
+    /// Whether actors at the deepest levels were omitted to stay within `maximumActors`.
     public let isTruncated: Bool
 
     /// All actors, parents before children and older children first.
@@ -41,8 +41,9 @@ public struct ActorSnapshot: Sendable {
     public let state: State
     /// The message that it was handling, if any.
     public let current: CurrentMessage?
-    /// Messages, timers, answers and DOWNs that wait. An unbounded mailbox is counted up to `countLimit`, or not at all
-    /// (nil) if the actor did not answer in time.
+    /// The number of queued messages, timers, replies and DOWNs.
+    ///
+    /// For an unbounded mailbox, it is capped at `countLimit`, and is nil if the actor did not answer in time.
     public let mailboxDepth: Int?
     /// The capacity of its mailbox; nil if unbounded.
     public let mailboxCapacity: Int?
@@ -96,9 +97,9 @@ public struct ActorSnapshot: Sendable {
         public let restartCount: Int
         /// Stashed messages.
         public let stashDepth: Int
-        /// Timers that will still fire.
+        /// The number of pending timers.
         public let timerCount: Int
-        /// Actors and tasks that wait for its end.
+        /// The number of actors and tasks waiting for it to end.
         public let watcherCount: Int
         /// The paths of the actors that it monitors.
         public let monitoring: [String]
@@ -106,20 +107,20 @@ public struct ActorSnapshot: Sendable {
         public let links: [String]
     }
 
-    /// The maximum that is counted in an unbounded mailbox.
+    /// The highest depth reported for an unbounded mailbox.
     public static var countLimit: Int { 100_000 }
 
     /// What an actor was doing.
     public enum State: String, Sendable {
-        /// It did not answer in time: `started` runs, or is about to.
+        /// It did not answer in time because `started` is running or about to run.
         case starting
-        /// It answered: it waits for messages, or was between two.
+        /// It was idle or between two messages.
         case receiving
-        /// It did not answer in time: its handler runs.
+        /// It did not answer in time because its handler is running.
         case handling
-        /// It is ready to run and waits for a worker.
+        /// It is ready to run and waiting for a worker.
         case waitingForWorker
-        /// Its incarnation is ending. Its children stop first.
+        /// Its incarnation is ending, once its children have stopped.
         case ending
         /// Its incarnation has ended, and the next one has not started.
         case suspended
@@ -129,7 +130,7 @@ public struct ActorSnapshot: Sendable {
     public struct CurrentMessage: Sendable {
         /// The type of the actor's messages.
         public let type: Any.Type
-        /// The minimum time that its handler has run: since the first snapshot that found it busy.
+        /// A lower bound on the handler's running time, measured from the first snapshot that found it busy.
         public let age: Duration
     }
 }

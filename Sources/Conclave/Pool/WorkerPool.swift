@@ -181,7 +181,7 @@ public enum PoolError: Error {
 }
 
 extension PoolError: CustomStringConvertible {
-    /// For people to read.
+    /// A human-readable description.
     public var description: String {
         switch self {
         case .queueFull: "the pool's queue is full"

@@ -1,4 +1,4 @@
-/// Actors that take the same messages. A member that ends leaves the group before any monitor is notified.
+/// A set of actors with the same message type, which drops an ended member before any monitor is notified.
 public final class Group<Message>: @unchecked Sendable {
     private struct Member {
         let actor: ActorRef<Message>
@@ -9,10 +9,10 @@ public final class Group<Message>: @unchecked Sendable {
     private let lock = SpinLock()
     private var entries = OrderedEntries<Member>()
 
-    /// Actors that join and leave from now on. Published after the change, by the thread that made it.
+    /// Membership changes, each published afterwards by the thread that made it.
     public let changes = Topic<GroupChange<Message>>()
 
-    /// Makes a group without a name. `Registry.group` makes named groups.
+    /// Makes an unnamed group, unlike `Registry.group`.
     public init() {}
 
     deinit {
@@ -20,7 +20,7 @@ public final class Group<Message>: @unchecked Sendable {
         for member in entries.all { member.watch.cancel() }
     }
 
-    /// Adds `actor` to the group. Does nothing if it is a member or has ended.
+    /// Adds `actor` to the group, unless it is already a member or has ended.
     public func join(_ actor: ActorRef<Message>) {
         if actor.cell.isKnownToHaveEnded { return }
         let watch = ListingWatch(actor.cell) { [weak self, unowned cell = actor.cell] in self?.remove(cell) }
@@ -32,7 +32,7 @@ public final class Group<Message>: @unchecked Sendable {
         watch.begin()
     }
 
-    /// Removes `actor` from the group, if it is a member. It still receives earlier broadcasts.
+    /// Removes `actor` if it is a member, without affecting broadcasts already sent to it.
     public func leave(_ actor: ActorRef<Message>) { remove(actor.cell)?.watch.cancel() }
 
     /// The members, in the order they joined.

@@ -3,7 +3,6 @@
 /// They are read and changed under spin locks, so no operation may take long, whatever the length. A reader shares the
 /// chunks, and a change copies at most one of them.
 struct OrderedEntries<Entry> {
-    /// The number of entries that are copied together.
     private static var chunkSize: Int { 256 }
 
     private var numbers: [ObjectIdentifier: UInt64] = [:]

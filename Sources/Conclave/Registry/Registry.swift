@@ -1,6 +1,6 @@
 internal import Synchronization
 
-/// The names of a system's actors. Each name belongs to one actor, and an actor may have several.
+/// A directory that maps each name to one actor, which may have several names.
 ///
 /// An actor keeps its names when it is restarted. When it ends, they are free before any monitor is notified.
 ///
@@ -25,7 +25,7 @@ public final class Registry: @unchecked Sendable {
 
     init() {}
 
-    /// Gives `actor` a name. An actor that names itself uses `Context.register`.
+    /// Gives `actor` a name; to name itself, an actor uses `Context.register`.
     ///
     /// - Throws: `RegistryError.nameTaken` if another actor has the name, `ended` if the actor has ended.
     public func register<Message>(_ name: String, _ actor: ActorRef<Message>) throws(RegistryError) {
@@ -40,7 +40,7 @@ public final class Registry: @unchecked Sendable {
         entry?.watch.cancel()
     }
 
-    /// The actor with this name. Nil if no actor has it, or if the actor takes other messages.
+    /// Returns the actor with this name, or nil if no actor has it or the message type differs.
     public func lookup<Message>(_ name: String, of message: Message.Type = Message.self) -> ActorRef<Message>? {
         lock.lock()
         let entry = entries[name]
@@ -57,7 +57,7 @@ public final class Registry: @unchecked Sendable {
         return visible.keys.sorted()
     }
 
-    /// The group with this name for actors that take `Message`. Made at the first use, and kept as long as the system.
+    /// Returns the group with this name and message type, which is created on first use and never removed.
     public func group<Message>(_ name: String, of message: Message.Type = Message.self) -> Group<Message> {
         let key = GroupKey(name: name, message: ObjectIdentifier(message))
         lock.lock()
@@ -121,7 +121,7 @@ public enum RegistryError: Error, Hashable {
 }
 
 extension RegistryError: CustomStringConvertible {
-    /// For people to read.
+    /// A human-readable description.
     public var description: String {
         switch self {
         case .nameTaken(let name): "the name \"\(name)\" is registered by another actor"
@@ -131,7 +131,7 @@ extension RegistryError: CustomStringConvertible {
 }
 
 extension Context {
-    /// Gives this actor a name in its system's registry. Does nothing if it already has the name.
+    /// Registers this actor under `name`, unless it already has that name.
     ///
     /// A name taken in `started` can be looked up once the start has succeeded.
     ///

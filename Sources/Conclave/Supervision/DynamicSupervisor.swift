@@ -1,13 +1,13 @@
-/// A supervisor of any number of children of one kind (OTP's `simple_one_for_one`). Each is made from an argument.
+/// A supervisor for any number of children of one kind, each made from an argument (OTP's `simple_one_for_one`).
 ///
-/// A child is restarted alone, from its argument. When the supervisor ends, all children stop at the same time.
+/// Each child restarts individually, from its argument. When the supervisor ends, all children stop at the same time.
 ///
 /// ```swift
 /// let rooms = try system.spawn("rooms") { DynamicSupervisor(options: .transient) { ChatRoom(topic: $0) } }
 /// let room = try await rooms.start("swift")
 /// ```
 public struct DynamicSupervisor<Argument: Sendable, Child: ActorBehavior>: Behavior {
-    /// The messages of this supervisor. Use the methods of its reference instead.
+    /// The supervisor's messages, which you normally send through the methods of its reference.
     public typealias Message = DynamicSupervisorMessage<Argument, Child.Message>
 
     private let options: SpawnOptions
@@ -41,7 +41,7 @@ public struct DynamicSupervisor<Argument: Sendable, Child: ActorBehavior>: Behav
     /// A supervisor may take as long to stop as its children need.
     public static var isSupervisor: Bool { true }
 
-    /// Sets the rules. Starts no child.
+    /// Sets the supervision rules without starting any children.
     public mutating func started(_ context: borrowing Context<Message>) throws {
         context.superviseDynamically(intensity: intensity, autoShutdown: autoShutdown)
     }
@@ -65,7 +65,7 @@ public struct DynamicSupervisor<Argument: Sendable, Child: ActorBehavior>: Behav
 }
 
 extension Context {
-    /// Children are restarted alone, and all stop at the same time.
+    /// Children restart individually and stop simultaneously.
     func superviseDynamically(intensity: RestartIntensity? = nil, autoShutdown: AutoShutdown = .never) {
         supervise(.oneForOne, intensity: intensity, autoShutdown: autoShutdown)
         cell.children.stopTogether = true
@@ -91,7 +91,7 @@ public struct DynamicSupervisorMessage<Argument: Sendable, ChildMessage>: Sendab
     }
     let request: Request
 
-    /// Starts a child and replies with it. Fails with the error of the start. For use in `Context.ask`.
+    /// A request for `Context.ask` that starts a child and replies with its reference or its start error.
     public static func start(
         _ argument: Argument,
         name: String? = nil,
@@ -103,7 +103,7 @@ public struct DynamicSupervisorMessage<Argument: Sendable, ChildMessage>: Sendab
         Self(request: .stop(child, reply))
     }
 
-    /// Replies with the children in the order of their start, including those that wait for a restart.
+    /// Replies with the children in start order, including those waiting to restart.
     public static func children(_ reply: Reply<[ActorRef<ChildMessage>]>) -> Self { Self(request: .children(reply)) }
 }
 
@@ -118,7 +118,7 @@ extension ActorRef {
         try await ask(timeout: timeout) { .start(argument, name: name, $0) }
     }
 
-    /// Stops a child of this dynamic supervisor for good and waits for its end.
+    /// Permanently stops a child of this dynamic supervisor and waits for it to end.
     /// - Throws: `AskError`.
     public func stop<Argument, ChildMessage>(
         _ child: ActorRef<ChildMessage>,
@@ -127,7 +127,7 @@ extension ActorRef {
         try await ask(timeout: timeout) { .stop(child, $0) }
     }
 
-    /// The children of this dynamic supervisor in the order of their start, including those that wait for a restart.
+    /// Returns this dynamic supervisor's children in start order, including those waiting to restart.
     /// - Throws: `AskError`.
     public func children<Argument, ChildMessage>(
         timeout: Duration = .seconds(5)

@@ -43,6 +43,5 @@ final class EndWait: Sendable {
 }
 
 extension ActorRef {
-    /// Waits until the actor has ended and returns the reason, even if the calling task is cancelled.
     package func terminatedRegardless() async -> ExitReason { await EndWait.waitRegardless(for: cell) }
 }

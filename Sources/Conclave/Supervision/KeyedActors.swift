@@ -210,7 +210,7 @@ extension ActorRef {
 
     /// Asks the actor with this key, and starts the actor if necessary.
     ///
-    /// The other parameters and the errors are those of `ask`. If the actor cannot be started, the error has the reason.
+    /// The other parameters and the errors are those of `ask`. If the actor cannot start, the error says why.
     nonisolated(nonsending) public func ask<Key, ChildMessage, Value>(
         _ key: Key,
         timeout: Duration = .seconds(5),

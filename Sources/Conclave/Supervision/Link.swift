@@ -68,7 +68,6 @@ public struct Exit: Sendable {
     public func isFrom<Other>(_ other: ActorRef<Other>) -> Bool { other.cell === cell }
 }
 
-/// Turns exits into messages, whatever the message type.
 class AnyExitTrap {
     func write(_ exit: Exit, at destination: UnsafeMutableRawPointer) { fatalError("AnyExitTrap.write is abstract") }
 }
@@ -84,10 +83,10 @@ final class ExitTrap<Message>: AnyExitTrap {
 }
 
 extension Context {
-    /// Links this actor and `other`: when one ends, the other ends with the same reason, or receives a message if it
-    /// traps exits. The reason `normal` does not end the other.
+    /// Links this actor and `other`, so that when one ends, the other ends with the same reason.
     ///
-    /// Two actors have at most one link. The exit comes after everything that the other actor sent. A link is between
+    /// An actor that traps exits receives a message instead. The reason `normal` does not end the other. Two actors
+    /// have at most one link. The exit comes after everything that the other actor sent. A link is between
     /// incarnations, so a restart counts as an end. If `other` had already ended, the exit has the reason `noProcess`.
     public func link<Other>(_ other: ActorRef<Other>) {
         call { cell in
@@ -100,7 +99,7 @@ extension Context {
         }
     }
 
-    /// Removes a link. Neither actor receives an exit of the other after this, even if it is on its way.
+    /// Removes a link, so that neither actor receives the other's exit, even if it is already on its way.
     public func unlink<Other>(_ other: ActorRef<Other>) {
         call { cell in
             guard let relations = cell.relations else { return }
@@ -111,8 +110,9 @@ extension Context {
         }
     }
 
-    /// Makes exits of linked actors arrive as messages, including normal ones, until the incarnation ends. A `kill` of
-    /// this actor cannot be trapped. The exit of a linked actor that was killed can.
+    /// Makes exits of linked actors arrive as messages, including normal ones, until the incarnation ends.
+    ///
+    /// A `kill` of this actor cannot be trapped. The exit of a linked actor that was killed can.
     public func trapExits(_ message: @escaping (Exit) -> Message) {
         call { $0.require().exitTrap = ExitTrap(message) }
     }

@@ -1,4 +1,4 @@
-/// The wait before a restart: `min(maximum, minimum · 2ⁿ)` after n earlier failures in a row, less a random part.
+/// The delay before a restart: `min(maximum, minimum · 2ⁿ)` after n earlier consecutive failures, minus jitter.
 ///
 /// Messages wait meanwhile. The count starts again when an incarnation has lasted for `quietTime`.
 public struct RestartBackoff: Hashable, Sendable {
@@ -6,12 +6,12 @@ public struct RestartBackoff: Hashable, Sendable {
     public var minimum: Duration
     /// The longest wait.
     public var maximum: Duration
-    /// The largest random part of a wait, 0 to 1. It keeps actors that failed together apart.
+    /// The largest fraction (0 to 1) randomly taken off a delay, to spread out actors that failed together.
     public var jitter: Double
-    /// After an incarnation of this length, the next failure counts as the first.
+    /// How long an incarnation must run to reset the failure count.
     public var quietTime: Duration
 
-    /// Waits from `minimum` to `maximum`. The default `quietTime` is twice the maximum.
+    /// Makes a backoff from `minimum` to `maximum`, with `quietTime` defaulting to twice the maximum.
     public init(_ minimum: Duration, upTo maximum: Duration, jitter: Double = 0.2, quietTime: Duration? = nil) {
         precondition(minimum > .zero && minimum <= maximum, "a backoff needs 0 < minimum <= maximum")
         precondition((0...1).contains(jitter), "the jitter of a backoff must be between 0 and 1")

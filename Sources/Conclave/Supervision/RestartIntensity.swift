@@ -1,17 +1,17 @@
 /// The limit for restarts (OTP's restart intensity): at most `maximum` within `period`.
 ///
-/// With one more, the parent ends with all its children, and its own supervisor decides. A `DynamicSupervisor` whose
-/// children have their own budgets ends only the child.
+/// If it is exceeded, the parent ends with all its children, and its own supervisor decides. A `DynamicSupervisor`
+/// whose children have their own budgets ends only the child.
 public struct RestartIntensity: Hashable, Sendable {
     /// Which restarts are counted together.
     public enum Budget: Hashable, Sendable {
-        /// Those of all children, as in OTP.
+        /// All children share one budget, as in OTP.
         case shared
-        /// Those of each child. A parent that restarts children in groups still counts all of them together.
+        /// Each child has its own budget, unless the parent restarts children in groups.
         case perChild
     }
 
-    /// The maximum number of restarts within the period. 0 allows none.
+    /// The maximum number of restarts within the period, or 0 to allow none.
     public var maximum: Int
     /// How long a restart counts.
     public var period: Duration
@@ -32,7 +32,7 @@ public struct RestartIntensity: Hashable, Sendable {
     /// With OTP's default, `.otp`, two failures of unrelated children within five seconds end all children.
     public static let `default` = RestartIntensity(10, per: .seconds(5), budget: .perChild)
 
-    /// OTP's default: one restart of all children together in five seconds.
+    /// OTP's default: one restart in five seconds, shared by all children.
     public static let otp = RestartIntensity(1, per: .seconds(5))
 }
 

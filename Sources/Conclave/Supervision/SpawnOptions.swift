@@ -10,9 +10,9 @@ public enum RestartType: Sendable {
 
 /// How a parent stops a child.
 public enum Shutdown: Hashable, Sendable {
-    /// It is killed. No `stopping` hook runs, neither its own nor those of its children.
+    /// It is killed without running its own or its children's `stopping` hooks.
     case brutalKill
-    /// It is asked to stop, and killed if it and its children take longer. A handler that hangs is then abandoned.
+    /// It is asked to stop, then killed if it and its children overrun the timeout, abandoning any hung handler.
     case timeout(Duration)
     /// It is asked to stop, without a time limit.
     case infinite
@@ -23,7 +23,7 @@ public enum Shutdown: Hashable, Sendable {
 
 /// What happens to waiting messages when an actor is restarted.
 public enum OnRestart: Hashable, Sendable {
-    /// The next incarnation receives them. Only the message whose handler failed is lost.
+    /// The next incarnation receives them, so only the message whose handler failed is lost.
     case keepMailbox
     /// They become dead letters, and asks among them fail with `restarted`.
     case discardMailbox
@@ -33,28 +33,29 @@ public enum OnRestart: Hashable, Sendable {
 public enum OnStop: Hashable, Sendable {
     /// Its task is cancelled.
     case cancelHandler
-    /// It may finish. When the time in `shutdown` is over, its task is cancelled and the actor is killed.
+    /// It may run until the `shutdown` timeout, when its task is cancelled and the actor is killed.
     case finishHandler
 }
 
 /// Which threads run an actor's handlers.
 public enum ActorThreads: Sendable {
-    /// The system's workers. Handlers must not block.
+    /// The system's workers, for handlers that never block.
     case workers
-    /// A thread of its own while it has messages, for handlers that block. A process has about 220 such threads, shared
-    /// with `Context.blocking`. If all are in use, the actor waits for one.
+    /// A thread of its own while it has messages, for handlers that block.
+    ///
+    /// A process has about 220 such threads, shared with `Context.blocking`. If all are in use, the actor waits.
     case ownThread
 }
 
-/// How an actor is started, restarted and stopped. The same for every incarnation.
+/// How every incarnation of an actor is started, restarted and stopped.
 public struct SpawnOptions: Sendable {
     /// When the actor is restarted after it ended by itself.
     public var restart: RestartType
-    /// How its parent stops it. Nil: within five seconds, or without a limit for a supervisor.
+    /// How its parent stops it, or nil for a five-second timeout (no timeout for a supervisor).
     public var shutdown: Shutdown?
-    /// Whether its end may end its parent: see `AutoShutdown`.
+    /// Whether its exit can shut down its parent: see `AutoShutdown`.
     public var isSignificant: Bool
-    /// How long it waits before a restart; nil: not at all.
+    /// How long it waits before a restart, or nil to restart at once.
     public var backoff: RestartBackoff?
     /// What happens to its waiting messages when it is restarted.
     public var onRestart: OnRestart
@@ -102,7 +103,7 @@ public enum SpawnError: Error, Hashable {
     case nameTaken(String)
     /// The parent or the system is stopping.
     case parentStopping
-    /// A supervisor's `shutdown` has a time limit. Its children could need longer.
+    /// A supervisor was given a shutdown timeout, although its children could need longer.
     case supervisorWithTimeout
     /// A significant child needs a parent whose `AutoShutdown` is not `never`.
     case significantWithoutAutoShutdown
@@ -117,7 +118,7 @@ public enum SupervisionError: Error, Hashable {
 }
 
 extension SpawnError: CustomStringConvertible {
-    /// For people to read.
+    /// A human-readable description.
     public var description: String {
         switch self {
         case .nameTaken(let name): "another child of the parent has the name \"\(name)\""

@@ -1,8 +1,8 @@
-/// Which children are restarted when one has failed. The terms are OTP's.
+/// Which children are restarted when one fails, in OTP's terms.
 public enum SupervisionStrategy: Hashable, Sendable {
     /// Only that child.
     case oneForOne
-    /// All children. The others stop first, the youngest first. Then all start in their original order.
+    /// All children, which stop youngest first and then start in their original order.
     case oneForAll
     /// That child and those started after it, in the same way.
     case restForOne
@@ -10,9 +10,9 @@ public enum SupervisionStrategy: Hashable, Sendable {
 
 /// When a parent ends because its significant children have ended.
 ///
-/// An end does not count if the child is restarted or the parent ordered it.
+/// An exit does not count if the child is restarted or the parent ordered it.
 public enum AutoShutdown: Hashable, Sendable {
-    /// Never. Significant children are refused.
+    /// Never, so significant children are refused.
     case never
     /// When the first of them has ended.
     case anySignificant
@@ -28,7 +28,7 @@ struct SupervisionRules: Hashable, Sendable {
     var isDynamic = false
 
     var countsEachChild: Bool { intensity.budget == .perChild && strategy == .oneForOne }
-    /// Not with an automatic shutdown, because the end of a significant child must not go unnoticed.
+    /// False with automatic shutdown, because a significant child's exit must not go unnoticed.
     var endsChildrenAlone: Bool { isDynamic && countsEachChild && autoShutdown == .never }
 }
 

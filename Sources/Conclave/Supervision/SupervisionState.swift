@@ -26,7 +26,7 @@ struct SupervisionState {
         var number: ChildNumber
         var restart = RestartType.permanent
         var isSignificant = false
-        /// It ended normally and is not restarted for that. A group restart starts it again.
+        /// It exited normally, so only a group restart starts it again.
         var hasEnded = false
     }
 
@@ -43,7 +43,7 @@ struct SupervisionState {
 
     /// The children of a group restart. Changed in place, because a copy for each step would take quadratic time.
     private struct Group {
-        /// Children to stop, in the order of their start. The last one stops first.
+        /// Children to stop, in start order. The last one stops first.
         var stops: [ChildNumber] = []
         /// Children to start, in order. Those before `nextStart` have been started.
         var starts: [ChildNumber] = []
@@ -81,7 +81,6 @@ struct SupervisionState {
 
     private enum Progress {
         case none
-        /// This child has been told to stop.
         case stopping(ChildNumber)
         /// All are stopped, and this child has been told to start.
         case starting(ChildNumber)
@@ -167,7 +166,7 @@ struct SupervisionState {
         return shutsDown(after: child, byItself, children) ? .shutDown : nil
     }
 
-    /// The warning of the last event, once.
+    /// Returns and clears the last event's warning.
     mutating func takeWarning() -> Warning? { warning.take() }
 
     // MARK: Decisions

@@ -1,4 +1,4 @@
-/// An actor that only supervises its children. It starts them in order, restarts them, and stops them in reverse order.
+/// An actor that only supervises: it starts its children in order, restarts them, and stops them in reverse.
 ///
 /// If a child fails to start, the children before it are stopped and the supervisor's own start fails.
 public struct Supervisor: Behavior {
@@ -10,7 +10,7 @@ public struct Supervisor: Behavior {
     private let autoShutdown: AutoShutdown
     private let startChildren: (borrowing Context<Never>) throws -> Void
 
-    /// `startChildren` spawns the children. The other parameters are those of `Context.supervise`.
+    /// Makes a supervisor that calls `startChildren` after passing the other parameters to `Context.supervise`.
     public init(
         strategy: SupervisionStrategy = .oneForOne,
         intensity: RestartIntensity? = nil,

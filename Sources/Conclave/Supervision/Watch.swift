@@ -15,10 +15,9 @@ class Watch: @unchecked Sendable {
     /// Relaxed: this only saves the target some work. The watcher itself cancels before it receives.
     var isActive: Bool { active.load(ordering: .relaxed) }
 
-    /// Whether it is notified before the monitors. Lists of actors are, so that they are up to date by then.
+    /// Whether it is notified before monitors, so that they see up-to-date lists of actors.
     var comesFirst: Bool { false }
 
-    /// The actor whose monitor this is, if any.
     var watcher: ActorCell? { nil }
 
     /// Registers with the target. A target that has ended answers at once.

@@ -20,7 +20,7 @@ public struct Probe<Message>: Sendable {
         ref = try system.spawn(name) { ProbeInput(record: record) }
     }
 
-    /// Returns the first message that was not taken yet. Waits for one if there is none.
+    /// Returns the first message not yet taken, and waits for one if necessary.
     /// - Throws: `ProbeError.noMessage` after `time`, or `CancellationError`.
     nonisolated(nonsending) public func next(within time: Duration = .seconds(5)) async throws -> sending Message {
         do {
@@ -48,7 +48,7 @@ public enum ProbeError: Error, Hashable {
 }
 
 extension ProbeError: CustomStringConvertible {
-    /// For people to read.
+    /// A human-readable description.
     public var description: String {
         switch self {
         case .noMessage(let time): "the probe received no message within \(time)"

@@ -1,15 +1,15 @@
-/// The clock of a system: monotonic in production, virtual in a simulation. Timers and timeouts use it, too.
+/// The clock behind a system's timers and timeouts: monotonic in production, virtual in a simulation.
 ///
 /// Code that takes any `Clock` can be given this one, and then runs in both.
 public struct ActorClock: Clock {
     let timers: TimerService
 
-    /// A moment on the clock of one system. Moments of different systems cannot be compared.
+    /// A point in time that is comparable only with others from the same system.
     public struct Instant: InstantProtocol {
         /// Since an unspecified moment.
         package let nanoseconds: UInt64
 
-        /// Stops at the earliest and at the latest moment.
+        /// Adds `duration`, clamping the result to the clock's range.
         public func advanced(by duration: Duration) -> Instant {
             if duration < .zero {
                 return Instant(nanoseconds: nanoseconds - min(nanoseconds, (.zero - duration).nanoseconds))
@@ -28,17 +28,17 @@ public struct ActorClock: Clock {
         public static func < (a: Instant, b: Instant) -> Bool { a.nanoseconds < b.nanoseconds }
     }
 
-    /// The time now.
+    /// The current time.
     public var now: Instant { Instant(nanoseconds: timers.now) }
 
     /// One nanosecond.
     public var minimumResolution: Duration { .nanoseconds(1) }
 
-    /// Waits until `deadline`, without holding a thread. Returns early if the system is shut down.
+    /// Waits until `deadline` or the system's shutdown, without holding a thread.
     /// - Throws: `CancellationError` as soon as the calling task is cancelled.
     public func sleep(until deadline: Instant, tolerance: Duration? = nil) async throws {
         let sleeper = Sleeper()
-        // First, so that it is in the heap when it is removed.
+        // Added before the wait, so that `cancel` finds it in the heap.
         timers.add(sleeper, deadline: deadline.nanoseconds)
         await sleeper.wait()
         timers.cancel(sleeper)
@@ -79,7 +79,7 @@ private final class Sleeper: TimerEntry, @unchecked Sendable {
 }
 
 extension ActorSystem {
-    /// The time of this system's actors.
+    /// The clock that this system's actors use.
     public var clock: ActorClock { ActorClock(timers: timers) }
 }
 
@@ -87,7 +87,7 @@ extension Context {
     /// The time on the system's clock, which is virtual in a simulation.
     public var now: ActorClock.Instant { cell.system.clock.now }
 
-    /// Waits without holding a thread. For asynchronous handlers. This actor's messages wait meanwhile.
+    /// Suspends an asynchronous handler without holding a thread, while this actor's messages wait.
     /// - Throws: `CancellationError` if the actor has to stop.
     nonisolated(nonsending) public func sleep(for duration: Duration) async throws {
         try await cell.system.clock.sleep(for: duration)

@@ -67,7 +67,7 @@ final class MessageTimer<Message>: AnyMessageTimer, @unchecked Sendable {
         let now = max(timers.now, entry.deadline)
         let late = now - entry.deadline
         timers.add(entry, deadline: entry.deadline + interval * (1 + late / interval))
-        // Sequentially consistent: a `cancel` that did not find the entry in the heap has set the flag before.
+        // Sequentially consistent: a `cancel` that did not find the entry in the heap has already set the flag.
         if isCancelled.load(ordering: .sequentiallyConsistent) { timers.cancel(entry) }
     }
 

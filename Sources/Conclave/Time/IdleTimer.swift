@@ -1,5 +1,5 @@
 extension Context {
-    /// Sends this actor a message when it has received none for `delay`. The next message starts the wait again.
+    /// Sends this actor a message once it has been idle for `delay`, restarting the wait with each new message.
     ///
     /// Only messages sent to the actor count, not timers, replies, DOWNs or this message. A second call replaces the
     /// first. The timeout ends with the incarnation.
@@ -14,7 +14,7 @@ extension Context {
         }
     }
 
-    /// Ends the wait of `receiveTimeout`. Its message is not received any more, even if it already waits.
+    /// Cancels `receiveTimeout` and discards its message, even if it is already in the mailbox.
     public func cancelReceiveTimeout() { call { $0.relations?.idleTimer?.cancel() } }
 }
 

@@ -1,4 +1,3 @@
-/// Something that happens at a deadline.
 @usableFromInline
 class TimerEntry: @unchecked Sendable {
     // SAFETY: `deadline` and `position` are only accessed by the heap that holds the entry, under its owner's lock.

@@ -34,11 +34,11 @@ final class TimerService: Sendable {
         if alarm != nil { rearm() }
     }
 
-    /// Returns false if the timer has fired or was cancelled before.
+    /// Returns false if the timer has already fired or been cancelled.
     @discardableResult
     func cancel(_ entry: TimerEntry) -> Bool { state.withLock { $0.heap.remove(entry) } }
 
-    /// Like `release`, and waits for timers that are firing. Nothing of any timer is left afterwards.
+    /// Like `release`, but also waits for timers that are firing, so that no timer is retained afterwards.
     func shutdown() async {
         release()
         await withCheckedContinuation { waiter in

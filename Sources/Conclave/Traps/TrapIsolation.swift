@@ -1,25 +1,25 @@
 /// Whether an actor that traps fails alone or ends the process.
 ///
-/// Swift traps on an index out of range, a nil that is unwrapped, an overflow, a failed precondition and `fatalError`.
-/// A stack overflow is a trap too. With isolation, the actor ends with `failed(ActorTrap.trapped)` and its supervisor
-/// decides. Other actors are not affected. Isolation works only on Linux.
+/// Swift traps on an index out of range, unwrapping nil, an overflow, a failed precondition and `fatalError`. A stack
+/// overflow is a trap too. With isolation, the actor ends with `failed(ActorTrap.trapped)` and its supervisor decides.
+/// Other actors are not affected. Isolation works only on Linux.
 ///
 /// **The thread that trapped stops forever.** Dispatch has at most 255 threads, and each trap costs one of them. Also:
 /// - What the thread's frames own is leaked, such as the message and the behaviour's values. Their `deinit` and the
 ///   `stopping` hook do not run.
 /// - Locks that the handler held stay locked, and other threads that need them wait forever.
-/// - An ask whose token is in those frames ends by its timeout.
+/// - An ask whose token is in those frames times out.
 ///
 /// These traps still end the process: outside an actor's handlers and hooks, inside the library's own short sections,
 /// and beyond the limit. <doc:SurvivingTraps> has the details.
 public struct TrapIsolation: Sendable, Hashable {
-    /// Traps that are survived. The next one ends the process.
+    /// How many traps the process survives.
     let limit: Int
 
     /// Every trap ends the process.
     public static let off = TrapIsolation(limit: 0)
 
-    /// The first `limit` traps of the system's actors are survived. `limit` is 1 to 128.
+    /// The process survives the first `limit` traps (1 to 128) in the system's actors.
     public static func upTo(_ limit: Int) -> TrapIsolation {
         precondition((1...128).contains(limit), "the limit of trap isolation must be between 1 and 128")
         return TrapIsolation(limit: limit)
@@ -39,7 +39,7 @@ public struct TrapSignal: Hashable, Sendable {
 }
 
 extension ActorTrap: CustomStringConvertible {
-    /// For people to read.
+    /// A human-readable description.
     public var description: String {
         switch self {
         case .trapped(let signal): "trapped(\(signal))"

@@ -69,7 +69,7 @@ final class TrapWatch: @unchecked Sendable {
             source = nil
         }
 
-        /// Runs actors' code on a thread whose traps are survived.
+        /// Runs `body` with trap isolation.
         func isolate(_ body: () -> Void) {
             guard let domain else { return body() }
             precondition(conclave_trap_domain_enter(domain) != 0, "no memory for a signal stack")
@@ -86,8 +86,7 @@ final class TrapWatch: @unchecked Sendable {
 }
 
 extension DispatchScheduler {
-    /// Handles a thread that trapped in an actor's code. Takes over the actor's scheduling right. If the thread had a
-    /// seat, the seat gets another thread.
+    /// Takes over the scheduling right from a thread that trapped, and frees its seat, if any, for another thread.
     func handleTrap(_ thread: ThreadPointer, _ header: CellPointer, _ signal: TrapSignal) {
         lock.lock()
         visitors += 1

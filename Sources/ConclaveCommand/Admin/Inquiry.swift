@@ -46,7 +46,7 @@ final class Inquiry: Sendable {
     private let arrived = DispatchSemaphore(value: 0)
     private let answers = Mutex<[(place: Int, answer: Answer)]>([])
 
-    /// - Parameter patienceSeconds: for all servers together, from now on.
+    /// `patienceSeconds` is the overall timeout, starting now.
     init(_ words: [String], patienceSeconds: Int) {
         self.words = words
         self.patienceSeconds = patienceSeconds
@@ -69,8 +69,7 @@ final class Inquiry: Sendable {
         return answers.withLock { $0.removeFirst() }
     }
 
-    /// Sends the request to all servers at the same time.
-    /// - Returns: an answer for each address, in the same order.
+    /// Asks all servers concurrently. Returns the answers in the order of `addresses`.
     static func askAll(_ addresses: [SocketAddress], _ words: [String], patienceSeconds: Int) -> [Answer] {
         let inquiry = Inquiry(words, patienceSeconds: patienceSeconds)
         for (place, address) in addresses.enumerated() { inquiry.ask(address, place: place) }

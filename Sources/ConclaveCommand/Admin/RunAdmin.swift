@@ -29,20 +29,18 @@ func runAdmin(_ options: AdminOptions, write: (String) -> Void) throws(CommandFa
 
 // MARK: - Asking
 
-/// The time for all servers together to answer from memory. They need milliseconds.
+/// The overall timeout for queries that servers answer from memory, normally within milliseconds.
 private let questionSeconds = 3
-/// The time for one server to make a change or to hash its state.
+/// The timeout for one server to make a change or to hash its state.
 private let orderSeconds = 15
-/// The time for one server to take a snapshot.
 private let snapshotSeconds = 60
-/// After this time without an answer, the next server is asked as well. Less if there are many servers: the last one is
-/// asked in the first half of `questionSeconds`.
+/// How long to wait for an answer before also asking the next server. Shorter with many servers, so that the last one
+/// is asked in the first half of `questionSeconds`.
 private func headStart(of count: Int) -> DispatchTimeInterval {
     .milliseconds(min(500, questionSeconds * 500 / max(count, 1)))
 }
 
-/// Asks servers until one gives a good answer.
-/// - Parameter isGood: other answers are returned only if no server has a good one.
+/// Asks servers until an answer satisfies `isGood`. Falls back to another answer if none does.
 private func askAny(
     _ options: AdminOptions,
     _ words: [String],
@@ -101,8 +99,7 @@ private func command(_ options: AdminOptions, _ words: [String]) throws(CommandF
     throw last ?? CommandFailure(code: .unavailable, message: "there is no server to ask")
 }
 
-/// Asks the given endpoints, or else all members of the cluster, at the same time.
-/// - Throws: `.unavailable` if no server answers.
+/// Asks the given endpoints, or else all members, concurrently. Throws `.unavailable` if none answers.
 private func askAll(
     _ options: AdminOptions,
     _ words: [String],

@@ -15,8 +15,7 @@ enum CommandLineRequest: Equatable {
     case admin(AdminOptions)
     case recover(RecoverOptions)
 
-    /// Parses the arguments after the program's name.
-    /// - Throws: `UsageError` with a message that says what to do instead.
+    /// Parses the arguments after the program name.
     init(arguments: [String]) throws(UsageError) {
         guard let first = arguments.first else {
             throw UsageError(message: "no command given: 'conclave cluster' starts three servers")

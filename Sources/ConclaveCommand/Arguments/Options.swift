@@ -24,9 +24,8 @@ struct ServerTimes: Equatable {
     /// In heartbeats.
     static let electionTimeoutRange = 2...100
 
-    /// The interval between messages of the leader.
     var heartbeat = Duration.milliseconds(100)
-    /// A follower starts an election after one to two times this without a message from the leader.
+    /// A follower starts an election when the leader has been silent for one to two timeouts.
     var electionTimeout = Duration.milliseconds(300)
 
     var arguments: [String] {
@@ -35,8 +34,7 @@ struct ServerTimes: Equatable {
     }
 }
 
-/// The allowed clock drift for lease reads, in percent. Above it, a lease would expire before the next heartbeat renews
-/// it.
+/// Allowed clock drift for leases, in percent. Any higher, and a lease would expire before it is renewed.
 let leaseDriftRange = 1...50
 
 struct NodeOptions: Equatable {
@@ -54,19 +52,17 @@ struct NodeOptions: Equatable {
     var dataDirectory: String
     /// Nil means the id in the data, else that of the server to join, else `unnamed`.
     var clusterID: ClusterID?
-    /// The cluster is new: a majority of `peers` may found it without waiting for the others. The first start of a
-    /// single server needs this.
+    /// Lets a majority of `peers` found the cluster alone. Required when a single-server cluster first starts.
     var isNewCluster = false
     /// The assumed limit of clock drift for lease reads, in percent. Nil turns leases off.
     var leaseDriftPercent: Int?
     var resources = ResourceOptions()
     var times = ServerTimes()
-    /// The server's term becomes at least this one. Nil keeps the term on disk. This is always safe, because any
-    /// message with a later term has the same effect.
+    /// Raises the term on disk to at least this. Always safe: any message with a later term does the same.
     var adoptedTerm: Term?
     /// Write one JSON object per event to standard output, see `NodeEvent`.
     var json = false
-    /// Stop as after SIGTERM when standard input ends, which means that the launcher has exited or crashed.
+    /// Stop as on SIGTERM when standard input ends, which means that the launcher has exited or crashed.
     var untilStdinCloses = false
 }
 

@@ -79,7 +79,6 @@ struct ScannedArguments: Equatable {
         return value
     }
 
-    /// - Returns: nil if the option is not given.
     func integer(_ option: String, in range: ClosedRange<Int>) throws(UsageError) -> Int? {
         guard let text = values[option] else { return nil }
         return try parseInteger(text, in: range, what: option, verb: verb)
@@ -114,8 +113,7 @@ func parseInteger(
     return number
 }
 
-/// The candidate that is closest to a misspelt word by Levenshtein distance: at most two edits, and fewer than half of
-/// the word.
+/// The nearest candidate by Levenshtein distance: at most two edits, and fewer than half the word's length.
 func closestSpelling(to word: String, among candidates: [String]) -> String? {
     let longest = 40
     guard word.count <= longest else { return nil }

@@ -157,8 +157,7 @@ struct RESPClient: ~Copyable {
 }
 
 extension CommandName {
-    /// Whether a server may have changed something although it did not reply. True for commands that only a newer
-    /// server knows.
+    /// Whether an unanswered command may have changed data. True for commands that only a newer server knows.
     fileprivate static func mayChangeData(_ words: [[UInt8]]) -> Bool {
         guard let first = words.first, let name = CommandName(first[...]) else { return true }
         return switch name {

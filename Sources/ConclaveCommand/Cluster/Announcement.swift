@@ -21,7 +21,7 @@ enum Announcement: Equatable {
     /// Something works, but perhaps not as expected.
     case notice(String)
 
-    /// Nil if the event is only for people.
+    /// Nil if the event has no JSON form.
     var jsonLine: String? {
         var line = JSONLine()
         switch self {

@@ -8,7 +8,7 @@ enum ChildExit: Equatable {
         self = signal == 0 ? .code((waitStatus >> 8) & 0xff) : .signal(signal)
     }
 
-    /// For people: "was killed by signal 9", "exited with code 65 (…)".
+    /// For example "was killed by signal 9", "exited with code 65 (…)".
     var description: String {
         switch self {
         case .signal(let number): "was killed by signal \(number)"

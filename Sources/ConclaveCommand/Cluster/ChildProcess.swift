@@ -7,8 +7,7 @@
 struct ChildProcess {
     let pid: Int32
     let output: Int32
-    /// The write end of its standard input. The launcher writes nothing: when this pipe closes, the server knows that
-    /// the launcher is gone.
+    /// The write end of the child's stdin. Never written to: EOF tells the server that the launcher is gone.
     let lifeline: Int32
 
     /// Starts this program with other arguments.
@@ -55,10 +54,7 @@ struct ChildProcess {
         return ChildProcess(pid: pid, output: output.readEnd, lifeline: input.writeEnd)
     }
 
-    /// - Parameters:
-    /// - streams: become standard input, output and error.
-    /// - defaults: the signals that get their default action.
-    /// - Returns: zero or an error number.
+    /// Returns zero or an errno. `streams` become stdin, stdout and stderr. The signals in `defaults` are reset.
     private static func spawn(
         _ pid: inout pid_t,
         _ program: String,

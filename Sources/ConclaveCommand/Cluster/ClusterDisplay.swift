@@ -4,8 +4,7 @@
     import Darwin
 #endif
 
-/// Prints a cluster's events to standard output: on a terminal as a table that is updated in place, else as one text or
-/// JSON line per event.
+/// Prints cluster events to standard output: a live table on a terminal, otherwise one text or JSON line each.
 struct ClusterDisplay {
     enum Style: Equatable {
         case json

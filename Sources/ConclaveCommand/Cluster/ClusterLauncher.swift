@@ -16,7 +16,7 @@ struct ClusterLauncher {
         /// The process runs but does not listen yet.
         case starting(pid: Int32, since: Duration)
         case running(pid: Int32, since: Duration)
-        /// It crashed and a restart timer runs.
+        /// Crashed and waiting for the restart timer.
         case restarting(after: Duration)
         /// It exited for a reason that a restart cannot fix.
         case failed(ChildExit)

@@ -16,10 +16,9 @@ struct ClusterManifest: Codable, Equatable {
     /// 32 hexadecimal digits.
     var clusterID: String
     var nodes: Int
-    /// Whether the cluster has had a leader. If so, a server without data has lost it. Nil in directories of earlier
-    /// versions.
+    /// Whether the cluster has had a leader, so that an empty server means lost data. Nil in older manifests.
     var isFounded: Bool?
-    /// When this file was first written, in ISO 8601. Only for people.
+    /// When this file was first written, in ISO 8601. Informational only.
     var created: String
 
     init(clusterID: ClusterID, nodes: Int, created: Date) {

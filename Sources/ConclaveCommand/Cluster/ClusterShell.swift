@@ -28,7 +28,7 @@ struct ClusterShell {
     private var display: ClusterDisplay
     private let output: LauncherOutput
     private let program = ProgramFile()
-    /// The servers that run a file that replaced the launcher's, and which file that is.
+    /// The device and inode of the executable that each upgraded server runs.
     private var upgraded: [NodeID: [UInt64]] = [:]
     /// The last such file that rejected its arguments or the data. It is not started again.
     private var rejecting: [UInt64]?

@@ -19,7 +19,7 @@ final class DataDirectory {
 
     let path: String
     let clusterID: ClusterID
-    /// What was repaired, as a text for people. Nil if nothing was.
+    /// A description of what was repaired. Nil if nothing was.
     let notice: String?
     private var manifest: ClusterManifest
     /// The cluster has never had a leader and no server has data, so servers need not wait for each other.
@@ -41,7 +41,7 @@ final class DataDirectory {
         do throws(CommandFailure) {
             (manifest, clusterID, notice) = try Self.identify(path, nodes: nodes)
             let empty = (1...nodes).filter { !Self.hasData("\(path)/\(ServerSurvey.directoryName(of: $0))") }
-            // No other server can confirm to a single one that the cluster is new.
+            // A single server has no peer to confirm that the cluster is new.
             isNewCluster = manifest.isFounded == false && (empty.count == nodes || nodes == 1)
             serversWithoutData = manifest.isFounded == true ? empty : []
             if manifest.isFounded == true, empty.count == nodes {
@@ -69,21 +69,19 @@ final class DataDirectory {
         try Self.write(manifest, path)
     }
 
-    /// Records that the data now belongs to another cluster.
     func renameCluster(to id: ClusterID) throws(CommandFailure) {
         manifest.clusterID = "\(id)"
         manifest.isFounded = true
         try Self.write(manifest, path)
     }
 
-    /// Whether a server has ever taken part in the cluster with this directory. A server that waits to be added has an
-    /// empty log.
+    /// Whether this directory was ever used in the cluster. A server waiting to be added has an empty log.
     private static func hasData(_ directory: String) -> Bool {
         guard FileManager.default.fileExists(atPath: directory) else { return false }
         do {
             return try !WriteAheadLog.isUnused(on: PosixDisk(directory: directory, createIfMissing: false))
         } catch {
-            // The server says what is wrong with its data.
+            // Let the server report what is wrong with its data.
             return true
         }
     }
@@ -133,7 +131,7 @@ final class DataDirectory {
         return descriptor
     }
 
-    /// Finds the cluster's id in the manifest or else in the servers' data. Without both, creates a new one.
+    /// Finds the cluster's id in the manifest or else in the servers' data. If neither has one, creates a new one.
     private static func identify(
         _ path: String,
         nodes: Int
@@ -148,8 +146,7 @@ final class DataDirectory {
         }
         let file = "\(path)/\(ClusterManifest.fileName)"
         guard let clusterID = try survey.cluster(at: path) else {
-            // A crash or a full disk may leave an empty file or one with zeros. Any other content may be valuable to
-            // its owner.
+            // A crash or full disk can leave an empty or zero-filled file. Any other content may be valuable.
             guard (content ?? []).allSatisfy({ $0 == 0 }) else {
                 throw CommandFailure(
                     code: .dataError,
@@ -183,7 +180,6 @@ final class DataDirectory {
         return (manifest, clusterID, "\(file) \(fault) and was rebuilt from the servers' data, which is intact")
     }
 
-    /// - Parameter actual: the number of servers in the cluster.
     private static func requireSize(_ actual: Int, _ asked: Int, _ path: String) throws(CommandFailure) {
         guard actual != asked else { return }
         throw CommandFailure(
@@ -211,7 +207,6 @@ final class DataDirectory {
         )
     }
 
-    /// Nil if there is no manifest.
     private static func readManifest(_ path: String) throws(CommandFailure) -> [UInt8]? {
         let file = "\(path)/\(ClusterManifest.fileName)"
         guard FileManager.default.fileExists(atPath: file) else { return nil }

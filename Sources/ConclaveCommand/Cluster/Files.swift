@@ -9,8 +9,7 @@
     import Darwin
 #endif
 
-/// Creates a directory and its parents if it does not exist.
-/// - Parameter option: the option with the path, for the error message.
+/// Creates a directory and any missing parents. `option` names the flag in error messages.
 func makeDirectory(_ path: String, option: String = "--data") throws(CommandFailure) {
     var isDirectory = false
     if FileManager.default.fileExists(atPath: path, isDirectory: &isDirectory) {
@@ -29,8 +28,7 @@ func makeDirectory(_ path: String, option: String = "--data") throws(CommandFail
     }
 }
 
-/// Replaces a file's content atomically: a reader sees either the old or the new content.
-/// - Parameter durably: whether the new content must be on disk when this returns, to survive a power failure.
+/// Replaces a file atomically. With `durably`, the new content survives a power failure once this returns.
 func replaceFile(
     directory: String,
     name: String,

@@ -12,9 +12,9 @@ import Synchronization
 /// On a full disk, lines are lost and the cluster keeps running. A closed pipe stops the cluster, because the program
 /// that controlled it is gone.
 final class LauncherOutput: Sendable {
-    /// The most texts that wait for a slow reader. More are discarded.
+    /// Maximum messages queued for a slow reader. Further messages are discarded.
     static let longestBacklog = 1_000
-    /// How long to wait for the last texts when the launcher exits.
+    /// How long to wait for queued output on exit.
     private static let patience = DispatchTimeInterval.seconds(1)
 
     private let descriptor: Int32
@@ -44,7 +44,7 @@ final class LauncherOutput: Sendable {
         }
     }
 
-    /// Waits until all texts are written, for at most one second.
+    /// Waits up to one second for queued output.
     func finish() {
         let isWritten = DispatchSemaphore(value: 0)
         queue.async { isWritten.signal() }

@@ -10,7 +10,6 @@ enum LauncherEvent: Equatable, Sendable {
     case exited(NodeID, ChildExit, hasOtherVersion: Bool = false)
     case timerFired(LauncherTimer)
     case stopRequested
-    /// The program that read standard output is gone.
     case outputClosed
 }
 

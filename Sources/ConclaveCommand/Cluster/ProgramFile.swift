@@ -4,9 +4,7 @@
     import Darwin
 #endif
 
-/// The program file that the launcher was started from. New servers run whatever this path contains now.
-///
-/// So after the file was replaced, a restarted server runs the new version, and a cluster is upgraded server by server.
+/// The launcher's executable path. Restarted servers run whatever is there now, which allows rolling upgrades.
 struct ProgramFile {
     /// A path to the running program that stays valid if its file is replaced or deleted. Nil if the system has none.
     static let running: String? = {
@@ -31,7 +29,7 @@ struct ProgramFile {
         path = candidates.first { Self.identity(of: $0) == original } ?? own
     }
 
-    /// Whether the path now refers to another file than the running one.
+    /// Whether the path now refers to a file other than the running one.
     var isReplaced: Bool { current != original }
 
     /// The device and inode of the file that is there now. Nil if the file is missing.

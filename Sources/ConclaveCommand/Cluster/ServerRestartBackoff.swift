@@ -1,7 +1,4 @@
-/// The delay before a crashed server is restarted.
-///
-/// The first delay is short. It doubles with each further crash, so that a server that cannot run does not keep the
-/// machine busy.
+/// The restart delay. Doubles with each crash, so that a server that cannot run does not hog the machine.
 struct ServerRestartBackoff: Equatable {
     static let shortest = Duration.milliseconds(100)
     static let longest = Duration.seconds(5)

@@ -7,18 +7,16 @@ import RaftLog
     import Foundation
 #endif
 
-/// Finds out from the servers' data which cluster they belong to, for the case that the manifest is lost or damaged.
+/// Identifies the cluster from the servers' data, in case the manifest is lost or damaged.
 struct ServerSurvey {
-    /// The highest N of the directories `node-N`. The launcher creates all of them before it starts a server, so this
-    /// is the number of servers.
+    /// The highest N in `node-N`. This is the server count, because the launcher creates all directories up front.
     private(set) var count = 0
     /// For each cluster, the servers with its data.
     private(set) var servers: [ClusterID: [Int]] = [:]
     /// Why a directory cannot be read. Nil if each is empty or has a readable identity.
     private(set) var fault: String?
 
-    /// Reads the first page of each server's data. Changes nothing.
-    /// - Parameter names: the entries of the cluster's directory.
+    /// Reads the first page of each server's data, changing nothing. `names` lists the cluster directory.
     init(path: String, names: [String]) {
         for id in names.compactMap(Self.serverID).sorted() {
             count = id

@@ -26,10 +26,7 @@ struct AvailableMemory: Equatable {
         return AvailableMemory(machineBytes: machine, limitBytes: limits.min().flatMap { $0 < machine ? $0 : nil })
     }
 
-    /// The memory limit for one server.
-    /// - Parameters:
-    /// - servers: the number of servers on this machine.
-    /// - isLimitShared: whether all of them share one limit.
+    /// One server's memory limit, with `servers` on this machine. `isLimitShared` means that they share one limit.
     func share(ofServers servers: Int, isLimitShared: Bool) -> Int {
         // Leaves a quarter of the memory to other programs.
         var share = machineBytes / 4 * 3 / servers
@@ -37,9 +34,8 @@ struct AvailableMemory: Equatable {
         return max(share, MemoryLimit.minimumBytes)
     }
 
-    /// Makes all threads share one heap if memory is scarce, so that each thread can reuse what another has freed. With
-    /// a heap per thread, replacing all values took 375 of 400 MB, with one heap 285 MB. Call this before threads
-    /// start.
+    /// Uses one heap when memory is scarce, so that threads reuse each other's freed blocks. Replacing all values took
+    /// 375 of 400 MB with per-thread heaps, and 285 MB with one. Call this before threads start.
     static func useOneHeap(below limitBytes: Int) {
         #if os(Linux)
             if limitBytes < 2 << 30 { conclave_use_one_heap() }
@@ -120,7 +116,7 @@ struct ControlGroups: Equatable {
         guard path == root || path.hasPrefix("\(root)/") else { return [""] }
         var group = path.dropFirst(root.count)
         while group.hasSuffix("/") { group.removeLast() }
-        // A process in its own namespace sees groups outside of it like this.
+        // Groups outside the process's namespace have this prefix.
         if group.hasPrefix("/..") { return [""] }
         var groups = [group]
         while let slash = group.lastIndex(of: "/") {

@@ -1,7 +1,6 @@
 import ConclaveNet
 import KeyValue
 
-/// A problem with client connections that an operator should know about.
 struct ClientTrouble {
     enum Kind: Hashable {
         case tooMany

@@ -12,13 +12,13 @@ struct LinkNews {
         case refused(String)
     }
 
-    /// Failures in this time after the start are not logged, because servers that start together may need a moment.
+    /// Failures are not logged during this grace period, because peers may still be starting.
     private static let startingTime = Duration.seconds(1)
-    /// The loss of an unstable link is logged once in this time.
+    /// A flapping link is logged once per interval.
     private static let unrest = Duration.seconds(10)
-    /// A refusal or invalid frame is logged once for each peer in this time.
+    /// A refusal or invalid frame is logged once per peer and interval.
     private static let repetition = Duration.seconds(60)
-    /// The most refusals and invalid frames to log in `repetition`, because a hostile program can connect under any id.
+    /// Maximum complaints logged per `repetition`, because a hostile program can connect under any id.
     static let complaintLimit = 20
 
     private let id: NodeID
@@ -31,8 +31,7 @@ struct LinkNews {
 
     private var own: String { "server \(id.rawValue)" }
 
-    /// - Parameter now: the time of any monotonic clock.
-    /// - Returns: nil if there is nothing to log.
+    /// Returns the line to log, if any. `now` can come from any monotonic clock.
     mutating func line(for event: NetworkEvent, at now: Duration) -> String? {
         switch event {
         case .linked(let peer, let hasConflictingTiming): return linked(peer, hasConflictingTiming, now)
@@ -92,8 +91,7 @@ struct LinkNews {
         return text
     }
 
-    /// Handles a connection from a peer to this server. Its normal end is not logged here, because the link to that
-    /// peer also notices it.
+    /// Handles a closed inbound connection. A normal close is not logged, because the outbound link notices it too.
     private mutating func ended(_ peer: NodeID?, _ failure: LinkFailure, _ now: Duration) -> String? {
         switch failure {
         case .refused(let refusal):

@@ -50,7 +50,6 @@ enum NodeEvent: Equatable {
         return line.text
     }
 
-    /// - Returns: nil if the line is not one of these events.
     init?(jsonLine: some StringProtocol) {
         guard let wire = try? JSONDecoder().decode(Wire.self, from: Data(jsonLine.utf8)) else { return nil }
         switch wire.event {

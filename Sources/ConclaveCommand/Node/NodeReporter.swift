@@ -4,9 +4,7 @@ import ConclaveRaft
 import KeyValue
 import RaftCore
 
-/// Reports a server's events to its launcher or to people.
-///
-/// An actor with its own thread, because consensus must not wait for a slow reader of the output (rule P41).
+/// Reports events to the launcher or log. Has its own thread, so a slow reader cannot block consensus (rule P41).
 struct NodeReporter: Behavior {
     enum Message: Sendable {
         case tell(NodeEvent)
@@ -112,7 +110,7 @@ struct NodeReporter: Behavior {
 }
 
 extension NodeEvent {
-    /// Writes the event to standard output as JSON, or to the log for people.
+    /// Writes the event to standard output as JSON, or to the log as text.
     func print(json: Bool) {
         if json {
             StandardStreams.writeOutput(jsonLine + "\n")

@@ -5,10 +5,9 @@
 #endif
 
 enum OpenFiles {
-    /// The most connections on the peer port at a time.
+    /// Maximum concurrent connections on the peer port.
     static let peerConnections = 64
-    /// Descriptors that clients cannot use: for connections from and to peers, the log, snapshots, and a client that is
-    /// being refused.
+    /// Descriptors reserved for peer connections, the log, snapshots, and refusing a client.
     static let reserved = 2 * peerConnections + 64
 
     /// Raises the soft limit of open files as far as clients need it and the hard limit allows.

@@ -9,7 +9,7 @@ import RaftLog
 ///
 /// The contract with launchers and users:
 /// - It listens only on 127.0.0.1, on `options.clientPort` and `options.peerPort`.
-/// - With `options.json`, standard output has one line per `NodeEvent` and nothing else. Text for people goes to
+/// - With `options.json`, standard output has one line per `NodeEvent` and nothing else. Human-readable text goes to
 ///   standard error.
 /// - It returns after SIGTERM or SIGINT, when everything is stopped and on disk. The exit code is then 0. With
 ///   `--until-stdin-closes`, the end of standard input has the same effect.
@@ -129,7 +129,7 @@ private func startNode(
     return service
 }
 
-/// Opens the server's log, or begins one.
+/// Opens the server's log, or creates one.
 ///
 /// - Throws: `CommandFailure` for a server without data that must not take part in elections, `LogError`.
 func openLog(
@@ -167,7 +167,6 @@ func openLog(
     return (log, recovered)
 }
 
-/// Converts an error of the data or the disk to one with an exit code.
 private func failure(of error: any Error) -> any Error {
     switch error {
     case let error as LogError: CommandFailure(code: error.exitCode, message: "\(error)")

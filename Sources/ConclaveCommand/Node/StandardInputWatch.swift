@@ -6,12 +6,11 @@ import Dispatch
     import Darwin
 #endif
 
-/// Stops this process as by SIGTERM when standard input ends.
+/// Stops this process as if by SIGTERM when standard input ends.
 ///
 /// Only the launcher holds the other end of the pipe, so it closes even if the launcher is killed. Without a launcher,
 /// the server would keep its ports and would not be restarted after a crash.
 enum StandardInputWatch {
-    /// The time limit for an orderly stop.
     private static let patience = DispatchTimeInterval.seconds(5)
 
     static func start() {

@@ -97,7 +97,6 @@ private struct Survivor {
     let identity: LogIdentity
     private let log: WriteAheadLog
     private let recovered: Recovered
-    /// The last configuration that the server knows.
     private let configuration: Configuration
 
     init(_ path: String) throws(CommandFailure) {

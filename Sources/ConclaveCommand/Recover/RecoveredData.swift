@@ -11,7 +11,7 @@ import RaftLog
     import Darwin
 #endif
 
-/// The data of a recovered server on its way to the place of the old data.
+/// Replaces a server's old data with the recovered data.
 ///
 /// 1. The new data is written to `<path>.new`, with a note in it that says what is left to do.
 /// 2. `<path>.new` becomes `<path>.ready`: the new data is complete.
@@ -29,7 +29,6 @@ struct RecoveredData {
 
         var oldCluster: String
         var newCluster: String
-        /// What the operator should do next.
         var advice: String
     }
 
@@ -37,7 +36,6 @@ struct RecoveredData {
     /// Called before each of the steps 2 to 6. Tests interrupt there.
     let onStep: () throws -> Void
 
-    /// Where the new data is written.
     var newPath: String { path + ".new" }
     private var readyPath: String { path + ".ready" }
 
@@ -51,7 +49,7 @@ struct RecoveredData {
         return old
     }
 
-    /// Puts the complete new data in the place of the old data, which has been closed.
+    /// Swaps in the new data, which must be complete. The old data must be closed.
     func replace(_ launcher: LaunchedCluster?, _ note: Note, oldPath: String) throws {
         let content = try [UInt8](JSONEncoder().encode(note))
         try replaceFile(
@@ -67,9 +65,8 @@ struct RecoveredData {
         try complete(launcher, note)
     }
 
-    /// Completes an attempt that was interrupted after step 2, or removes what an earlier one left.
-    ///
-    /// - Returns: what the operator should do next; nil: there was nothing to complete.
+    /// Finishes an attempt interrupted after step 3 and returns advice for the operator. Otherwise cleans up any
+    /// leftovers and returns nil.
     func resume() throws -> String? {
         if exists(readyPath) {
             if !exists(path) {
@@ -117,7 +114,6 @@ struct RecoveredData {
     }
 }
 
-/// The directory that a file or directory is in.
 func parentDirectory(of path: String) -> String {
     guard let slash = path.lastIndex(of: "/") else { return "." }
     return slash == path.startIndex ? "/" : String(path[..<slash])

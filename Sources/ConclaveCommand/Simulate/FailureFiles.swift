@@ -3,10 +3,10 @@ import Foundation
 import PlantedBugs
 
 enum FailureFiles {
-    /// The number of events in a trace. It has the last ones of the run.
+    /// How many of a run's final events the trace keeps.
     static let traceCapacity = 2_000
 
-    /// Writes files. Reports a file that cannot be written on standard error.
+    /// Reports write failures on standard error.
     static func write(_ files: [(file: String, text: String)]) {
         for (file, text) in files {
             do { try Data(text.utf8).write(to: URL(fileURLWithPath: file)) } catch {
@@ -24,7 +24,7 @@ extension RaftRunFailure {
 }
 
 extension ClusterScenario {
-    /// The content of a scenario file, with comments for people on its origin and its format.
+    /// The scenario file's contents, with comments on its origin and format.
     func fileText(foundBy command: String, file: String) -> String {
         var head = ["found by: \(command)", "to play it again: conclave sim --scenario \(file)"]
         if let bug { head.append("planted: \(bug.rawValue) (rule \(bug.rule)). \(bug.summary)") }

@@ -4,13 +4,13 @@ import RaftCore
 
 /// A planted bug, the number of seeds within which it must be caught, and the options of its runs.
 struct PlantedTrial: Sendable {
-    /// The most lines of a scenario that a person would still read.
+    /// Maximum lines in a readable scenario.
     static let longestScenario = 60
-    /// The most runs to make a scenario smaller, and the most further runs if it is still too long.
+    /// Maximum runs for shrinking a scenario, and for a second pass if it is still too long.
     private static let shrinkingBudgets = [100, 500]
 
     let bug: PlantedBug
-    /// The most seeds to run, starting with 0.
+    /// Maximum number of seeds to run, starting at 0.
     var seedBound: UInt64 = 300
     private var seedStep: UInt64 = 1
     private var options = RaftRunOptions()
@@ -46,7 +46,7 @@ struct PlantedTrial: Sendable {
             knobs = Self.knobs(every: 100...1_000, [.replace: 4, .isolate: 4, .cut: 4, .heal: 3])
             stragglersPerMille = 300
         case .trustsLateCompletions:
-            // Leaders that lose their office while writes are in progress.
+            // Leaders are deposed while writes are in progress.
             seedStep = RaftSimulation.oneMessageSeeds
             knobs = Self.knobs(every: 50...600, [.slowDisk: 3, .isolate: 5, .heal: 6], slowDisk: 0...500)
         case .countsOldAcknowledgements:
@@ -100,14 +100,10 @@ struct PlantedTrial: Sendable {
         case shrinks(faults: Int)
     }
 
-    /// The simulated time under faults in each run.
     var faultPhase: Duration { options.faultPhase }
 
-    /// Runs seeds until one fails, then makes its scenario smaller.
-    /// - Parameters:
-    /// - goesOn: called before each run. If it returns false, the trial ends. If the bug was caught, the result has the
-    ///   smallest scenario so far.
-    /// - onStep: called before each run.
+    /// Runs seeds until one fails, then shrinks its scenario. Calls both closures before each run. If `goesOn` returns
+    /// false, stops with the smallest scenario so far, if any.
     func run(goesOn: @escaping () -> Bool = { true }, onStep: @escaping (Step) -> Void = { _ in }) -> Outcome {
         for number in 0..<seedBound {
             let seed = number * seedStep

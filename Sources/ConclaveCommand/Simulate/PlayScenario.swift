@@ -51,7 +51,7 @@ struct PlayReport {
 }
 
 extension ClusterScenario {
-    /// Nil without a planted bug, or if it is unknown.
+    /// Nil if the scenario names no planted bug, or an unknown one.
     var bug: PlantedBug? { planted.flatMap { PlantedBug(rawValue: $0) } }
 
     /// Runs the scenario. Returns nil if it does not fail.

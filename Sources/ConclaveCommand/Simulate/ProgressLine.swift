@@ -4,8 +4,7 @@
     import Darwin
 #endif
 
-/// Shows progress on standard error: on a terminal in one line that is updated at most five times a second, else in a
-/// new line every ten seconds.
+/// Shows progress on stderr: updated in place up to five times a second on a terminal, otherwise every ten seconds.
 struct ProgressLine {
     private let isTerminal = isatty(STDERR_FILENO) == 1
     private var shownAt = ContinuousClock.now

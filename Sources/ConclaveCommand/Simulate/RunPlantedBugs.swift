@@ -53,7 +53,6 @@ private final class TrialQueue: Sendable {
     func next() -> Int? { left.withLock { $0.popFirst() } }
 }
 
-/// Stores and prints the results of trials, and shows the progress of the others.
 private struct PlantedRecord {
     let trials: [PlantedTrial]
     let folder: ScenarioFolder
@@ -103,8 +102,7 @@ private struct PlantedRecord {
         return (["\(outcomes.count) of \(trials.count) bugs tried"] + shown).joined(separator: "; ")
     }
 
-    /// Prints the summary.
-    /// - Parameter isStopped: the user pressed Ctrl-C, so missing results and long scenarios are not failures.
+    /// Prints the summary. After Ctrl-C (`isStopped`), missing results and long scenarios are not failures.
     func close(isStopped: Bool) -> ExitCode {
         progress.clear()
         var (caught, wanting) = ([PlantedTrial](), [String]())

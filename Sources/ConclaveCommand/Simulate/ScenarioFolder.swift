@@ -6,8 +6,7 @@ import PlantedBugs
 struct ScenarioFolder {
     let path: String
 
-    /// Creates the directory if it is missing.
-    /// - Throws: `CommandFailure` if no file can be created in it, so that this shows before minutes of work.
+    /// Creates the directory if needed. Throws now if it is not writable, rather than after minutes of work.
     init(_ path: String) throws(CommandFailure) {
         self.path = path
         try makeDirectory(path, option: "--scenarios")

@@ -6,8 +6,7 @@ struct SimulationTally {
     var faults = 0
     var commits = 0
     var elections = 0
-    /// Combines the signatures of all seeds, in any order. Two processes that ran the same seeds must have the same
-    /// value.
+    /// An order-independent hash of all signatures. Must match between processes that ran the same seeds.
     var signature: UInt64 = 0
 
     mutating func add(_ report: RaftRunReport) {
@@ -16,7 +15,7 @@ struct SimulationTally {
         faults += report.faults
         commits += report.commits
         elections += report.elections
-        // Mixed with the seed, so that equal signatures do not cancel out and exchanged ones are noticed.
+        // Mixed with the seed, so that equal signatures do not cancel out and swapped ones are noticed.
         var mixer = SimulationRandom(seed: report.signature ^ report.seed &* 0x9E37_79B9_7F4A_7C15)
         signature ^= mixer.next()
     }

@@ -1,6 +1,6 @@
 import Synchronization
 
-/// One TCP connection. It belongs to the actor that serves it, see ``ConnectionBehavior``.
+/// A TCP connection, owned by the ``ConnectionBehavior`` actor that serves it.
 ///
 /// The connection closes when its actor ends, whatever the reason.
 public final class Connection {
@@ -11,7 +11,6 @@ public final class Connection {
     private let doorbell: Doorbell
     /// A turn that will flush has begun, or is in the mailbox.
     var willFlush = false
-    /// Set by `finish`.
     private(set) var isFinishing = false
     /// Why sending failed. Later output is dropped, but input is still read.
     var sendFailure: SocketError?
@@ -28,16 +27,16 @@ public final class Connection {
         try? io.flush()
     }
 
-    /// The address of the other side. Nil before it is connected and after the connection is lost.
+    /// The remote address, or nil before connecting and after the connection is lost.
     public var remoteAddress: SocketAddress? { io.remoteAddress }
 
-    /// Bytes that wait in this process because the other side reads too slowly.
+    /// The number of bytes buffered in this process because the other side reads too slowly.
     public var unsentBytes: Int { io.outgoing.count }
 
-    /// Sends `bytes`. Returns at once.
+    /// Sends `bytes` without waiting.
     ///
-    /// Bytes arrive in the order sent. What the actor sends for several waiting messages leaves in one system call.
-    /// After the connection is lost, `bytes` are dropped, and ``ConnectionBehavior/inputEnded(_:_:)`` is called.
+    /// Bytes arrive in the order sent. Output from several queued messages is written in one system call. After the
+    /// connection is lost, `bytes` are dropped, and ``ConnectionBehavior/inputEnded(_:_:)`` is called.
     ///
     /// - Throws: ``OutputFull`` if the other side reads too slowly and `bytes` would exceed the limit. Then no part of
     ///   `bytes` is sent, so the other side never receives half a message.
@@ -47,7 +46,7 @@ public final class Connection {
         flushSoon()
     }
 
-    /// Stops the actor when everything is sent. Bytes that still arrive are dropped.
+    /// Stops the actor once all output is sent, discarding any further input.
     ///
     /// `Context.stop` does not wait, and drops what the kernel does not take at once. If the other side never reads,
     /// `finish` waits until the connection is lost. Use a timer to stop earlier.
@@ -67,7 +66,7 @@ public final class Connection {
 
     func beginTurn() { willFlush = true }
 
-    /// Flushes. True: everything is sent after `finish`, so the actor stops.
+    /// Flushes. Returns true if the actor should stop, because all output is sent after `finish`.
     func endTurn() -> Bool {
         willFlush = false
         do { try io.flush() } catch { loseOutput(error) }
@@ -80,8 +79,7 @@ public final class Connection {
     }
 }
 
-/// Calls the actor of a connection. Before the actor has started it does nothing, because the actor takes a turn when
-/// it starts.
+/// Wakes a connection's actor. Does nothing before the actor starts, since it takes a turn then anyway.
 private final class Doorbell: Sendable {
     let answer = Mutex<(@Sendable () -> Void)?>(nil)
 
@@ -90,10 +88,10 @@ private final class Doorbell: Sendable {
 
 /// There is no room for more output, because the other side reads too slowly.
 public struct OutputFull: Error, Hashable, Sendable, CustomStringConvertible {
-    /// How much may wait to be sent on the connection.
+    /// The maximum number of unsent bytes on the connection.
     public let limitBytes: Int
 
-    /// For people to read.
+    /// A human-readable description.
     public var description: String {
         "the other side reads too slowly: more than \(limitBytes) bytes would wait to be sent"
     }

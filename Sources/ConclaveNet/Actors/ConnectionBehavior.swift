@@ -17,9 +17,8 @@ public import Conclave
 /// }
 /// ```
 ///
-/// **Slow readers.** While more than half of the connection's output limit waits to be sent (at most 1 MB), nothing is
-/// read. So a client that sends requests and does not read the replies has to wait, and costs a bounded amount of
-/// memory.
+/// **Slow readers.** Reading pauses while unsent output exceeds half the output limit or 1 MB, whichever is less. A
+/// client that sends requests without reading the replies therefore has to wait, and uses bounded memory.
 ///
 /// **End.** The connection closes when the actor ends, and the actor ends when the connection does, unless
 /// ``inputEnded(_:_:)`` says otherwise.
@@ -33,12 +32,12 @@ public protocol ConnectionBehavior: OpenBehavior, SendableMetatype {
     /// Throwing fails the actor.
     mutating func bytesReceived(_ bytes: [UInt8], _ context: borrowing Context<Message>) throws
 
-    /// Nothing more arrives. Called at most once, after all bytes have been received.
+    /// Called at most once, when the input has ended and all bytes have been received.
     ///
     /// `failure` says why the connection is lost, or could not be made. It is nil if the other side has closed only its
     /// own half: it may still read, and gets what the actor sends now.
     ///
-    /// Without an implementation, the actor sends what is waiting and ends. With one, it lives until it stops itself.
+    /// By default, the actor flushes its output and ends. If you implement this, it runs until it stops itself.
     mutating func inputEnded(_ failure: SocketError?, _ context: borrowing Context<Message>) throws
 }
 
@@ -65,7 +64,7 @@ extension ActorSystem {
     ///
     /// - Parameters:
     ///   - address: where a server listens.
-    ///   - outputLimitBytes: how much may wait to be sent. See ``Connection/send(_:)``.
+    ///   - outputLimitBytes: the maximum number of unsent bytes. See ``Connection/send(_:)``.
     ///   - makeActor: makes the behaviour. The actor is not restarted. To reconnect, call this method again.
     /// - Throws: `SocketError` if the attempt fails at once, for example without file descriptors, or what spawning
     ///   throws.
@@ -121,7 +120,7 @@ extension Connection {
 // MARK: - Turns
 
 extension ConnectionBehavior {
-    /// Lets an actor that has started look after its connection, now and whenever there is something to do.
+    /// Gives a started actor its first turn, and another whenever its connection needs one.
     static func open(_ actor: ActorRef<Message>) {
         actor.run { (behavior: inout Self, context) in
             let myself = context.myself

@@ -1,10 +1,10 @@
 package struct ConnectionLimits: Hashable, Sendable {
-    /// Bytes read in one turn, before other actors have theirs.
+    /// Bytes to read before yielding to other actors.
     package var readPerTurnBytes: Int
-    /// While more than this waits to be sent, nothing is read until only `lowWaterBytes` wait.
+    /// Reading pauses when unsent output exceeds this, and resumes at `lowWaterBytes`.
     package var highWaterBytes: Int
     package var lowWaterBytes: Int
-    /// The most that may wait to be sent, see `SendBuffer`.
+    /// The limit on unsent output. See `SendBuffer`.
     package var sendBytes: Int
 
     package init(
@@ -41,7 +41,7 @@ package final class ConnectionIO {
     package enum Input: Equatable, Sendable {
         /// The connection is open. `newBytes`, perhaps 0, were added to `received`.
         case open(newBytes: Int)
-        /// The other side sends nothing more. An earlier call has returned the last bytes.
+        /// End of stream. An earlier call returned the last bytes.
         case ended
         /// The connection or the attempt to connect failed.
         case failed(SocketError)
@@ -49,7 +49,6 @@ package final class ConnectionIO {
 
     /// Bytes that have arrived and have not been removed yet.
     package var received = ByteQueue()
-    /// Bytes that wait for `flush`.
     package var outgoing: SendBuffer
     package let limits: ConnectionLimits
     /// The owner wants no input for now, for example because too many requests are in progress.
@@ -57,7 +56,7 @@ package final class ConnectionIO {
 
     private let socket: Socket
     private var watch: (any SocketWatch)?
-    /// The address of an attempt to connect. Nil once connected.
+    /// The address being connected to. Nil once connected.
     private var connectingTo: SocketAddress?
     /// The kernel may hold unread input, which it does not report again.
     private var inputWaits = false
@@ -65,8 +64,7 @@ package final class ConnectionIO {
     private var hasHungUp = false
     /// The kernel's buffer is full. The watch reports when there is room.
     private var waitsForRoom = false
-    /// Reading has stopped above the high-water mark.
-    /// Invariant: `waitsForRoom`, so that writing ends this state.
+    /// Reading is paused above the high-water mark. Implies `waitsForRoom`, so that a write will resume it.
     private var isHeldBack = false
 
     /// - Parameter notify: see `SocketEvents.watch`.
@@ -82,7 +80,7 @@ package final class ConnectionIO {
         watch = try events.watch(socket, for: .readable, notify: notify)
     }
 
-    /// Starts to connect. Bytes can be appended at once, and leave when the socket is connected.
+    /// Starts connecting. Bytes can be appended at once, and are sent when the socket is connected.
     package init(
         connectingTo address: SocketAddress,
         limits: ConnectionLimits = ConnectionLimits(),
@@ -104,7 +102,7 @@ package final class ConnectionIO {
 
     package var remoteAddress: SocketAddress? { socket.remoteAddress }
 
-    /// Ends the connection. Bytes that were not flushed are lost. Can be called again.
+    /// Ends the connection. Bytes that were not flushed are lost. Idempotent.
     package func close() {
         guard let watch else { return }
         self.watch = nil
@@ -116,8 +114,7 @@ package final class ConnectionIO {
 // MARK: - Input
 
 extension ConnectionIO {
-    /// Writes if there is room again, and reads if there is input, within the limits. To be called once for each
-    /// notification.
+    /// Writes and reads as far as the socket and the limits allow. Call once per notification.
     package func receive() -> Input {
         guard let watch else { return .open(newBytes: 0) }
         let readiness = watch.take()
@@ -146,7 +143,7 @@ extension ConnectionIO {
     }
 
     private func read() -> Input {
-        // A batch can have many turns. Answers that are too long to wait for its end are written here.
+        // A batch can span many turns, so large output is written now rather than at its end.
         if outgoing.count > limits.highWaterBytes {
             if !waitsForRoom, let error = write() { return .failed(error) }
             isHeldBack = waitsForRoom && outgoing.count > limits.lowWaterBytes

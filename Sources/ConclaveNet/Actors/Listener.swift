@@ -11,14 +11,14 @@ public struct Listener<Accepted: Behavior>: Behavior {
     /// What the listener sends to itself.
     public typealias Message = ListenerMessage
 
-    /// Connections accepted in one turn, before other actors have theirs.
+    /// Connections to accept before yielding to other actors.
     private static var acceptsPerTurn: Int { 64 }
     private static var retryDelay: Duration { .milliseconds(100) }
 
     private let socket: Socket
     private let maximumConnections: Int
     private let refusal: [UInt8]
-    /// Nil: the events of the system that the listener runs in.
+    /// If nil, uses the system's `socketEvents`.
     private let events: (any SocketEvents)?
     private let onEvent: @Sendable (ListenerEvent) -> Void
     private let makeActor: @Sendable (Socket, ActorSystem) throws -> Accepted
@@ -28,7 +28,7 @@ public struct Listener<Accepted: Behavior>: Behavior {
     private var isRetrying = false
 
     /// - Parameters:
-    ///   - socket: listens already, so that a port in use is reported before anything starts.
+    ///   - socket: already listening, so that a port in use is reported before anything starts.
     ///   - refusal: sent to clients above the maximum. Keep it short, so that the kernel takes it at once.
     ///   - onEvent: called on this actor. Must not block.
     ///   - makeActor: makes the behaviour that owns the accepted socket.
@@ -62,7 +62,7 @@ public struct Listener<Accepted: Behavior>: Behavior {
         self.didStart = didStart
     }
 
-    /// Starts to accept.
+    /// Starts accepting connections.
     public mutating func started(_ context: borrowing Context<Message>) throws {
         let myself = context.myself
         let events = try events ?? context.system.socketEvents()
@@ -131,7 +131,7 @@ extension Listener where Accepted: ConnectionBehavior {
     /// - Parameters:
     ///   - socket: a socket from ``Socket/listen(on:backlog:)``.
     ///   - maximumConnections: how many connections are served at a time.
-    ///   - outputLimitBytes: how much may wait to be sent on each connection. See ``Connection/send(_:)``.
+    ///   - outputLimitBytes: the maximum number of unsent bytes per connection. See ``Connection/send(_:)``.
     ///   - onEvent: called on the listener's actor when a connection is not served. Must not block.
     ///   - makeActor: makes the behaviour of a new connection's actor.
     public init(
@@ -154,15 +154,15 @@ extension Listener where Accepted: ConnectionBehavior {
     }
 }
 
-/// What a listener could not do.
+/// Why a listener did not serve a connection.
 public enum ListenerEvent: Sendable {
     /// A connection was closed at once, because the listener has reached its maximum.
     case connectionRefused(limit: Int)
-    /// A connection could not be accepted, for example without file descriptors. The listener tries again by itself.
+    /// Accepting failed, for example because file descriptors ran out, and the listener will retry.
     case acceptFailed(SocketError)
 }
 
-/// What a listener sends to itself. Other actors do not send it messages.
+/// A message that only a listener sends, to itself.
 public struct ListenerMessage: Sendable {
     enum Event {
         case socketReady
@@ -184,8 +184,7 @@ private final class WatchedListener {
     deinit { watch.cancel() }
 }
 
-/// Makes the behaviour of one connection. Not a closure, because that would capture the type `Accepted`, which need not
-/// be `Sendable`.
+/// Makes a connection's behaviour. A closure would capture the type `Accepted`, which may not be `Sendable`.
 private final class ConnectionFactory<Accepted: Behavior>: Sendable {
     private let socket: Handover<Socket>
     private let system: ActorSystem

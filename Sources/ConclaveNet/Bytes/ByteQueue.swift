@@ -3,10 +3,9 @@
 /// Removing bytes only moves the head, so the cost per byte is constant, however small the chunks are. An empty queue
 /// keeps its memory for the next bytes, but frees what a rare large frame needed.
 package struct ByteQueue: ~Copyable {
-    /// Bytes. A queue that holds more memory frees it after it became empty `idleRounds` times without needing more
-    /// than this.
+    /// Larger storage (in bytes) is freed once the queue has emptied `idleRounds` times without needing it.
     static let idleCapacity = 64 * 1024
-    /// Bytes. A queue that holds more memory frees it whenever it becomes empty.
+    /// Larger storage (in bytes) is freed whenever the queue empties.
     static let busyCapacity = 1024 * 1024
     static let idleRounds = 16
     /// The size of the first allocation, in bytes.
@@ -50,7 +49,6 @@ package struct ByteQueue: ~Copyable {
         tail += count
     }
 
-    /// Removes the oldest `count` bytes.
     @inlinable package mutating func removeFirst(_ count: Int) {
         precondition(count >= 0 && count <= tail - head, "more bytes taken than there are")
         head += count

@@ -6,10 +6,10 @@ import ConclavePlatform
 /// of those 4 bytes and that of the payload follow, 4 bytes each. Then comes the payload.
 ///
 /// The codec has no state. The bytes stay in the connection's `ByteQueue`, and memory is only used for bytes that have
-/// arrived. A length above the limit is refused as soon as it is there.
+/// arrived. A length above the limit is refused as soon as it arrives.
 ///
 /// Without checksums a frame must have a payload. Otherwise a stream of zeros, which is common garbage, would be an
-/// endless row of valid frames. With checksums an empty frame is a keepalive frame, which `drain` skips.
+/// endless series of valid frames. With checksums an empty frame is a keepalive frame, which `drain` skips.
 package struct FrameCodec: Hashable, Sendable {
     package static let maximumHeaderSizeBytes = 12
     package static let defaultMaximumSizeBytes = 64 * 1024 * 1024
@@ -45,8 +45,7 @@ package struct FrameCodec: Hashable, Sendable {
         guard size <= maximumSizeBytes else { throw .tooLong(sizeBytes: size, maximumSizeBytes: maximumSizeBytes) }
         guard bytes.count >= headerSizeBytes else { return nil }
         if hasChecksums {
-            // Checked before the payload is there: with a damaged length, this side could wait for bytes that never
-            // arrive.
+            // Check the length first: if it is corrupt, this side could wait for bytes that never arrive.
             guard Self.checksum(bytes, 0..<4) == Self.number(bytes, at: 4) else { throw .damaged }
         }
         let end = headerSizeBytes + size
@@ -90,15 +89,14 @@ package struct FrameCodec: Hashable, Sendable {
         return frames
     }
 
-    /// Adds a frame to `buffer`. False: there is no room, and nothing was added.
+    /// Appends a frame. Returns false and adds nothing if there is no room.
     @inlinable package func append(_ payload: [UInt8], to buffer: inout SendBuffer) -> Bool {
         append(sizeBytes: payload.count, to: &buffer) { memory in
             payload.withUnsafeBytes { memory.copyMemory(from: $0) }
         }
     }
 
-    /// Adds a frame whose payload `encode` writes in place. It must fill all of its memory. False: there is no room,
-    /// and `encode` was not called.
+    /// Appends a frame whose whole payload `encode` must write. Returns false without calling it if there is no room.
     @inlinable package func append(
         sizeBytes size: Int,
         to buffer: inout SendBuffer,
@@ -121,11 +119,10 @@ package struct FrameCodec: Hashable, Sendable {
 }
 
 package enum FrameError: Error, Hashable, Sendable, CustomStringConvertible {
-    /// The length is above the limit.
     case tooLong(sizeBytes: Int, maximumSizeBytes: Int)
     /// The length is zero, and there is no checksum.
     case empty
-    /// A checksum differs: bytes were changed on the way.
+    /// A checksum mismatch: bytes were corrupted in transit.
     case damaged
 
     package var description: String {

@@ -17,12 +17,12 @@ package struct SendBuffer: ~Copyable {
     @inlinable package var isEmpty: Bool { queue.isEmpty }
     package var allocatedBytes: Int { queue.allocatedBytes }
 
-    /// The bytes that wait, oldest first. Valid until the buffer changes.
+    /// The unsent bytes, oldest first. Valid until the buffer changes.
     @inlinable package var bytes: UnsafeRawBufferPointer { queue.bytes }
 
     @inlinable func hasRoom(for size: Int) -> Bool { size <= limitBytes - queue.count }
 
-    /// Adds bytes. False: there is no room, and nothing was added.
+    /// Returns false and adds nothing if there is no room.
     @inlinable package mutating func append(_ bytes: UnsafeRawBufferPointer) -> Bool {
         guard hasRoom(for: bytes.count) else { return false }
         queue.append(bytes)
@@ -39,8 +39,7 @@ package struct SendBuffer: ~Copyable {
         return true
     }
 
-    /// Adds `size` bytes that `encode` writes. It must write all of them. False: there is no room, and `encode` was not
-    /// called.
+    /// Appends `size` bytes, all of which `encode` must write. Returns false without calling it if there is no room.
     @inlinable package mutating func append(
         sizeBytes size: Int,
         _ encode: (UnsafeMutableRawBufferPointer) -> Void
@@ -54,9 +53,8 @@ package struct SendBuffer: ~Copyable {
     package mutating func removeAll() { queue.removeAll() }
 
     package enum Flush: Equatable, Sendable {
-        /// The buffer is empty.
         case drained
-        /// The kernel takes no more now. Flush again when the socket is writable.
+        /// The kernel's buffer is full. Flush again when the socket is writable.
         case pending
         /// The connection is lost. The bytes stay in the buffer.
         case failed(SocketError)

@@ -1,5 +1,4 @@
-/// The pauses between attempts. They double up to a maximum. Jitter shortens each by up to a half, so that processes
-/// that failed together do not try again together.
+/// Capped exponential backoff. Jitter cuts each delay by up to half, so that processes do not retry in lockstep.
 package struct Backoff: Sendable {
     /// Between attempts to connect to a peer. A server that has restarted must be found long before clients give up.
     package static let links = Backoff(minimum: .milliseconds(20), maximum: .milliseconds(250))
@@ -30,6 +29,5 @@ package struct Backoff: Sendable {
         return wait * thousandths / 1000
     }
 
-    /// To be called after an attempt has succeeded.
     package mutating func reset() { attempt = 0 }
 }

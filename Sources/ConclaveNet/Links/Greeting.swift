@@ -1,4 +1,4 @@
-/// What this side of a link says first.
+/// The first message that this side of a link sends.
 ///
 /// All integers are little endian: magic (8 bytes), oldest protocol version that the sender speaks (2), verdict (2),
 /// newest such version (2), zero (2), and an introduction, whose size and meaning the owner of the link defines.
@@ -13,7 +13,6 @@ package struct Greeting: Sendable {
     /// "CONCLAVE", the first bytes of a link.
     private static let magic: UInt64 = 0x4556_414C_434E_4F43
 
-    /// What the other side has said.
     package struct Received: Hashable, Sendable {
         package var versions: ClosedRange<ProtocolVersion>
         package var introduction: [UInt8]
@@ -22,9 +21,9 @@ package struct Greeting: Sendable {
     }
 
     package var versions: ClosedRange<ProtocolVersion>
-    /// Who this side is. The other side's introduction must have the same size.
+    /// Identifies this side. The other side's introduction must have the same size.
     package var introduction: [UInt8]
-    /// The owner's own reasons to refuse a peer, by which a verdict is recognised.
+    /// The refusal reasons that the link's owner defines. Used to decode a received verdict.
     package var refusals: [LinkRefusal]
 
     package init(
@@ -45,7 +44,7 @@ package struct Greeting: Sendable {
     }
 }
 
-/// Why two sides of a link do not talk.
+/// The reason why one side refuses a link.
 package struct LinkRefusal: Error, Hashable, Sendable, CustomStringConvertible {
     /// The verdict on the wire. The owner of a link uses 3 to 0xFFFE.
     package let code: UInt16
@@ -61,7 +60,6 @@ package struct LinkRefusal: Error, Hashable, Sendable, CustomStringConvertible {
         1,
         "no handshake of a Conclave server: does another program use this port?"
     )
-    /// The two sides have no protocol version in common.
     package static let version = LinkRefusal(
         2,
         "no common version of the protocol between servers: upgrade the older server, one release after the other"
@@ -95,7 +93,7 @@ extension Greeting {
 
     /// Reads the other side's greeting from the front of `bytes`. Nil if it has not all arrived.
     ///
-    /// - Throws: `.badMagic` as soon as the bytes cannot become a greeting, perhaps after the first one. `.version` if
+    /// - Throws: `.badMagic` as soon as the bytes cannot become a greeting, even after a single byte. `.version` if
     ///   there is no common version, because then the rest may mean something else.
     package func decode(_ bytes: UnsafeRawBufferPointer) throws(LinkRefusal) -> Received? {
         for position in 0..<min(bytes.count, 8)

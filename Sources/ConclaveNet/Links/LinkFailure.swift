@@ -1,6 +1,5 @@
 /// Why a link ended, or could not be made.
 package enum LinkFailure: Error, Sendable {
-    /// The other side closed the connection.
     case closed
     case socket(SocketError)
     /// This side refused the other one.
@@ -16,9 +15,7 @@ package enum LinkFailure: Error, Sendable {
     case silent
     /// The other side sent something where the protocol expects nothing.
     case unexpectedBytes
-    /// The peer has a new address.
     case moved
-    /// This side stopped.
     case stopped
 }
 

@@ -17,7 +17,7 @@ package protocol PeerLinkOwner: Sendable {
     /// The link could not be made, or was lost. The next attempt is made after `wait`.
     func linkFailed(_ failure: LinkFailure, retryIn wait: Duration)
 
-    /// Frames were dropped because too many bytes wait to be sent.
+    /// Frames were dropped because too many bytes are waiting to be sent.
     /// - Parameter total: the number of frames since the link's actor started.
     func framesDropped(total: Int)
 }
@@ -25,7 +25,7 @@ package protocol PeerLinkOwner: Sendable {
 /// The owner of the receiving end.
 package protocol PeerConnectionOwner: Sendable {
     /// Accepts a peer with this introduction.
-    /// - Throws: the reason to refuse it. The peer is told.
+    /// - Throws: the reason for refusing it, which is sent to the peer.
     func accept(_ introduction: [UInt8]) throws(LinkRefusal) -> AcceptedPeer
 
     /// A connection has ended.
@@ -35,10 +35,9 @@ package protocol PeerConnectionOwner: Sendable {
 
 /// What to do with an accepted peer.
 package struct AcceptedPeer: Sendable {
-    /// How long the peer lets this side be silent. Nil if it did not say so.
+    /// How long the peer tolerates silence from this side. Nil if it did not say.
     package var patience: Duration?
-    /// Takes a frame, whose bytes are only valid during the call. Throws if it cannot be decoded, which closes the
-    /// connection.
+    /// Handles a frame, whose bytes are valid only during the call. A decoding error closes the connection.
     package var receive: @Sendable (UnsafeRawBufferPointer) throws -> Void
 
     package init(patience: Duration? = nil, receive: @escaping @Sendable (UnsafeRawBufferPointer) throws -> Void) {

@@ -2,7 +2,7 @@ package import Conclave
 
 /// Reads a peer's greeting, then its frames, and passes them to the owner.
 ///
-/// Anything unexpected closes the connection. The owner is told why.
+/// Anything unexpected closes the connection and is reported to the owner.
 package struct PeerConnection: Behavior {
     package enum Message: Sendable {
         case socketReady
@@ -41,9 +41,9 @@ package struct PeerConnection: Behavior {
     private var owesKeepalive = true
     /// Checks since the peer sent something.
     private var silentChecks = 0
-    /// Checks while the patience lasts. The peer makes as many.
+    /// Checks per `patience` interval. The peer uses the same number.
     private static let checks = 4
-    /// How long the peer lets this side be silent.
+    /// How long the peer tolerates silence from this side.
     private var patience: Duration
     /// The peer's introduction, once it has arrived.
     private var offered: [UInt8]?
@@ -139,7 +139,7 @@ package struct PeerConnection: Behavior {
         }
     }
 
-    /// The peer has refused the answer to its greeting. It says why, and closes.
+    /// Reads the reason why the peer refused this side's greeting.
     private mutating func readRefusal(_ context: borrowing Context<Message>) {
         do throws(LinkRefusal) {
             guard let refusal = try configuration.greeting.decode(io.received.bytes) else { return }

@@ -2,12 +2,12 @@ package import Conclave
 
 /// Keeps a connection to one peer and sends frames on it. The peer sends its frames on a link of its own.
 ///
-/// A network that drops packets does not close connections. TCP sends again after pauses that double, so it notices
-/// late that the network works again. Therefore the link closes the connection if the peer is silent for longer than
-/// `patience`. From version 4 of the protocol on, peers answer keepalive frames. With an older peer, the link relies on
-/// the kernel (`Socket.setUserTimeout`).
+/// A network that drops packets does not close connections. TCP retransmits with exponential backoff, so it is slow to
+/// notice that the network has recovered. The link therefore closes the connection if the peer is silent for longer
+/// than `patience`. From version 4 of the protocol on, peers answer keepalive frames. With an older peer, the link
+/// relies on the kernel (`Socket.setUserTimeout`).
 ///
-/// Without a connection, frames are dropped. All frames of one mailbox batch leave in one system call.
+/// Without a connection, frames are dropped. All frames of one mailbox batch are written in one system call.
 package struct PeerLink: Behavior {
     package enum Message: Sendable {
         /// Sends a frame; dropped if the peer speaks an older version.
@@ -16,13 +16,11 @@ package struct PeerLink: Behavior {
         /// progress, whose first packet may have been lost.
         case connect
         case socketReady
-        /// Connecting or the handshake took too long.
         case timeout
         /// Time to find out whether the peer is alive.
         case check
-        /// The peer has a new address.
         case moved(SocketAddress)
-        /// The link is not needed any more. It ends after a second, in which the last frames can leave.
+        /// Stops the link after one second, to give the last frames time to be sent.
         case retire
         case retired
     }
@@ -64,10 +62,9 @@ package struct PeerLink: Behavior {
     private var nextCheck: ActorTimer?
     /// Checks since the peer sent a keepalive frame.
     private var openChecks = 0
-    /// Checks while `patience` lasts.
+    /// Checks per `patience` interval.
     private static let checks = 4
-    /// How many times in a row the peer accepted a connection but did not greet in time. It may be busy, so it gets
-    /// more time.
+    /// Consecutive handshake timeouts after connecting. The peer may be busy, so it gets more time.
     private var lateAnswers = 0
     private var droppedFrames = 0
     private var reportedDrops = 0

@@ -15,6 +15,5 @@ package struct ProtocolVersion: RawRepresentable, Hashable, Comparable, Sendable
     package static let v3 = ProtocolVersion(rawValue: 3)
     /// Frames have checksums. Both sides send empty ones as keepalive frames, and the accepting side sends no others.
     package static let v4 = ProtocolVersion(rawValue: 4)
-    /// The versions of this build.
     package static let spoken = v3...v4
 }

@@ -3,12 +3,10 @@ import Synchronization
 
 /// Watches sockets with Dispatch sources on one serial queue.
 ///
-/// A source fires again and again while there is something to read. So it is suspended when it fires, and `rearm`
-/// resumes it.
+/// A source keeps firing while there is input, so it is suspended when it fires and resumed by `rearm`.
 package final class DispatchSocketEvents: SocketEvents {
     private let queue = DispatchQueue(label: "conclave.socket-events")
 
-    /// One is enough for a process.
     static let shared = DispatchSocketEvents()
 
     package init() {}

@@ -7,12 +7,12 @@
     /// Lets the workers of an actor system wait for its sockets.
     ///
     /// Thousands of sockets may become ready at once, for example when all clients disconnect. Their owners are woken
-    /// in portions, with other actors in between. Urgent sockets do not wait for the others.
+    /// in groups, with other actors in between. Urgent sockets do not wait for the others.
     final class EpollPoller: ReadinessPoller, @unchecked Sendable {
         // SAFETY: `events` and `found` are only accessed by the thread that may poll, see `ReadinessPoller`. The rest
         // is constant.
 
-        /// What an event means that is not about a socket.
+        /// Tokens for events that do not come from a socket.
         private enum Token {
             static let interruption: UInt64 = 0
             static let ordinary: UInt64 = 1
@@ -25,7 +25,6 @@
 
         let urgent: EpollSocketEvents
         let ordinary: EpollSocketEvents
-        /// Wakes the thread that waits.
         private let wakeUp: Int32
         private var events = [conclave_epoll_event](
             repeating: conclave_epoll_event(),

@@ -8,8 +8,7 @@
     /// Watches sockets with one epoll set. An `EpollPoller` waits for its events.
     package final class EpollSocketEvents: SocketEvents {
         private struct Watches {
-            /// By the tokens in the epoll set. A batch of events may name a watch that was cancelled after the batch
-            /// was read. Such a token is not found any more.
+            /// Keyed by epoll token, so that events for a watch that has since been cancelled find nothing.
             var all: [UInt64: EpollWatch] = [:]
             var lastToken = EpollPoller.lastOwnToken
         }
@@ -29,7 +28,7 @@
             for interest: Readiness,
             notify: @escaping @Sendable () -> Void
         ) throws(SocketError) -> any SocketWatch {
-            // Before the kernel can report the socket.
+            // Register the watch before the kernel can report the socket.
             let watch = watches.withLock { watches in
                 watches.lastToken += 1
                 let token = watches.lastToken
@@ -46,7 +45,6 @@
             return watch
         }
 
-        /// Adds the watches that the events name to `found`.
         func find(_ events: ArraySlice<conclave_epoll_event>, _ found: inout [(EpollWatch, Readiness)]) {
             watches.withLock { watches in
                 for event in events {

@@ -28,11 +28,11 @@ package protocol SocketEvents: AnyObject, Sendable {
     ) throws(SocketError) -> any SocketWatch
 }
 
-/// The watch over one socket. Its methods are called by one thread at a time.
+/// Watches one socket. Its methods are called by one thread at a time.
 package protocol SocketWatch: AnyObject, Sendable {
     /// What the socket has become ready for since the last call. May be empty.
     ///
-    /// The owner calls this once for each notification, *before* it reads or writes. Later events are notified again.
+    /// The owner calls this once for each notification, *before* it reads or writes. Later events trigger another.
     func take() -> Readiness
 
     /// Sets what the owner waits for from now on, after it has acted on what it took.
@@ -46,7 +46,7 @@ package protocol SocketWatch: AnyObject, Sendable {
     func again(_ readiness: Readiness)
 
     /// Stops watching. One more notification may arrive, for which `take` is empty. The owner keeps its `Socket` until
-    /// this returns. Can be called again.
+    /// this returns. Idempotent.
     func cancel()
 }
 
@@ -54,7 +54,7 @@ package protocol SocketWatch: AnyObject, Sendable {
 struct PendingReadiness: ~Copyable {
     private let bits = Atomic<UInt32>(0)
 
-    /// True: nothing was pending before, so the owner must be notified.
+    /// Returns true if nothing was pending, so the owner must be notified.
     func add(_ readiness: Readiness) -> Bool {
         bits.bitwiseOr(readiness.rawValue, ordering: .acquiringAndReleasing).oldValue == 0
     }

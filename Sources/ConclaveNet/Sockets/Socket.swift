@@ -8,16 +8,16 @@
 package enum Transfer: Equatable, Sendable {
     /// The number of bytes, at least one.
     case bytes(Int)
-    /// Nothing for now. Wait for the next readiness.
+    /// Try again when the socket is ready.
     case wouldBlock
-    /// The other side sends nothing more. Only when receiving.
+    /// Only when receiving.
     case endOfStream
     case failed(SocketError)
 }
 
-/// A TCP socket for a ``Listener``. It closes when it is released.
+/// A TCP socket for a ``Listener``, closed when it is released.
 public final class Socket: Sendable {
-    /// Closes only with this object, so that no owner uses the number after another socket got it.
+    /// Closed only in `deinit`, so that no owner uses the number after the kernel has reassigned it.
     package let descriptor: Int32
 
     private init(adopting descriptor: Int32) {
@@ -44,14 +44,14 @@ extension Socket {
     package enum Acceptance: Sendable {
         case accepted(Socket)
         case wouldBlock
-        /// With `SocketError.isExhaustion` the connection still waits, and a later attempt may succeed.
+        /// With `SocketError.isExhaustion` the connection stays queued, and a later attempt may succeed.
         case failed(SocketError)
     }
 
-    /// Opens a socket that listens on `address`. With port 0 the kernel chooses a port, see ``localAddress``.
+    /// Opens a socket that listens on `address`.
     ///
     /// - Parameters:
-    ///   - address: the local address and port.
+    ///   - address: the local address. With port 0, the kernel chooses a port: see ``localAddress``.
     ///   - backlog: how many connections may wait to be accepted. The kernel may use less.
     /// - Throws: ``SocketError``, for example if the port is in use.
     public static func listen(on address: SocketAddress, backlog: Int32 = 1024) throws(SocketError) -> Socket {
@@ -115,10 +115,10 @@ extension Socket {
         return socket
     }
 
-    /// Ends an attempt to connect. To be called when the socket has become writable.
+    /// Completes a connection attempt. Call it when the socket becomes writable.
     ///
     /// A socket that has connected to itself counts as refused. TCP allows that if no server listens on the port, and
-    /// it would keep the port from that server.
+    /// it would stop the server from binding the port.
     package func finishConnecting(to address: SocketAddress) throws(SocketError) {
         var code: Int32 = 0
         var size = socklen_t(MemoryLayout<Int32>.size)
@@ -173,7 +173,7 @@ extension Socket {
 // MARK: - Addresses and options
 
 extension Socket {
-    /// The address of this side, with the port that the kernel chose. Nil after the connection is lost.
+    /// The local address, including any port that the kernel chose, or nil after the connection is lost.
     public var localAddress: SocketAddress? { name(getsockname) }
 
     package var remoteAddress: SocketAddress? { name(getpeername) }
@@ -190,7 +190,7 @@ extension Socket {
         return result == 0 ? SocketAddress(kernel: storage) : nil
     }
 
-    /// How to find out whether the other machine still answers.
+    /// TCP keepalive settings.
     package struct Probing: Hashable, Sendable {
         /// Silence before the first probe, in whole seconds.
         let idle: Duration
@@ -246,7 +246,7 @@ extension Socket {
 
     /// Makes the kernel end the connection if the other side acknowledges nothing for about `patience`.
     ///
-    /// While nothing is sent it takes at least 3 s. On macOS it takes longer while something is.
+    /// This takes at least 3 s on an idle connection. On macOS it takes longer if data is in flight.
     package func setUserTimeout(_ patience: Duration) throws(SocketError) {
         let pause = Duration.seconds(min(max(patience.components.seconds, 1), 3600))
         try probeWhenIdle(Probing(after: pause, every: pause, count: 2))

@@ -4,7 +4,7 @@
     import Darwin
 #endif
 
-/// A numeric IPv4 or IPv6 address with a port. Names other than `localhost` are not looked up.
+/// A numeric IPv4 or IPv6 address and a port, with no name lookup except for `localhost`.
 public struct SocketAddress: Hashable, Sendable {
     package enum Family: Hashable, Sendable {
         case ipv4
@@ -12,7 +12,7 @@ public struct SocketAddress: Hashable, Sendable {
     }
 
     package let family: Family
-    /// 0 lets the kernel choose a port to listen on.
+    /// The port, or 0 to let the kernel choose one to listen on.
     public let port: UInt16
     /// The address, big endian, right-aligned in 128 bits. Invariant: `high` is zero for IPv4.
     private let high: UInt64
@@ -55,7 +55,7 @@ extension SocketAddress {
         self = address
     }
 
-    /// Reads `127.0.0.1:7001`, `localhost:7001` or `[::1]:7001`.
+    /// Parses `127.0.0.1:7001`, `localhost:7001` or `[::1]:7001`.
     ///
     /// - Parameters:
     ///   - text: a numeric host and a port.
@@ -193,7 +193,7 @@ extension SocketAddress {
     }
 }
 
-/// Why a text is not accepted as an address.
+/// Why a string is not a valid address.
 public enum SocketAddressError: Error, Equatable, CustomStringConvertible {
     /// Not `host:port`.
     case malformed(String)
@@ -204,7 +204,7 @@ public enum SocketAddressError: Error, Equatable, CustomStringConvertible {
     /// A name, or an address that other machines may reach, where only loopback is allowed.
     case notLoopback(String)
 
-    /// For people to read.
+    /// A human-readable description.
     public var description: String {
         switch self {
         case .malformed(let text):

@@ -23,7 +23,7 @@ public struct SocketError: Error, Hashable, Sendable {
     public let operation: Operation
     /// The value of `errno`.
     public let code: Int32
-    /// The address to listen on or to connect to. Nil for other operations.
+    /// The address being listened on or connected to, or nil for other operations.
     public let address: SocketAddress?
 
     package init(_ operation: Operation, code: Int32, address: SocketAddress? = nil) {
@@ -37,8 +37,7 @@ public struct SocketError: Error, Hashable, Sendable {
         SocketError(operation, code: errno, address: address)
     }
 
-    /// The process or the machine has no file descriptor or memory left for another socket. A later attempt may
-    /// succeed.
+    /// Whether the process or machine ran out of file descriptors or memory, so a later attempt may succeed.
     public var isExhaustion: Bool {
         code == EMFILE || code == ENFILE || code == ENOBUFS || code == ENOMEM
     }
@@ -48,7 +47,7 @@ public struct SocketError: Error, Hashable, Sendable {
 }
 
 extension SocketError: CustomStringConvertible {
-    /// For people to read: what failed, why, and what to do if that is known.
+    /// Says what failed, why, and what to do if that is known.
     public var description: String {
         let place = address.map { " \($0)" } ?? ""
         let reason = String(cString: strerror(code))

@@ -1,8 +1,7 @@
 import RaftCore
 
-/// One membership change. A client repeats it until it is made, is refused for good, or times out. A pure value.
-///
-/// Repeating is safe: if an earlier attempt was successful, the answer to the next one shows that.
+/// A membership change, retried until it succeeds, is permanently refused, or times out. A pure value. Retrying is
+/// safe: the response reveals whether an earlier attempt succeeded.
 struct ChangeRequest {
     enum Step: Hashable, Sendable {
         case ask(node: Int)
@@ -21,10 +20,10 @@ struct ChangeRequest {
     private let nodeCount: Int
     private var node = 0
     private var isUnderWay = false
-    /// An attempt had no answer, so the change may have been made.
+    /// An attempt went unanswered, so the change may have been made.
     private var mayBeDone = false
     private var misses = 0
-    /// The outcome if no further attempt is successful.
+    /// The outcome if no retry succeeds.
     private var last = Outcome.notDone(.noLeader)
 
     init(_ command: AdminCommand, nodeCount: Int) {
@@ -65,8 +64,7 @@ struct ChangeRequest {
         return isCancelled ? .notDone(.cancelled) : last
     }
 
-    /// The outcome of a refusal that an earlier successful attempt could explain. A change is made completely or not at
-    /// all.
+    /// Resolves a refusal that an earlier successful attempt could explain. Changes are atomic.
     private func refusedUnlessDone(_ reason: ChangeRefused.Reason) -> Outcome {
         guard mayBeDone else { return .refused(reason) }
         return command.onlyStep == nil ? .unknown : .done

@@ -12,8 +12,8 @@ enum ClientMessage<Machine: StateMachine>: Sendable {
     case changeEnded(ClientRequests.ID)
 }
 
-/// The caller that waits for a request. It is called exactly once. If this object is released before `end`, the caller
-/// gets `OutcomeUnknown`, or `NotDone` if the client's actor never took the request.
+/// Completes a request exactly once. If released before `end`, it fails with `OutcomeUnknown`, or with `NotDone` if the
+/// client's actor never took the request.
 final class ClientCompletion<Value: Sendable>: @unchecked Sendable {
     // SAFETY: nil once finished; changed by the one actor that holds it at that time, or by its last release.
     private var finish: (@Sendable (Result<Value, any Error>) -> Void)?
@@ -43,8 +43,7 @@ struct ClientActor<Machine: StateMachine>: Behavior {
         var timer: ActorTimer
     }
 
-    /// An attempt without a result is abandoned after this time, because its node may be disconnected. An election
-    /// takes less.
+    /// The per-attempt timeout, in case the node is disconnected. Longer than an election.
     private static var tryNanoseconds: UInt64 { 1_000_000_000 }
 
     private let servers: [RaftServer<Machine>]

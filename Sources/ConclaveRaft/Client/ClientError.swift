@@ -2,18 +2,17 @@
 public struct NotDone: Error, Hashable, Sendable {
     /// Why the request was not applied.
     public enum Reason: Hashable, Sendable {
-        /// No leader was found before the timeout. It is safe to try again.
+        /// No leader was found before the timeout; retrying is safe.
         case noLeader
-        /// Too many requests were waiting until the timeout. Try again later.
+        /// The request timed out because too many others were waiting; retry later.
         case overloaded
-        /// The command is too long for an entry of the log. Do not try again.
+        /// The command is too large for a log entry; do not retry.
         case tooLarge
-        /// The disks of the nodes are full, and the command does not free space.
+        /// The nodes' disks are full, and the command does not free space.
         case diskFull
         /// The nodes have reached their memory limit, and the command does not free memory.
         case outOfMemory
-        /// The answer to the query is longer than 16 MB, and the disks of the nodes that were asked are full. They get
-        /// their answers from the leader, which sends only shorter ones.
+        /// The response exceeds 16 MB, the limit for queries that nodes with full disks forward to the leader.
         case answerTooLarge
         /// The task was cancelled or the client stopped before the request could be applied.
         case cancelled
@@ -30,11 +29,11 @@ public struct OutcomeUnknown: Error, Hashable, Sendable {
     package init() {}
 }
 
-/// The command was applied once, but its response is lost: it was too large to be stored for a second attempt.
+/// The command was applied once, but its response is lost because it was too large to cache for a retry.
 public struct AnswerLost: Error, Hashable, Sendable {}
 
 extension NotDone: CustomStringConvertible {
-    /// A description for people.
+    /// A human-readable description.
     public var description: String {
         switch reason {
         case .noLeader: "not done: no leader was found in time"
@@ -49,16 +48,16 @@ extension NotDone: CustomStringConvertible {
 }
 
 extension OutcomeUnknown: CustomStringConvertible {
-    /// A description for people.
+    /// A human-readable description.
     public var description: String { "no answer in time: the command may or may not have been applied" }
 }
 
 extension AnswerLost: CustomStringConvertible {
-    /// A description for people.
+    /// A human-readable description.
     public var description: String { "the command was applied, but its response was too large to be stored" }
 }
 
-/// A change of the members or the leader was refused. Nothing was changed.
+/// A membership change or leadership transfer was refused and had no effect.
 public struct ChangeRefused: Error, Hashable, Sendable {
     /// Why the change was refused.
     public enum Reason: Hashable, Sendable, CaseIterable {
@@ -66,26 +65,26 @@ public struct ChangeRefused: Error, Hashable, Sendable {
         case alreadyMember
         /// Another member already uses this port.
         case portTaken
-        /// A member to be promoted in a change of several members already has a vote.
+        /// A multi-step change promotes a member that is already a voter.
         case alreadyVoter
-        /// A member to be demoted in a change of several members already has no vote.
+        /// A multi-step change demotes a member that is already a learner.
         case alreadyLearner
         /// The change names a node twice.
         case namedTwice
         case noSuchMember
         case noVoterLeft
-        /// The learner did not catch up before the timeout. As a voter it would delay commits.
+        /// The learner did not catch up before the timeout, so promoting it would delay commits.
         case notCaughtUp
-        /// The node that should lead has no vote.
+        /// The transfer target is not a voter.
         case notVoter
-        /// The leader has not recently received a message from the node that should lead.
+        /// The leader has not recently received a message from the transfer target.
         case unreachable
-        /// The node that should lead did not take over in time. The leader continues.
+        /// The transfer target did not take over in time, so the leader is unchanged.
         case notTakenOver
         /// A node other than the requested one took over.
         case anotherLeads
         case noSuccessor
-        /// Another change was in progress until the timeout.
+        /// The request timed out while another change was in progress.
         case busy
     }
 
@@ -96,7 +95,7 @@ public struct ChangeRefused: Error, Hashable, Sendable {
 }
 
 extension ChangeRefused: CustomStringConvertible {
-    /// A description for people.
+    /// A human-readable description.
     public var description: String {
         switch reason {
         case .alreadyMember: "refused: a member already has this id"

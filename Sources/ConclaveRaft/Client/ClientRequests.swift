@@ -1,7 +1,7 @@
 /// The requests of one client, with one session at a time (Raft dissertation §6.3). A pure value.
 ///
-/// A command that may have been applied is sent again with the same label, so that it is applied once. A command that
-/// was certainly not applied may get a new label, for example after its session has expired.
+/// A command that may have been applied is retried with the same label, so that it is applied once. A command that was
+/// definitely not applied may get a new label, for example after its session has expired.
 struct ClientRequests {
     typealias ID = UInt64
 
@@ -10,7 +10,6 @@ struct ClientRequests {
         case query
     }
 
-    /// One attempt to get a response.
     struct Attempt: Hashable, Sendable {
         let request: ID
         let number: Int
@@ -34,7 +33,7 @@ struct ClientRequests {
     private struct Request {
         let operation: Operation
         var label: SessionCommand?
-        /// An attempt had no answer, so the command may have been applied.
+        /// An attempt went unanswered, so the command may have been applied.
         var mayBeDone = false
         var attempts = 0
         /// The last attempt has no result yet.
@@ -42,11 +41,11 @@ struct ClientRequests {
         var reason = NotDone.Reason.noLeader
     }
 
-    /// How many commands a session may have from its first unanswered one on. The servers store this many responses.
+    /// Maximum commands per session, counted from the oldest unanswered one. Servers cache this many responses.
     private let window: UInt64
     private let nodeCount: Int
     private var requests: [ID: Request] = [:]
-    /// Requests to send, in the order of their arrival. Some may have ended already.
+    /// Requests to send, in arrival order. Some may already have finished.
     private var waiting: [ID] = []
     private var session: SessionID?
     private var isRegistering = false
@@ -55,7 +54,7 @@ struct ClientRequests {
     private var open: [UInt64] = []
     private var node = 0
     private var isPausing = false
-    /// Failed attempts in a row.
+    /// Consecutive failed attempts.
     private var failures = 0
 
     init(nodeCount: Int, window: UInt64 = SessionLimits().window) {
@@ -91,7 +90,7 @@ struct ClientRequests {
         return sendWaiting()
     }
 
-    /// An attempt has taken too long. The next one goes to another node.
+    /// Sends the next attempt to another node.
     mutating func attemptTimedOut(_ id: ID) -> [Step] {
         guard let request = requests[id], request.isUnderWay else { return [] }
         return failed(Attempt(request: id, number: request.attempts), .timeout)
@@ -99,7 +98,7 @@ struct ClientRequests {
 
     mutating func failed(_ attempt: Attempt, _ error: RaftError) -> [Step] {
         let id = attempt.request
-        // Only a response of an abandoned attempt still counts, not its failure.
+        // Ignore the failure of an abandoned attempt. A response to one would still count.
         guard var request = requests[id], request.attempts == attempt.number else { return [] }
         request.isUnderWay = false
         switch error {
@@ -159,7 +158,6 @@ struct ClientRequests {
         open.removeAll { $0 == label.sequence }
     }
 
-    /// Continues with another node after a pause.
     private mutating func retryAfterPause() -> [Step] {
         node = (node + 1) % nodeCount
         failures += 1

@@ -2,13 +2,13 @@ public import RaftCore
 
 /// The role of a new member.
 public enum MemberPart: Hashable, Sendable {
-    /// The node gets a vote when it has caught up.
+    /// The node becomes a voter once it has caught up.
     case voter
-    /// The node gets all data and answers queries, but has no vote until it is promoted.
+    /// The node replicates all data and answers queries, but does not vote until it is promoted.
     case learner
 }
 
-/// One step of a change of several members.
+/// One step in a membership change.
 public enum MemberChange: Hashable, Sendable {
     /// See `RaftClient.add`.
     case add(NodeID, port: UInt16? = nil, as: MemberPart = .voter)
@@ -21,16 +21,18 @@ public enum MemberChange: Hashable, Sendable {
 }
 
 /// Membership changes. Any node accepts them and the leader makes them. Each method returns when the change is
-/// committed. A change waits while another one is in progress. After `OutcomeUnknown` it is safe to repeat it.
+/// committed. A change waits while another one is in progress. After `OutcomeUnknown` it is safe to retry.
 extension RaftClient {
-    /// Adds a node to the cluster. Start it first, with `RaftNodeOptions(joining:id:)` and an empty storage.
+    /// Adds a node to the cluster.
+    ///
+    /// Start the node first, with `RaftNodeOptions(joining:id:)` and empty storage.
     ///
     /// - Parameters:
-    /// - node: an id that no member has.
-    /// - port: over TCP, the node's port for other nodes (`RaftPort.number`). Nil in memory.
-    /// - part: a `voter` gets its vote after this method has returned, when it has caught up. Until then it does not
-    ///   count for majorities.
-    /// - timeout: for all attempts together.
+    /// - node: an id that is not in use.
+    /// - port: over TCP, the node's peer port (`RaftPort.number`). Nil on an in-memory network.
+    /// - part: a `voter` is promoted once it catches up, after this method returns. Until then it does not count toward
+    ///   a majority.
+    /// - timeout: the total time for all attempts.
     /// - Throws: `ChangeRefused`; `NotDone` if no leader was found in time; `OutcomeUnknown` if the change may have
     ///   been made.
     public func add(
@@ -42,30 +44,31 @@ extension RaftClient {
         try await change([.add(node, port: port, as: part)], timeout: timeout)
     }
 
-    /// Gives a learner a vote when it has caught up. Does nothing for a voter.
+    /// Promotes a learner to voter once it has caught up; does nothing for a voter.
     ///
     /// - Throws: the same errors as `add`, and `ChangeRefused` with `notCaughtUp` after a timeout.
     public func promote(_ node: NodeID, timeout: Duration = .seconds(60)) async throws {
         try await change(.promote(node), timeout)
     }
 
-    /// Turns a voter into a learner. Does nothing for a learner. A leader first transfers its leadership.
+    /// Demotes a voter to learner, first transferring leadership if necessary; does nothing for a learner.
     ///
     /// - Throws: the same errors as `add`.
     public func demote(_ node: NodeID, timeout: Duration = .seconds(10)) async throws {
         try await change(.demote(node), timeout)
     }
 
-    /// Changes several members in one step: either all changes take effect or none. During the change, a decision needs
-    /// a majority of the old voters and a majority of the new ones (joint consensus, Raft dissertation §4.3). A node
-    /// that is added as a voter starts as a learner and gets its vote later, as with `add`.
+    /// Applies several membership changes atomically.
+    ///
+    /// During the change, decisions need a majority of both the old and the new voters (joint consensus, Raft
+    /// dissertation §4.3). As with `add`, a new voter starts as a learner and is promoted later.
     ///
     /// To replace nodes, first add the new ones as learners. Then promote them and remove the old ones in one change.
     ///
     /// - Parameters:
-    /// - changes: 1 to 32 changes of different nodes.
-    /// - timeout: for all attempts together, including the time until learners have caught up.
-    /// - Throws: the same errors as `promote`, for the first change that is not possible. Nothing was changed then.
+    /// - changes: 1 to 32 changes, each for a different node.
+    /// - timeout: the total time for all attempts, including waiting for learners to catch up.
+    /// - Throws: the same errors as `promote`, for the first change that is not possible. None of the changes is made.
     public func change(_ changes: [MemberChange], timeout: Duration = .seconds(60)) async throws {
         precondition((1...AdminCommand.stepBound).contains(changes.count), "a change has 1 to 32 steps")
         try await change(.change(changes.map(step)), timeout)
@@ -86,19 +89,20 @@ extension RaftClient {
         }
     }
 
-    /// Removes a node from the cluster. Stop it when its `RaftStatus.standing` is `removed`. Its id may be used again
-    /// with an empty storage. A leader first transfers its leadership.
+    /// Removes a node from the cluster, first transferring leadership if necessary.
+    ///
+    /// Stop the node once its `RaftStatus.standing` is `removed`. Its id can be reused with empty storage.
     ///
     /// - Throws: the same errors as `add`.
     public func remove(_ node: NodeID, timeout: Duration = .seconds(10)) async throws {
         try await change(.remove(node), timeout)
     }
 
-    /// Makes another voter the leader. Commands wait during the transfer, for less time than an election takes.
+    /// Transfers leadership to another voter, delaying commands for less time than an election takes.
     ///
     /// - Parameters:
     /// - node: a voter. Nil lets the leader choose.
-    /// - timeout: for all attempts together.
+    /// - timeout: the total time for all attempts.
     /// - Throws: the same errors as `add`.
     public func transferLeadership(to node: NodeID? = nil, timeout: Duration = .seconds(10)) async throws {
         try await change(.transferLeadership(to: node), timeout)

@@ -1,12 +1,12 @@
 public import Conclave
 import Synchronization
 
-/// Sends commands and queries to a cluster, through nodes of this process. The nodes forward them to the leader.
+/// Sends commands and queries to a cluster's leader through nodes in this process.
 ///
-/// Commands are applied exactly once: the client has a session, and tries again until it gets a response or the timeout
-/// expires. Any number of tasks may use one client. Their commands run concurrently, in no guaranteed order.
+/// Commands are applied exactly once: the client keeps a session and retries until it gets a response or times out. Any
+/// number of tasks can share a client. Their commands run concurrently, in no guaranteed order.
 ///
-/// The client is an actor of `system`. It ends with the system or with `stop`.
+/// The client runs as an actor in `system` until you call `stop` or the system shuts down.
 public final class RaftClient<Machine: StateMachine>: Sendable {
     private let actor: ActorRef<ClientMessage<Machine>>
     private let lastRequest = Atomic<UInt64>(0)
@@ -27,28 +27,30 @@ public final class RaftClient<Machine: StateMachine>: Sendable {
     /// Applies a command exactly once and returns its response.
     ///
     /// - Parameters:
-    /// - command: the bytes for `StateMachine.apply`, at most as long as an entry of the log.
-    /// - timeout: for all attempts together.
-    /// - Throws: `NotDone` if the command was not applied and never will be, also if the task was cancelled early
-    ///   enough; `OutcomeUnknown` if it may have been applied; `AnswerLost` if it was applied but its response is lost.
+    /// - command: the bytes for `StateMachine.apply`. Must fit in a log entry.
+    /// - timeout: the total time for all attempts.
+    /// - Throws: `NotDone` if the command was not applied and never will be, including when the task was cancelled
+    ///   early enough; `OutcomeUnknown` if it may have been applied; `AnswerLost` if it was applied but its response is
+    ///   lost.
     public func submit(_ command: [UInt8], timeout: Duration = .seconds(5)) async throws -> Machine.Response {
         try await request { .command($0, command, timeout: timeout, $1) }
     }
 
-    /// Answers a query linearizably: the state has every command that was answered before the query started.
+    /// Runs a linearizable query, which sees every command that completed before the query started.
     ///
     /// - Throws: `NotDone` if there was no response in time or the task was cancelled.
     public func query(_ query: Machine.Query, timeout: Duration = .seconds(5)) async throws -> Machine.Response {
         do {
             return try await request { .query($0, query, timeout: timeout, $1) }
         } catch is OutcomeUnknown {
-            // A query changes nothing, so it is always safe to repeat it.
+            // Queries are read-only, so retrying is always safe.
             throw NotDone(.noLeader)
         }
     }
 
-    /// Ends the client and its session. Later requests and those that were certainly not applied fail with `NotDone`.
-    /// Other unfinished requests fail with `OutcomeUnknown`.
+    /// Stops the client and ends its session.
+    ///
+    /// Pending requests that may have been applied fail with `OutcomeUnknown`; other and later ones with `NotDone`.
     public func stop() async {
         actor.stop()
         _ = await actor.terminatedRegardless()

@@ -1,9 +1,9 @@
 package import RaftCore
 
-/// A request of an operator. The leader handles it. Any other server forwards it once.
+/// An operator request. The leader handles it; other servers forward it once.
 package enum AdminCommand: Hashable, Sendable {
-    /// Changes members and their votes: all steps or none. Only `add`, `promote`, `demote` and `remove`, at most
-    /// `stepBound`. An added server is promoted when it has caught up if its record says so.
+    /// An atomic change of at most `stepBound` steps: `add`, `promote`, `demote` or `remove`. If its record asks for
+    /// it, an added server is promoted once it has caught up.
     case change([ConfigurationStep])
     /// Transfers leadership to this voter. Nil lets the leader choose.
     case transferLeadership(to: NodeID?)
@@ -17,19 +17,19 @@ extension AdminCommand {
     package static func demote(_ id: NodeID) -> AdminCommand { .change([.demote(id)]) }
     package static func remove(_ id: NodeID) -> AdminCommand { .change([.remove(id)]) }
 
-    /// The step of a change with one step. Nil for all other commands.
+    /// Nil unless this is a single-step change.
     package var onlyStep: ConfigurationStep? {
         if case .change(let steps) = self, steps.count == 1 { steps[0] } else { nil }
     }
 }
 
 package enum AdminError: Error, Hashable, Sendable {
-    /// Not done, or unknown, for a reason that any request can have.
+    /// A failure that is not specific to operator requests.
     case request(RaftError)
     case refused(AdminRefusal)
 }
 
-/// Why the cluster refuses a request of an operator. The raw value is the byte on the wire.
+/// The raw value is the byte on the wire.
 package enum AdminRefusal: UInt8, Error, Hashable, Sendable, CaseIterable {
     case notLeader = 1
     case changeInProgress = 2
@@ -79,7 +79,7 @@ extension AdminRefusal: CustomStringConvertible {
 
 package typealias AdminResult = Result<Void, AdminError>
 
-/// Waits for the result of a request of an operator. If released early it fails with an unknown outcome.
+/// Awaits an operator request's result. Early release fails with an unknown outcome.
 package final class AdminCompletion: @unchecked Sendable {
     // SAFETY: `finish` changes only when the completion is finished or destroyed, by the one actor that holds it at
     // that time; messages pass it on. Nil once finished.

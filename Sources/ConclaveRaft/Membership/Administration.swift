@@ -1,13 +1,11 @@
 import RaftCore
 
-/// The operators' requests in progress on one server. A pure value around the core.
-///
-/// On the leader, a change waits while something temporary prevents it, and is answered when it is committed. Any other
-/// server forwards requests to the leader and returns its answers.
+/// One server's pending operator requests, as a pure value. The leader holds a change while it is temporarily blocked,
+/// and replies once it commits. Other servers relay requests to the leader.
 struct Administration<Client> {
     enum Requester {
         case client(Client)
-        /// Another server forwarded the request of its client, with its own request number.
+        /// A forwarded request, numbered by the forwarding server.
         case server(NodeID, request: UInt64)
     }
 
@@ -31,7 +29,7 @@ struct Administration<Client> {
         let deadline: UInt64
     }
 
-    /// The most requests in progress. More are refused.
+    /// Maximum pending requests. Further requests are refused.
     static var bound: Int { 64 }
 
     /// On the leader: changes that are not possible yet, in order.
@@ -41,11 +39,10 @@ struct Administration<Client> {
     private var transfer: (target: NodeID, requester: Requester, deadline: UInt64)?
     private var forwarded: [UInt64: (client: Client, leader: NodeID, deadline: UInt64)] = [:]
     private var lastRequest: UInt64
-    /// The entry of the last change that this leader made by itself. Requests wait until it is committed.
+    /// The last change that this leader initiated itself. Requests wait until it commits.
     private var ownChange = LogIndex.zero
 
-    /// - Parameter process: a random number of this process. Request numbers start there, so that a late answer to a
-    ///   request from before a restart matches no new request.
+    /// `process` is random and seeds the request numbers, so a reply from before a restart matches no request.
     init(process: UInt64) { lastRequest = process }
 
     var isIdle: Bool { waiting.isEmpty && committing.isEmpty && forwarded.isEmpty && transfer == nil }
@@ -84,7 +81,7 @@ struct Administration<Client> {
 
     // MARK: Progress
 
-    /// Continues requests. Call this after entries were committed, the leader changed, or time has passed.
+    /// Advances pending requests. Call this when entries commit, the leader changes, or time passes.
     mutating func proceed(_ core: inout RaftCore) -> [Action] {
         var actions: [Action] = []
         settle(core, &actions)
@@ -118,8 +115,7 @@ struct Administration<Client> {
         case .transferLeadership(let target): return beginTransfer(to: target, request, &core)
         case .change(let wanted): steps = wanted
         }
-        // A joint or uncommitted configuration may still change, so the request is not checked against it. The core
-        // then refuses the change.
+        // Skip validation against a joint or uncommitted configuration: it may change, and the core refuses anyway.
         let isSettled = !core.configuration.isJoint && core.configurationIndex <= core.commitIndex
         if isSettled, let refusal = refusal(of: steps, core.configuration) { return .refused(refusal) }
         switch core.change(steps) {
@@ -190,8 +186,7 @@ struct Administration<Client> {
         guard !committing.isEmpty else { return }
         committing.removeAll { change in
             if core.commitIndex >= change.index {
-                // Every leader completes a joint configuration by itself. Only the current leader can tell when it is
-                // complete.
+                // Any leader completes a joint configuration, but only the current one knows when it is done.
                 let isUnsettled = core.configuration.isJoint || core.configurationIndex > core.commitIndex
                 let isHalfDone = change.isJoint && isUnsettled
                 if isHalfDone, core.role == .leader, core.term == change.term { return false }
@@ -220,8 +215,7 @@ struct Administration<Client> {
         return [.answer(ended.requester, ended.target == leader ? .success(()) : .failure(.refused(.anotherLeads)))]
     }
 
-    /// The link to `server` is lost, so the outcome of forwarded requests is unknown. A leader that only stepped down
-    /// still answers.
+    /// Gives forwarded requests an unknown outcome. A leader that merely steps down still replies.
     mutating func linkDown(_ server: NodeID) -> [Action] {
         let lost = forwarded.filter { $0.value.leader == server }.sorted { $0.key < $1.key }
         return lost.map { request, waiting in
@@ -255,9 +249,7 @@ struct Administration<Client> {
 
     // MARK: Housekeeping
 
-    /// Makes changes that a leader makes by itself: it records what members reported about themselves, and promotes
-    /// learners that have caught up and should be voters.
-    /// - Parameter known: the records that connected members reported.
+    /// Logs the records that connected members reported (`known`), and promotes caught-up learners marked for it.
     mutating func proposeOwnChange(_ known: [NodeID: MemberRecord], _ core: inout RaftCore) {
         guard core.role == .leader, waiting.isEmpty else { return }
         let configuration = core.configuration

@@ -4,11 +4,11 @@ import Synchronization
 /// The incarnations of the members' data directories, for checking handshakes (rule P28): those in the current
 /// configuration, and those that this server met before they were in it.
 ///
-/// A server whose data directory was wiped comes back with a new incarnation. It must not vote or acknowledge, because
-/// the others rely on what it had promised.
+/// A server whose data directory was wiped rejoins with a new incarnation. It must not vote or acknowledge, because the
+/// others rely on what it had promised.
 ///
-/// Limit: a founder that was wiped before this server met it, or before the log recorded it, cannot be detected. The
-/// leader records the incarnations it has met with its next heartbeat.
+/// Limitation: a founder that was wiped before this server met it, or before the log recorded it, cannot be detected.
+/// The leader records the incarnations it has met with its next heartbeat.
 ///
 /// This protects the cluster from one wiped server, but not from a wiped majority, which knows no incarnations.
 /// Therefore servers without data found a cluster only when all founders are connected and have no data either, or when
@@ -16,8 +16,7 @@ import Synchronization
 final class KnownIncarnations: Sendable {
     private struct Known {
         var written: [NodeID: UInt64] = [:]
-        /// Members without an incarnation in the configuration, and the incarnations that this server has met since its
-        /// start.
+        /// Members with no incarnation in the configuration, and the incarnations seen since startup.
         var unwritten: Set<NodeID> = []
         var met: [NodeID: UInt64] = [:]
 

@@ -22,7 +22,7 @@ public enum MemberStanding: String, Hashable, Sendable {
     case voter
     /// The server gets all data but has no vote.
     case learner
-    /// The server was not added to a cluster yet, or does not know it.
+    /// The server has not been added to a cluster, or has not learned of it yet.
     case waiting
     /// The server was removed from the cluster.
     case removed
@@ -42,17 +42,14 @@ extension RaftCore {
 
 /// Follows the configuration: connects to its members, and refuses servers with another data directory.
 struct Membership {
-    /// The maximum number of connected non-members whose records are kept. One more replaces the one with the lowest
-    /// id.
+    /// Maximum records kept for connected non-members. Beyond this, the lowest id is evicted.
     private static let strangerBound = 16
 
-    /// This server's own record, without an address if the transport finds servers by id. Nil: do not introduce this
-    /// server.
+    /// This server's record, or nil to skip introductions. Has no address if the transport routes by id.
     private let own: MemberRecord?
-    /// The addresses that the operator gave at this start. They may be newer than the log if all members moved, or
-    /// older if only some did.
+    /// The operator's addresses at startup. May be newer than the log's (all members moved) or older (some did).
     private let operatorRecords: [MemberRecord]
-    /// The addresses in the log at this start. Nil until the links were first updated.
+    /// The addresses in the log at startup. Nil until the first link update.
     private var addressesAtStart: [NodeID: String]?
     /// Members that this server contacts at the operator's address instead of the log's.
     private var atOperatorAddress: Set<NodeID> = []
@@ -73,9 +70,7 @@ struct Membership {
     /// The configurations that the links were last updated for. Nil after a server has sent a new record.
     private var followed: [Configuration]?
 
-    /// - Parameters:
-    /// - process: see `Administration`.
-    /// - patience: in ticks, how long to try one address before the other.
+    /// `patience` is in ticks. For `process`, see `Administration`.
     init(
         own: MemberRecord?,
         operatorRecords: [MemberRecord],
@@ -113,7 +108,7 @@ struct Membership {
             emptyPeers.insert(peer)
             if core.awaitsFounding, unconfirmedFounders(core).isEmpty { core.foundersAgreed() }
         case .reportedRemoved(let index, let peer):
-            // This server asks only members for votes, so only they have a reason to say so.
+            // This server requests votes only from members, so only a member can legitimately report this.
             guard core.openConfigurations.contains(where: { $0.members.contains(peer) }) else { return }
             core.removalReported(of: index)
         case .asked(let command, let completion):
@@ -194,7 +189,6 @@ struct Membership {
         record.id == own?.id || (incarnationsUp[record.id] != nil && incarnationsUp[record.id] == record.incarnation)
     }
 
-    /// Switches to the other address for members that have not been reached yet.
     private mutating func switchAddresses() {
         for record in operatorRecords where incarnationsUp[record.id] == nil && introduced[record.id] == nil {
             if atOperatorAddress.remove(record.id) == nil { atOperatorAddress.insert(record.id) }

@@ -20,8 +20,7 @@ public final class RaftNetwork: Sendable {
         var stations: [NodeID: Station] = [:]
         /// Links that were accepted by both nodes.
         var up: Set<Link> = []
-        /// Links that were refused, from the refused node to the refusing one. Reported once, until one of the two
-        /// restarts.
+        /// Refused links, from the refused node to the refuser. Reported once until either restarts.
         var refused: Set<Link> = []
         var cut: Set<Link> = []
         var filter: @Sendable (WireMessage, _ from: NodeID, _ to: NodeID) -> Bool = { _, _, _ in true }
@@ -53,7 +52,6 @@ public final class RaftNetwork: Sendable {
         state.withLock { $0.filter = filter }
     }
 
-    /// Delivers a message as if `from` had sent it.
     func deliver(_ message: WireMessage, from: NodeID, to: NodeID) {
         carry(WireCodec.encode(message), from: from, to: to)
     }

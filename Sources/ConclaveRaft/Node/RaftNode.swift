@@ -6,47 +6,47 @@ import Synchronization
 
 /// The settings of a node.
 public struct RaftNodeOptions: Sendable {
-    /// The name of the cluster. Must be the same on all nodes. Nodes and data with another name are refused.
+    /// The cluster's name, which must match on all nodes and in their stored data.
     public var cluster: String
-    /// The id of this node. Never reuse the id of another node of the cluster, except after its removal.
+    /// This node's id, which no other current member may share.
     public var id: NodeID
-    /// All founders of the cluster, including this node. Empty if this node joins a cluster and waits to be added.
+    /// All founding members, including this node; empty if the node joins an existing cluster.
     ///
-    /// The cluster is founded when all founders run and have empty storages. So nodes that have lost their data cannot
-    /// found an empty cluster next to the old one.
+    /// The cluster is founded once all founders are running with empty storage. This keeps nodes that lost their data
+    /// from forming an empty cluster alongside the old one.
     public var members: Set<NodeID>
-    /// Whether a majority of `members` may found the cluster without the others. False by default. Use this only for
-    /// the first start: if a majority later loses its storages, an empty cluster would replace the old one.
+    /// Whether a majority of `members` may found the cluster without the others; false by default.
     ///
-    /// The first start of a single member needs this, because no other node can confirm that the cluster is new.
+    /// Set this only on first startup, or a majority that loses its storage would replace the cluster with an empty
+    /// one. A single-node cluster requires it, because no other node can confirm that the cluster is new.
     public var isNewCluster = false
-    /// The longest interval between messages of the leader, from 5 ms to 10 s. Must be the same on all nodes.
+    /// The maximum interval between the leader's messages: 5 ms to 10 s, and the same on all nodes.
     public var heartbeat = Duration.milliseconds(100)
-    /// A follower starts an election after one to two times this duration without a message from the leader. A leader
-    /// steps down after this time without replies from a majority. From 2 to 100 heartbeats; by default 3. Must be the
-    /// same on all nodes.
+    /// The election timeout: 2 to 100 heartbeats (3 by default), and the same on all nodes.
     ///
-    /// It must be longer than the round trip of a message and its reply, and longer than a node may pause. With 250 ms
-    /// in each direction, use at least 1 s.
+    /// A follower starts an election when the leader has been silent for one to two timeouts. A leader steps down after
+    /// one timeout without replies from a majority. The timeout must exceed both the round-trip time and a node's
+    /// longest pause. With 250 ms of latency each way, use at least 1 s.
     public var electionTimeout: Duration?
-    /// The time limit for one attempt of a request. A client repeats attempts until its own timeout.
+    /// The timeout for each attempt; a client retries until its own timeout expires.
     public var requestTimeout = Duration.seconds(5)
-    /// The assumed limit of clock drift in percent, from 1 to 50, for leaders that answer queries under a lease without
-    /// asking the other nodes. 5 is plenty. Nil, the default, means no leases: a majority confirms each answer.
+    /// The clock drift that lease reads tolerate, from 1 to 50 percent (5 is plenty).
+    ///
+    /// With a lease, the leader answers queries alone. With nil, the default, a majority confirms each answer.
     ///
     /// Leases are safe only if no clock runs slower than another by more than this, and if no clock stops while others
-    /// run, as when a machine is suspended. Otherwise an old leader may return outdated answers. A failed leader is
-    /// replaced later, because its lease must expire first.
+    /// run, as when a machine is suspended. Otherwise an old leader may return stale answers. Failover takes longer,
+    /// because the old lease must expire first.
     ///
-    /// Use the same value and the same times on all nodes. Over TCP, nodes with different values refuse each other
-    /// (`RaftNodeEvent.timingDiffers`). Stop all nodes before you change the value or the times: a restarted node would
-    /// follow its new options while others still rely on the old ones.
+    /// Use the same value and timing settings on all nodes. Over TCP, nodes with different values refuse each other
+    /// (`RaftNodeEvent.timingDiffers`). Stop all nodes before you change either: a restarted node would follow its new
+    /// options while others still rely on the old ones.
     public var leaseReadDriftPercent: Int?
     /// A snapshot is taken when the log has grown by this many bytes, or by `snapshotAfterEntries`.
     public var snapshotAfterBytes = 128 << 20
     /// A snapshot is taken when the log has grown by this many entries, or by `snapshotAfterBytes`.
     public var snapshotAfterEntries = 500_000
-    /// The memory limit of the node in bytes, at least 64 MiB. Nil, the default, means no limit.
+    /// The node's memory limit in bytes, at least 64 MiB; nil (the default) for no limit.
     ///
     /// Half of it is for the state, as reported by `StateMachine.memoryBytes`. When this half is used up, commands that
     /// do not free space fail with `NotDone.Reason.outOfMemory`. The other half is for the log, snapshots and messages.
@@ -91,7 +91,7 @@ public struct RaftNodeOptions: Sendable {
     }
 }
 
-/// An event of a node.
+/// An event that a node publishes.
 public enum RaftNodeEvent: Hashable, Sendable {
     /// The node has this role in `term`.
     case roleChanged(RaftRole, term: Term)
@@ -101,19 +101,22 @@ public enum RaftNodeEvent: Hashable, Sendable {
     case entriesLost
     /// The other nodes have repaired the node's damaged log or its lost entries (`RaftStatus.isQuarantined`).
     case repaired
-    /// The file of the node's snapshot was damaged or unreadable when another node needed it. The node takes a new one
-    /// from its intact state. If this fails, the event is repeated with the next attempt, at least 5 s later.
+    /// The node's snapshot was damaged or unreadable when a peer needed it.
+    ///
+    /// The node takes a new one from its intact state. If that fails, the event recurs on retry, at least 5 s later.
     case snapshotDamaged(reason: String)
     /// The node's standing in the cluster has changed. Also published at the start.
     case standingChanged(MemberStanding)
-    /// `member` refuses this node, because the id belonged to another storage. If that storage is lost, remove the node
-    /// and add it again.
+    /// A peer refuses this node because its id is tied to different storage.
+    ///
+    /// If that storage is lost, remove the node and add it again.
     case refused(by: NodeID)
     /// This node and `from` refuse each other: one of them uses leases, and their `leaseReadDriftPercent`, `heartbeat`
     /// or `electionTimeout` differ.
     case timingDiffers(from: NodeID)
-    /// One of the two nodes has an `electionTimeout` shorter than two heartbeats of the other, so it often mistakes a
-    /// healthy leader for a failed one. Use the same times on both.
+    /// One node's `electionTimeout` is shorter than two of the other's heartbeats.
+    ///
+    /// That node often mistakes a healthy leader for a failed one. Use the same timing settings on both.
     case timingConflicts(with: NodeID)
 }
 
@@ -121,7 +124,7 @@ public enum RaftNodeEvent: Hashable, Sendable {
 public struct RaftNodeError: Error, Sendable, CustomStringConvertible {
     /// What prevented the start.
     public enum Reason: Hashable, Sendable {
-        /// The storage is in use, belongs to another node, fails, or is damaged so that other nodes cannot repair it.
+        /// The storage is in use, belongs to another node, has failed, or is damaged beyond repair.
         case storage
         /// The state machine threw an error while it read its snapshot.
         case machine
@@ -135,7 +138,7 @@ public struct RaftNodeError: Error, Sendable, CustomStringConvertible {
     public let reason: Reason
     /// The original error. For `machine`, the error of the state machine.
     public let cause: any Error
-    /// What is wrong and what to do, for people.
+    /// A message that says what is wrong and what to do.
     public var description: String { "\(cause)" }
 
     init(_ reason: Reason, _ cause: any Error) {
@@ -157,19 +160,18 @@ public struct RaftNodeError: Error, Sendable, CustomStringConvertible {
 
 /// A running node: a replica of `Machine` with one vote.
 ///
-/// Its actors are a supervision tree below the root of an actor system, which can have one node. The node ends when the
-/// system is shut down. If one of its actors fails, for example because of a disk error, the whole node stops. Then
-/// start it again from its storage.
+/// Its actors form a supervision tree under the root of an actor system, which hosts at most one node. The node stops
+/// when the system shuts down. If one of its actors fails, for example because of a disk error, the whole node stops.
+/// Restart it from its storage.
 public struct RaftNode<Machine: StateMachine>: Sendable {
     let server: RaftServer<Machine>
-    /// Problems that were found in the log at the start, for people: an incomplete last batch after a crash, or damaged
-    /// entries. Empty for an intact log.
+    /// Problems found in the log at startup, such as a torn last batch or damaged entries; empty if it is intact.
     public let recoveryNotes: [String]
     /// The node's events.
     public let events: Topic<RaftNodeEvent>
     private let end: Task<ExitReason, Never>
 
-    /// Starts a node. Initializes an empty storage, or resumes from an existing one. Blocks while it reads the whole
+    /// Starts a node. Initializes empty storage, or resumes from existing data. Blocks while it reads the whole
     /// log.
     ///
     /// - Parameters:
@@ -238,12 +240,11 @@ public struct RaftNode<Machine: StateMachine>: Sendable {
         }
     }
 
-    /// The current status, without a message to the node's actors.
+    /// The current status, read without messaging the node's actors.
     public var status: RaftStatus { server.status.current }
 
     /// Waits until the node has stopped.
-    /// - Returns: `normal` or `shutdown` after a shutdown of the system; `failed` with a reason if the node must be
-    ///   started again.
+    /// - Returns: `normal` or `shutdown` after a system shutdown; `failed` if the node must be restarted.
     public func terminated() async -> ExitReason { await end.value }
 }
 
@@ -269,7 +270,6 @@ extension RaftNodeEvent {
 }
 
 extension RaftTransport {
-    /// Nil without sockets.
     fileprivate func socketEvents(in system: ActorSystem) throws(RaftNodeError) -> (any SocketEvents)? {
         guard case .tcp = kind else { return nil }
         do { return try system.socketEvents(.urgent) } catch { throw RaftNodeError(.sockets, error) }
@@ -322,7 +322,7 @@ extension RaftTransport {
     }
 }
 
-/// FNV-1a over the UTF-8 bytes in 128 bits. Equal in every process and every build.
+/// 128-bit FNV-1a of the UTF-8 bytes. Stable across processes and builds.
 private func stableHash(_ text: String) -> UInt128 {
     let prime = UInt128(1) << 88 + 0x13B
     var hash = UInt128(0x6C62_272E_07BB_0142) << 64 | UInt128(0x62B8_2175_6295_C58D)

@@ -10,11 +10,10 @@ public struct RaftStorage: Sendable {
 
     private let place: Place
 
-    /// A directory that only this node uses. Created if it is missing. Entries are synced to it before they are
-    /// acknowledged.
+    /// A directory exclusive to this node, created if missing, where entries are synced before acknowledgement.
     public static func directory(_ path: String) -> RaftStorage { RaftStorage(place: .directory(path)) }
 
-    /// Memory of this process, for tests. A node that is restarted with the same value keeps its data.
+    /// In-memory storage, for tests. A node that is restarted with the same value keeps its data.
     public static func memory() -> RaftStorage { RaftStorage(place: .memory(MemoryDisk())) }
 
     func open(_ id: NodeID, of cluster: ClusterID) throws(RaftNodeError) -> (log: WriteAheadLog, recovered: Recovered) {
@@ -32,7 +31,7 @@ public struct RaftStorage: Sendable {
         }
     }
 
-    /// In memory, segments are neither allocated nor zeroed ahead.
+    /// In-memory storage uses small segments and does not zero them in advance.
     var logOptions: WriteAheadLog.Options {
         var options = WriteAheadLog.Options()
         if case .memory = place {

@@ -49,6 +49,6 @@ public struct RaftPortTaken: Error, Sendable, CustomStringConvertible {
     /// The reason from the operating system.
     public let reason: String
 
-    /// A description for people.
+    /// A human-readable description.
     public var description: String { "cannot listen on 127.0.0.1:\(number): \(reason)" }
 }

@@ -30,8 +30,7 @@ extension Recovered {
         hardState.term == .zero && entries.isEmpty && snapshot == nil && missing == nil
     }
 
-    /// Entries that this server may have acknowledged but has lost, according to its disk or its leader. Nil if it has
-    /// all.
+    /// Lost entries that this server may have acknowledged, according to its disk or its leader.
     package var missing: ClosedRange<LogIndex>? {
         guard let end = [lost?.upperBound, hardState.lost?.index].compactMap({ $0 }).max() else { return nil }
         let last = max(start.index + intactEntries.count, snapshot?.position.index ?? .zero)

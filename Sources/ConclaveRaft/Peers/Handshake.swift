@@ -1,18 +1,17 @@
 package import ConclaveNet
 package import RaftCore
 
-/// What a server says about itself when it connects to another one: the introduction in a link's greeting.
+/// The introduction that a server sends in a link's greeting.
 ///
 /// 64 bytes, all integers little endian: cluster (its high 8 bytes, then its low 8), node (8), incarnation (8), then
-/// tick, heartbeat and shortest election timeout in nanoseconds (8 each), and the drift of clocks in percent (8).
+/// tick, heartbeat and shortest election timeout in nanoseconds (8 each), and clock drift in percent (8).
 package struct Handshake: Hashable, Sendable {
     private static let sizeBytes = 64
 
-    /// 128 random bits from the founding of the cluster. Servers of different clusters refuse each other.
+    /// 128 random bits, chosen when the cluster is founded. Servers of different clusters refuse each other.
     package var cluster: UInt128
     package var node: NodeID
-    /// A random number from the creation of the server's data. A server that lost its data and returns under its old id
-    /// has another one (rule P28).
+    /// Chosen at random when the data is created, so it changes if a server loses its data (rule P28).
     package var incarnation: UInt64
     package var timing: LeaseTiming
 
@@ -33,7 +32,6 @@ package struct Handshake: Hashable, Sendable {
 extension Handshake {
     package typealias Refusal = LinkRefusal
 
-    /// The servers that may be at the other end of a link.
     package enum Expected: Sendable {
         case exactly(NodeID)
         case anyOf(Set<NodeID>)
@@ -48,7 +46,7 @@ extension Handshake {
         }
     }
 
-    /// Why this server refuses the other one: because of its cluster, its id, or its times. Nil if it accepts it.
+    /// Checks the peer's cluster, id and timing. Nil means accepted.
     package func refusal(of other: Handshake, expecting expected: Expected) -> Refusal? {
         if other.cluster != cluster { return .wrongCluster }
         if let refusal = expected.refusal(of: other.node) { return refusal }
@@ -68,12 +66,12 @@ extension LinkRefusal {
     )
     /// The server is not in the configuration.
     package static let unknownNode = LinkRefusal(5, "the server is no member of this cluster")
-    /// The server has another incarnation than before: its data was lost or replaced.
+    /// The server has a new incarnation: its data was lost or replaced.
     package static let incarnation = LinkRefusal(
         6,
         "this number belonged to another data directory: if that is lost, remove the server and add it again"
     )
-    /// One of the two servers grants leases, and their times differ.
+    /// One of the two servers grants leases, and their timing differs.
     package static let timing = LinkRefusal(
         7,
         "reads under a lease need the same drift of clocks and the same heartbeat on all servers, and these differ"
@@ -93,7 +91,7 @@ extension Handshake {
         return words.flatMap { word in withUnsafeBytes(of: word.littleEndian) { Array($0) } }
     }
 
-    /// - Parameter introduction: from the greeting of a server, which has as many bytes as this side's.
+    /// - Parameter introduction: from the peer's greeting; must be the same length as ours.
     package init(_ introduction: [UInt8]) {
         precondition(introduction.count == Self.sizeBytes, "a handshake has \(Self.sizeBytes) bytes")
         let words = introduction.withUnsafeBytes { bytes in

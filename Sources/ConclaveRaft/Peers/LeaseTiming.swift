@@ -1,4 +1,4 @@
-/// The times of a server that its leases depend on. The other servers must keep what one server grants.
+/// The timing that a server's leases depend on. All servers must honor a lease that one of them grants.
 package struct LeaseTiming: Hashable, Sendable {
     package var tickNanoseconds: UInt64
     package var heartbeatNanoseconds: UInt64
@@ -19,7 +19,7 @@ package struct LeaseTiming: Hashable, Sendable {
         self.driftPercent = driftPercent
     }
 
-    /// The times of a server that grants no leases and does not state its times.
+    /// No leases and unspecified timing.
     package static let none = LeaseTiming(
         tickNanoseconds: 0,
         heartbeatNanoseconds: 0,
@@ -27,22 +27,20 @@ package struct LeaseTiming: Hashable, Sendable {
         driftPercent: 0
     )
 
-    /// How long a server with these times lets a peer be silent: its longest election timeout, from 20 ms to one hour.
-    /// Nil if it does not state its times.
+    /// How long a peer may be silent: the maximum election timeout, clamped to 20 ms...1 h. Nil if unspecified.
     package var linkPatience: Duration? {
         guard electionNanoseconds > 0 else { return nil }
         return Duration.nanoseconds(Int64(min(max(electionNanoseconds, 10_000_000), 1_800_000_000_000))) * 2
     }
 
-    /// Whether an election timeout of one server can pass between two heartbeats of the other. Then it would replace a
-    /// leader that works. False if either server does not state its times.
+    /// Whether one server could time out between the other's heartbeats and depose it. False if either is unspecified.
     package func conflicts(with other: LeaseTiming) -> Bool {
         guard electionNanoseconds > 0, other.electionNanoseconds > 0 else { return false }
         return electionNanoseconds / 2 < other.heartbeatNanoseconds
             || other.electionNanoseconds / 2 < heartbeatNanoseconds
     }
 
-    /// Whether two servers may be in one cluster. Their times may differ only if neither grants leases.
+    /// Timing may differ within a cluster only if neither server grants leases.
     package func agrees(with other: LeaseTiming) -> Bool {
         driftPercent == 0 && other.driftPercent == 0 || self == other
     }

@@ -1,18 +1,16 @@
 package import ConclaveNet
 package import RaftCore
 
-/// Events of a server's connections to the others, for the log and for operators.
+/// Peer connection events, for logs and operators.
 package enum NetworkEvent: Sendable {
-    /// The listener for peers could not do something.
     case listener(ListenerEvent)
     /// A connection to this server ended. The id is nil if the other side did not introduce itself.
     case peerConnectionEnded(NodeID?, LinkFailure)
-    /// The link to a peer is up. For the times see `LeaseTiming.conflicts(with:)`.
+    /// See `LeaseTiming.conflicts(with:)`.
     case linked(NodeID, hasConflictingTiming: Bool)
     /// The link to a peer could not be made, or was lost. The next attempt is made after `retryIn`.
     case linkFailed(NodeID, LinkFailure, retryIn: Duration)
-    /// Frames to a peer were dropped because too many bytes wait to be sent. `total` counts them since the link's actor
-    /// started.
+    /// The send queue overflowed. `total` counts dropped frames since the link's actor started.
     case framesDropped(NodeID, total: Int)
 }
 
@@ -23,7 +21,7 @@ extension NetworkEvent {
         return peer
     }
 
-    /// The peer that does not talk to this server because one of the two grants leases and their times differ.
+    /// The peer, if it is incompatible with this server's lease timing.
     package var differsInTiming: NodeID? {
         switch ended {
         case (let peer, .refusedByPeer(.timing))?, (let peer, .refused(.timing))?: peer

@@ -9,23 +9,20 @@ import Synchronization
 /// to each peer. The port is free again after the actors have ended and the transport is released.
 package final class TCPTransport: Transport {
     package struct Configuration: Sendable {
-        /// What this server says of itself.
         package var handshake: Handshake
         package var versions = ProtocolVersion.spoken
         /// The other servers, until `setPeers` is called.
         package var peers: [NodeID: SocketAddress]
-        /// Whether servers that are not in `peers` may connect, because they may know newer members. The sink can still
-        /// refuse them.
+        /// Whether servers outside `peers` may connect, since they may know newer members. The sink can still refuse.
         package var acceptsStrangers = false
         package var codec = FrameCodec()
         package var limits = ConnectionLimits()
         package var backoff = Backoff.links
-        /// How long a server that connects to this one may take for its handshake.
         package var handshakeTimeout = Duration.seconds(3)
         /// How long a peer may be silent before its connections are closed. Use the longest election timeout, after
         /// which a silent leader is replaced. A packet and its answer must take less than half of it.
         package var patience = Duration.seconds(3)
-        /// The most connections from peers. More than one for each, because a dead one may linger.
+        /// Maximum inbound connections. Allows several per peer, because a dead one may linger.
         package var maximumConnections = 256
         package var onEvent: @Sendable (NetworkEvent) -> Void = { _ in }
 
@@ -41,13 +38,11 @@ package final class TCPTransport: Transport {
     private let state: Mutex<State>
 
     private struct State {
-        /// The servers to link to.
         var peers: [NodeID: SocketAddress]
-        /// Each link is added before it connects, and keeps its reference over a restart. Emptied at the end, because
-        /// an actor's reference keeps the closure that made its parent, which would keep this transport and its port.
+        /// Links are added before they connect and keep their reference across restarts. Cleared on stop: a reference
+        /// retains the closure that created its parent, and with it this transport and its port.
         var links: [NodeID: ActorRef<PeerLink.Message>] = [:]
-        /// How many links each peer has had. The old link of a peer that was removed and added again may still be
-        /// alive.
+        /// Links created per peer. A re-added peer's old link may still be alive.
         var linkCounts: [NodeID: Int] = [:]
         /// The supervisor. Nil while it does not run.
         var group: ActorRef<PeerGroup.Message>?
@@ -64,7 +59,7 @@ package final class TCPTransport: Transport {
         self.init(listeningOn: try Socket.listen(on: address), configuration, events: events)
     }
 
-    /// Uses a socket that listens already.
+    /// Uses a socket that is already listening.
     package init(listeningOn socket: Socket, _ configuration: Configuration, events: any SocketEvents) {
         precondition(configuration.peers[configuration.handshake.node] == nil, "a server is not its own peer")
         self.configuration = configuration
@@ -103,7 +98,7 @@ package final class TCPTransport: Transport {
     }
 
     fileprivate func forgetActors() {
-        // Released outside the lock, because this may release much else.
+        // Release outside the lock, because this may trigger many deinitializers.
         let ended = state.withLock { state in
             let ended = state
             state.links = [:]
@@ -182,7 +177,6 @@ package final class TCPTransport: Transport {
     }
 }
 
-/// The supervisor of a transport's actors.
 private struct PeerGroup: Behavior {
     enum Message: Sendable {
         case peersChanged

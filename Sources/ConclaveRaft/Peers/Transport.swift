@@ -7,34 +7,28 @@ package import RaftCore
 /// Each frame arrives whole and once, or not at all. The transport never sends one again, because a forwarded command
 /// must not be applied twice. While the link is up, frames from one server to another arrive in the order sent.
 package protocol Transport: AnyObject, Sendable {
-    /// Links to the peers, and passes what they send to `sink`. Called once.
-    ///
-    /// - Parameter context: the transport's actors are children of this actor, and end with it.
-    /// - Throws: what spawning throws.
+    /// Connects to the peers and passes their frames to `sink`. Called once. Spawns the transport's actors as children
+    /// of `context`, so they stop with it, and rethrows spawn errors.
     func start<Message>(under context: borrowing Context<Message>, sink: any TransportSink) throws
 
-    /// Replaces the set of peers to link to. A link that is not needed any more first sends its last frames.
+    /// Replaces the set of peers. A removed link flushes its frames first.
     func setPeers(_ peers: [NodeID: SocketAddress])
 
     /// Sends a frame of at least 1 byte. Returns at once. Without a link the frame is dropped.
     func send(_ frame: [UInt8], to peer: NodeID)
 
-    /// Sends a frame that older versions of the protocol do not know. It is dropped if the peer speaks a version before
-    /// `version`.
+    /// Sends a frame, or discards it if the peer's protocol is older than `version`.
     func send(_ frame: [UInt8], to peer: NodeID, since version: ProtocolVersion)
 }
 
 extension Transport {
-    /// For transports within one process, where all servers are of this build.
+    /// For in-process transports, where all servers run the same build.
     package func send(_ frame: [UInt8], to peer: NodeID, since version: ProtocolVersion) { send(frame, to: peer) }
 }
 
-/// Receives what a transport brings. Its methods are called on the transport's actors, for each peer by one at a time,
-/// and must not block.
+/// Called on the transport's actors, serially for each peer. Must not block.
 package protocol TransportSink: Sendable {
-    /// Takes a frame, whose bytes are only valid during the call.
-    ///
-    /// - Throws: if the frame cannot be decoded. Then the connection is closed and the error reported.
+    /// `frame` is valid only during the call. Throwing a decoding error closes the connection and reports it.
     func received(_ frame: UnsafeRawBufferPointer, from peer: NodeID) throws
 
     /// Frames sent from now on arrive at this incarnation of the peer.

@@ -2,10 +2,8 @@ import Conclave
 import RaftCore
 import RaftLog
 
-/// Committed entries in log order, and queries to answer at an index.
 enum ApplierMessage: Sendable {
-    /// `completions` has one element per entry: the client of this server that waits for it. `reportsTo` is notified
-    /// when all entries are applied. Nil: no notification.
+    /// `completions` holds each entry's waiting local client. `reportsTo` is notified once all are applied.
     case apply([Entry], completions: [Completion?], reportsTo: ActorRef<ConsensusMessage>?)
     /// Answer when `index` is applied. Fail at `deadline`, in ticks.
     case read([Completion], at: LogIndex, deadline: UInt64)
@@ -149,13 +147,12 @@ struct Applier<Machine: StateMachine>: Behavior {
         snapshots.send(.run { completion.end(StateHash(last: last, hash: machine.contentHash)) })
     }
 
-    /// - Throws: if the snapshot cannot be read, although it was valid when it arrived. The server must then be started
-    ///   again.
+    /// Throws if the snapshot has become unreadable since it arrived. The server must then be restarted.
     private mutating func restore(_ info: SnapshotInfo, _ context: borrowing Context<ApplierMessage>) throws {
         restoresDue -= 1
         // If another snapshot follows, this state would not be used.
         guard restoresDue == 0 else { return }
-        // Releases the old state first, because there may not be memory for both. This also takes long.
+        // Release the old state first, because both may not fit in memory. Releasing is slow too.
         try context.blocking {
             state = AppliedState(machine: fresh, configuration: state.configuration)
             state = try AppliedState(fresh, snapshot: info, from: files)
@@ -195,8 +192,8 @@ struct Applier<Machine: StateMachine>: Behavior {
     }
 
     private func succeed(_ completion: Completion, _ response: Machine.Response) {
-        // Publishes a smaller size immediately, because a client whose deletion is done may add data at once. A larger
-        // size waits for the end of the batch: until then, its entries still count as not applied.
+        // Publish a decrease now, because the client may add data right after a deletion. An increase waits for the end
+        // of the batch, since its entries count as unapplied until then.
         status.shrinkState(toBytes: state.memoryBytes)
         unsafeDowncast(completion, to: CommandCompletion<Machine>.self).succeed(response)
     }

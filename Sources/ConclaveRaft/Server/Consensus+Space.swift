@@ -5,15 +5,14 @@ extension Consensus {
     /// How often a leader with a full disk tries to transfer leadership to a server with space.
     static var handoverInterval: Duration { .seconds(10) }
 
-    /// Whether there is room for a command that adds data.
     private enum Room {
         case enough
-        /// Commands in progress may need the room. They do not if they replace values.
+        /// Pending commands may need the room, unless they overwrite existing values.
         case uncertain
         case none(RaftError.Refusal)
     }
 
-    /// This is checked before a command is in the log. Every command in the log is applied on all servers.
+    /// Checked before appending, because every server must apply a command once it is in the log.
     private mutating func room(for sizeBytes: Int) -> Room {
         if disk.space != .ample { return .none(.diskFull) }
         // The state of a follower may be old, so only the leader compares it with the limit.
@@ -54,7 +53,7 @@ extension Consensus {
         case wait
     }
 
-    /// Checks a leader's memory and disk. Without waits for snapshots, the log would take the state's memory.
+    /// Checks a leader's memory and disk. Waiting for snapshots keeps the log from crowding out the state.
     mutating func obstacle(to payload: [UInt8]) -> Obstacle? {
         guard core.role == .leader else { return nil }
         let (room, isLogFull) = (self.room(for: payload.count), self.isLogFull)
@@ -83,8 +82,7 @@ extension Consensus {
         return adds(header.purpose, payload[start...])
     }
 
-    /// Requests for sessions are always accepted: sessions are limited and expire, and a client may need one to delete
-    /// data.
+    /// Session requests are always accepted: sessions are bounded, expire, and may be needed to delete data.
     private func adds(_ purpose: ProposalPurpose, _ command: ArraySlice<UInt8>) -> Bool {
         switch purpose {
         case .command, .sessionCommand: !codec.freesSpace(Array(command))
@@ -92,8 +90,7 @@ extension Consensus {
         }
     }
 
-    /// Transfers leadership if this server's disk is full, because with another leader the cluster may accept all
-    /// commands. A server whose disk is also full declines, and this one continues to lead.
+    /// Transfers leadership if the disk is full, so that writes can resume. A target with a full disk declines.
     mutating func handOverForSpace() {
         guard core.role == .leader, disk.space != .ample, now >= handoverDueAt, let best = core.successor else {
             return
@@ -105,7 +102,7 @@ extension Consensus {
         handoverCount += 1
     }
 
-    /// Whether this server must not take over although the leader asks it to, because its disk is full.
+    /// Whether to decline a leadership transfer because the disk is full.
     func declines(_ message: RaftMessage) -> Bool {
         guard case .timeoutNow = message.kind else { return false }
         return disk.space != .ample

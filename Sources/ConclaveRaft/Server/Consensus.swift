@@ -6,16 +6,14 @@ import RaftLog
 /// Owns the `RaftCore` and executes its output.
 ///
 /// Handles a whole batch of messages, then executes the output once, so that entries and messages are written and sent
-/// together. It does no input or output itself: the log writer, the links and the applier do.
+/// together. It does no I/O itself: the log writer, the links and the applier do.
 struct Consensus: Behavior {
     typealias Message = ConsensusMessage
 
     var core: RaftCore
-    /// Bytes of waiting proposals to resubmit per timer. A leader that transfers its leadership refuses all of them
-    /// each time.
+    /// Bytes of waiting proposals to resubmit per timer. During a transfer, the leader refuses them every time.
     private static let retriedBytes = 8 << 20
-    /// Minimum time between attempts to replace a damaged snapshot. On a full disk, each attempt would take the last
-    /// space.
+    /// Minimum time between attempts to replace a damaged snapshot. Each could exhaust a nearly full disk.
     private static let replacementInterval = Duration.seconds(5)
 
     let options: ConsensusOptions
@@ -52,8 +50,7 @@ struct Consensus: Behavior {
     /// Queries that wait for a read index. All queries of a batch share one read of the core.
     private var reads = PendingReads<Completion>()
     private var openWrites = 0
-    /// Complete snapshots from leaders that arrived in this batch. The log writer gets the one to install. The others
-    /// are deleted.
+    /// Snapshots fully received in this batch. The one to install goes to the log writer; the rest are deleted.
     private var received: [SealedSnapshot] = []
     /// The positions of the snapshots that the keeper has open for peers.
     private var sentSnapshots: Set<LogPosition> = []
@@ -183,13 +180,11 @@ struct Consensus: Behavior {
         for (completion, mayBeDone) in proposals.expire(at: now) {
             completion.fail(mayBeDone ? .timeout : neverProposed)
         }
-        // After a failed transfer, the leader continues without notifying its followers. So they resubmit with each
-        // timer.
+        // The leader does not announce a failed transfer, so followers resubmit on every timer.
         if core.leader != nil, core.role != .leader || isHoldingBack { submitWaiting() }
         handOverForSpace()
         expireRemoteRequests()
-        // A leader that reaches a quorum but cannot commit the first entry of its term neither answers reads nor fails
-        // them.
+        // Reads would hang on a leader that reaches a quorum but cannot commit its term's first entry.
         fail(reads.expire(at: now))
         if applierDeadline > 0 {
             applier.send(.expireReads(now: now))
@@ -298,7 +293,7 @@ struct Consensus: Behavior {
     private func refuse(_ proposal: ForwardedProposal, _ reason: RefusedProposal.Reason, from peer: NodeID) {
         guard let id = ProposalHeader.id(of: proposal.payload) else { return }
         outbox.send(.proposalRefused(RefusedProposal(id: id, term: proposal.term, reason: reason)), to: peer)
-        // Older servers are not sent the refusal above, so they get this one. For all others, the first one is final.
+        // Older servers never get the refusal above, so send a fallback. Newer ones ignore it.
         guard reason.since > .v3 else { return }
         outbox.send(.proposalRefused(RefusedProposal(id: id, term: proposal.term, reason: .overloaded)), to: peer)
     }
@@ -316,8 +311,8 @@ struct Consensus: Behavior {
         }
     }
 
-    /// The time that a leader writes into entries. It continues from the log's time at the election with the speed of
-    /// the leader's monotonic clock (as LogCabin's cluster time). It does not use the time of day (rule P40).
+    /// The timestamp for new entries: log time at the election plus monotonic time since, like LogCabin's cluster time.
+    /// Never wall-clock time (rule P40).
     private var logTime: UInt64 { leadership.logTime + (now - leadership.since) * options.tick.nanoseconds }
 
     private var hasTooMuchUncommitted: Bool {
@@ -388,8 +383,7 @@ struct Consensus: Behavior {
         writer.send(.write(write))
     }
 
-    /// A leader's snapshot will replace the log and the state. It does not show which commands of our clients it
-    /// includes.
+    /// A leader's snapshot replaces the log and state without revealing which pending commands it includes.
     private mutating func beginInstall() {
         applier.send(.awaitRestore)
         for completion in proposals.takeSubmitted() { completion.fail(.unknown(.snapshotReceived)) }

@@ -18,10 +18,9 @@ enum ConsensusMessage: Sendable {
     /// A chunk of a leader's snapshot is stored. After the last chunk, this has the complete snapshot.
     case chunkStored(ReceivedChunk, SealedSnapshot?)
     case chunkRefused(ReceivedChunk, lacksSpace: Bool)
-    /// A snapshot that a peer needs cannot be read. `damage` is the reason if it is the current snapshot, nil if there
-    /// is a newer one.
+    /// `damage` says why the current snapshot is unreadable. Nil if a newer one has replaced it.
     case snapshotUnreadable(SnapshotChunkRequest, damage: String?)
-    /// For a client of another server, which asks this one as the leader.
+    /// A client request that another server forwards to this leader.
     case request(UInt64, RemoteRequest, from: NodeID)
     /// The leader's answer to such a request.
     case answer(UInt64, RemoteAnswer)
@@ -37,17 +36,15 @@ package struct ConsensusOptions: Sendable {
     package var limits = RaftLimits()
     /// How long a client's command or query may take before it fails.
     package var requestTimeout = Duration.seconds(5)
-    /// The most waiting commands of this server's clients. More are refused.
+    /// Maximum pending commands from local clients. Further commands are refused.
     package var pendingProposals = 65_536
-    /// The most bytes of these commands. One command always fits.
+    /// Their maximum total size. One command always fits.
     package var pendingBytes = 256 << 20
-    /// The most queries of this server's clients that wait for a read index. More are refused.
+    /// Maximum local queries awaiting a read index. Further queries are refused.
     package var pendingReads = 65_536
-    /// The most requests that this server has forwarded to the leader and that wait for an answer. More are not
-    /// forwarded.
+    /// Maximum unanswered requests forwarded to the leader. Further requests are not forwarded.
     package var remoteRequests = 65_536
-    /// The most uncommitted entries of a leader. More are refused. This limit is reached when a quorum answers but
-    /// cannot write.
+    /// A leader refuses entries beyond this limit, which it reaches when a quorum responds but cannot write.
     package var uncommittedEntries = 262_144
     /// Nil means no limit.
     package var memoryLimit: MemoryLimit?
@@ -57,11 +54,10 @@ package struct ConsensusOptions: Sendable {
 
     package init() {}
 
-    /// The longest interval between messages of the leader.
+    /// Allowed heartbeat intervals.
     package static let heartbeatRange: ClosedRange<Duration> = .milliseconds(5) ... .seconds(10)
 
-    /// The allowed minimum election timeouts for a heartbeat. With a shorter one, a single late heartbeat could depose
-    /// a leader.
+    /// Allowed minimum election timeouts. Any shorter, and one late heartbeat could depose a leader.
     package static func electionTimeoutRange(heartbeat: Duration) -> ClosedRange<Duration> {
         heartbeat * 2...heartbeat * 100
     }
@@ -89,11 +85,10 @@ package struct ConsensusOptions: Sendable {
         timing.disconnectGraceTicks = 1..<2 * shortest / 5
     }
 
-    /// How long a peer may be silent before its connections are closed: the maximum election timeout, after which a
-    /// silent leader has been replaced.
+    /// How long a peer may be silent before it is disconnected. By then, a silent leader has been replaced.
     package var linkPatience: Duration { tick * timing.electionTicks.upperBound }
 
-    /// The times that must be equal on all servers of a cluster with leases.
+    /// Must match on all servers of a cluster that uses leases.
     package var leaseTiming: LeaseTiming {
         LeaseTiming(
             tickNanoseconds: tick.nanoseconds,

@@ -4,13 +4,12 @@ import RaftCore
 
 /// Decodes and checks frames on the connection's actor, so that consensus gets only valid messages.
 struct ConsensusSink: TransportSink {
-    /// A message from or to another server than those of its connection.
+    /// A message whose sender or recipient does not match its connection.
     struct Misdirected: Error {
         let message: WireMessage
     }
 
-    /// A term that no server of this cluster can have reached. If it were adopted, no election would be possible after
-    /// the last term.
+    /// A term that no server can have reached. Adopting it could exhaust the terms and prevent elections.
     struct ImplausibleTerm: Error, CustomStringConvertible {
         let term: Term
         let latest: Term

@@ -7,7 +7,7 @@ package final class DiskGauge: Sendable {
         case ample
         /// There is no space for another segment. The current one has room for deletions, which free space.
         case low
-        /// The log does not fit any more. Entries wait for space and are not acknowledged.
+        /// The log no longer fits. Entries wait for space, unacknowledged.
         case none
     }
 

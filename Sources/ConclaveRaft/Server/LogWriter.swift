@@ -24,11 +24,8 @@ enum LogWriterMessage: Sendable {
     case snapshotLacksSpace
     /// Consensus accepts no more data until there is a snapshot, even if the policy does not require one yet.
     case snapshotNeeded
-    /// An operator requests a snapshot now.
     case snapshotWanted(AdminCompletion)
-    /// The file of this snapshot cannot be read any more.
     case snapshotDamaged(LogPosition)
-    /// Check whether there is disk space again.
     case lookForSpace
 }
 
@@ -51,10 +48,8 @@ struct LogWriter: Behavior {
         var applier: ActorRef<ApplierMessage>
     }
 
-    /// How often to check a full disk for space.
     private static let spaceInterval = Duration.milliseconds(250)
-    /// How long space is reserved for a snapshot that lacked some and makes no progress. Each attempt briefly fills the
-    /// disk.
+    /// How long to reserve space for a snapshot that ran out and has stalled. Each attempt briefly fills the disk.
     private static let snapshotPatience = Duration.seconds(2)
 
     private let log: WriteAheadLog
@@ -74,11 +69,9 @@ struct LogWriter: Behavior {
     /// Consensus waits for a snapshot. True until one is adopted.
     private var isSnapshotNeeded = false
     private var snapshotWaiters: [AdminCompletion] = []
-    /// The applied index at the last snapshot that was taken to free space. Without later entries, another one would
-    /// free nothing.
+    /// The applied index at the last snapshot taken to free space. Another at the same index would free nothing.
     private var sparingUpTo = LogIndex.zero
-    /// When a snapshot last lacked space or made progress since then, in nanoseconds of the actor's clock. Nil after a
-    /// snapshot was adopted.
+    /// When a snapshot last ran out of space or progressed since, in actor-clock nanoseconds. Nil once adopted.
     private var snapshotLackedSpaceAt: UInt64?
     private var unfinishedSnapshotBytes = 0
 
@@ -156,8 +149,7 @@ struct LogWriter: Behavior {
         writes += 1
     }
 
-    /// Passes a write to the log. Returns false if the write has a snapshot whose record does not fit on the disk. It
-    /// is then safe to repeat the write.
+    /// Returns false if the write's snapshot record does not fit on the disk. Retrying is then safe.
     private mutating func take(_ write: LogWrite) throws -> Bool {
         guard let snapshot = write.snapshot else {
             try log.append(hardState: write.hardState, entries: write.entries)
@@ -188,8 +180,7 @@ struct LogWriter: Behavior {
         return try unlessDiskIsFull { () throws(LogError) in try log.sync() }
     }
 
-    /// Writes the term although the entries do not fit. With it, the server can follow the current leader and answer
-    /// reads.
+    /// Saves the term even if the entries do not fit, so that the server can follow its leader and serve reads.
     private func saveHardState() throws {
         var isNews = false
         _ = try unlessDiskIsFull { () throws(LogError) in isNews = try log.syncHardState() }
@@ -269,8 +260,7 @@ struct LogWriter: Behavior {
 
     // MARK: Space
 
-    /// Allocates the next segment in advance. If the disk is full, takes a snapshot to free old segments and checks the
-    /// disk again later.
+    /// Preallocates the next segment. On a full disk, takes a snapshot to free old segments and rechecks later.
     private mutating func provideSpace(_ context: borrowing Context<LogWriterMessage>) throws {
         if isSpaceLeftToSnapshot(context) {
             gauge.setSpace(.low)

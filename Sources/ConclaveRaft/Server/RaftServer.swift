@@ -4,14 +4,11 @@ package import RaftLog
 
 package struct RaftServerConfiguration: Sendable {
     package var id: NodeID
-    /// The founders of the cluster, equal on all founders. `unknown` on a server that joins. Ignored if the log has
-    /// another configuration.
+    /// The same on all founders; `unknown` on a joining server. A configuration in the log takes precedence.
     package var founders: Configuration
-    /// The cluster is certainly new, so this server takes part immediately although it has no data. Otherwise it waits
-    /// until all founders have reported that they have no data either (rule P28).
+    /// Skips waiting for all founders to confirm that they have no data either (rule P28).
     package var isNewCluster = false
-    /// This server's own record, without an address if the transport finds servers by id. Nil: do not introduce this
-    /// server.
+    /// This server's record, or nil to skip introductions. Has no address if the transport routes by id.
     package var own: MemberRecord?
     package var options = ConsensusOptions()
     /// The seed for randomised timeouts. Must differ between servers and between starts.
@@ -34,9 +31,7 @@ package struct RaftServerConfiguration: Sendable {
         self.init(id: id, founders: Configuration(voters: voters), seed: seed, process: process)
     }
 
-    /// Refuses to start the only founder of a cluster without data: it would wait forever (rule P28).
-    ///
-    /// - Throws: `UnconfirmedFounder`, unless the owner says that the cluster is new.
+    /// Throws for a sole founder without data, unless `isNewCluster` is set. It would wait forever (rule P28).
     package func checkFounding(_ recovered: Recovered) throws(UnconfirmedFounder) {
         if !isNewCluster, founders.voters == [id], recovered.isUnused { throw UnconfirmedFounder(id: id) }
     }
@@ -59,15 +54,14 @@ package struct UnconfirmedFounder: Error, Hashable, CustomStringConvertible {
 /// A running server of `Machine`.
 ///
 /// Its actors start in this order: snapshots, applier, log writer, consensus, transport. If one of the first four
-/// fails, the whole server stops and must be started again from its disk. An applier without its state or a core that
-/// has forgotten its vote must not continue.
+/// fails, the whole server stops and must be restarted from its disk. An applier without its state or a core that has
+/// forgotten its vote must not continue.
 package struct RaftServer<Machine: StateMachine>: Sendable {
     private let consensus: ActorRef<ConsensusMessage>
     private let node: ActorRef<Never>
     private let writer: ActorRef<LogWriterMessage>
     private let applier: ActorRef<ApplierMessage>
     package let status: StatusBoard
-    /// The free space on the server's disk.
     package let disk: DiskGauge
     /// Nil means no limit.
     package let memoryLimit: MemoryLimit?
@@ -169,7 +163,7 @@ package struct RaftServer<Machine: StateMachine>: Sendable {
             mayFound: configuration.isNewCluster,
             seed: configuration.seed
         )
-        // Without voters, the server has also lost its configuration. Then it has a leader that will contact it.
+        // No voters means that the configuration was lost too. In that case a leader will contact this server.
         let voters = core.configuration.voters + core.configuration.outgoing
         if core.isQuarantined, let corruption = recovered.corruptions.first, !voters.isEmpty,
             voters.allSatisfy({ $0 == configuration.id })
@@ -197,8 +191,7 @@ package struct RaftServer<Machine: StateMachine>: Sendable {
     /// Waits until the server has stopped, and returns the reason.
     package func terminated() async -> ExitReason { await node.terminatedRegardless() }
 
-    /// Whether the disk or the memory is nearly full, so that a command that adds data may be refused. Then do not
-    /// propose it together with one that frees space.
+    /// Whether commands that add data may be refused. If so, do not batch them with commands that free space.
     package var isShortOfSpace: Bool {
         if disk.space != .ample { return true }
         guard let limit = memoryLimit?.stateBytes else { return false }
@@ -223,12 +216,10 @@ package struct RaftServer<Machine: StateMachine>: Sendable {
         consensus.send(.propose(.sessionCommand(label), command, completion))
     }
 
-    /// Registers a session and returns its id.
     package func registerSession(_ completion: SessionCompletion) {
         consensus.send(.propose(.registerSession, [], completion))
     }
 
-    /// Keeps a session from expiring.
     package func keepAlive(_ session: SessionID, _ completion: SessionCompletion) {
         consensus.send(.propose(.keepSessionAlive(session), [], completion))
     }
@@ -245,7 +236,6 @@ package struct RaftServer<Machine: StateMachine>: Sendable {
     /// Takes a snapshot on this server, so that its log can be truncated.
     package func takeSnapshot(_ completion: AdminCompletion) { writer.send(.snapshotWanted(completion)) }
 
-    /// Hashes this server's current state.
     package func hashState(_ completion: StateHashCompletion) { applier.send(.hashState(completion)) }
 
     package func read(_ completion: QueryCompletion<Machine>) { consensus.send(.read(completion)) }

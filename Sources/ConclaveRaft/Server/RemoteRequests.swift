@@ -91,8 +91,7 @@ struct RemoteRequests<Completion> {
 
     var count: Int { waiting.count }
 
-    /// - Parameter process: a random number of this process. Request numbers start there, so that a late answer to a
-    ///   request from before a restart matches no new request.
+    /// `process` is random and seeds the request numbers, so a reply from before a restart matches no request.
     init(process: UInt64) { lastID = process }
 
     /// Returns the number of the request. The answer will have the same number.
@@ -107,7 +106,6 @@ struct RemoteRequests<Completion> {
         waiting.firstIndex { $0.id == id }.map { waiting.remove(at: $0) }
     }
 
-    /// Removes and returns the requests whose deadline has passed.
     mutating func expire(at now: UInt64) -> [Request] {
         let expired = Array(waiting.prefix { $0.deadline <= now })
         waiting.removeFirst(expired.count)
@@ -128,8 +126,7 @@ extension Consensus {
         return true
     }
 
-    /// Forwards a command to the leader if this server could not see its result. Returns false if this server must
-    /// handle it.
+    /// Forwards a command whose result this server could not observe. Returns false to handle it locally.
     mutating func passOn(_ purpose: ProposalPurpose, _ command: [UInt8], _ completion: Completion) -> Bool {
         guard let leader = leaderToAsk else { return false }
         switch purpose {

@@ -19,7 +19,6 @@ struct ServerActors<Machine: StateMachine>: Sendable {
     let log: Handover<WriteAheadLog>
     let state: Handover<AppliedState<Machine>>
     let files: SnapshotFiles
-    /// The snapshot on the disk.
     let snapshot: SnapshotInfo?
     let incarnations: KnownIncarnations
     let transport: any Transport

@@ -9,12 +9,10 @@ import RaftLog
 package protocol ServerProbe: Sendable {
     /// The run is over: the actors ignore all further messages.
     var isOver: Bool { get }
-    /// Called before the server starts from this state.
     func willRestore(_ state: inout RestoredState)
     func didStart(_ core: RaftCore)
     /// Called before the core gets a peer's message. Returns the message for the core, or nil to drop it.
     func willReceive(_ message: RaftMessage, _ core: RaftCore) -> RaftMessage?
-    /// Called before the core handles an input.
     func willHandle(_ input: CoreInput, _ core: inout RaftCore)
     /// Called after the core has handled an input. `applied` is the state machine's last applied entry.
     func didHandle(_ input: CoreInput, _ core: inout RaftCore, applied: LogIndex)

@@ -10,7 +10,6 @@ enum SnapshotMessage: Sendable {
     /// Run a long task with a copy of the state.
     case run(@Sendable () -> Void)
     case adopted(SnapshotInfo)
-    /// No peer needs this snapshot any more.
     case sendingEnded(LogPosition)
 }
 
@@ -21,10 +20,8 @@ struct SnapshotJob: Sendable {
     var writeState: @Sendable (SnapshotWriter) throws -> Void
 }
 
-/// Owns the snapshot files. Runs on its own thread because reading and writing files blocks, so that the log and
-/// consensus do not wait.
-///
-/// A file that cannot be written or read breaks no promise: the log is kept, and the next snapshot is tried later.
+/// Owns the snapshot files. Runs on its own thread so that file I/O does not block the log or consensus. I/O failures
+/// are safe: the log is kept, and the snapshot is retried later.
 struct SnapshotKeeper: Behavior {
     typealias Message = SnapshotMessage
 
@@ -34,7 +31,6 @@ struct SnapshotKeeper: Behavior {
     /// Snapshots that are open for sending: the current one and older ones, whose deleted files still take disk space.
     /// Each peer gets one at a time, so there are at most as many as peers.
     private var readers: [LogPosition: SnapshotReader] = [:]
-    /// The snapshot that is arriving from a leader.
     private var receiver: SnapshotReceiver?
 
     init(_ files: SnapshotFiles, current: SnapshotInfo?, outbox: Outbox) {

@@ -27,8 +27,7 @@ public struct RaftStatus: Hashable, Sendable {
     public package(set) var appliedIndex = LogIndex.zero
     /// Whether the log is damaged or lacks acknowledged entries, and is not repaired yet (rule P34).
     public package(set) var isQuarantined = false
-    /// Whether the storage is empty and the server waits until all founders report the same, or until a leader contacts
-    /// it (rule P28).
+    /// Whether the server has no data and is waiting for a leader or for all founders to report the same (rule P28).
     public package(set) var awaitsFounding = false
     package var logSizeBytes = 0
     package var snapshotIndex = LogIndex.zero
@@ -63,7 +62,7 @@ package final class StatusBoard: Sendable {
 
     init(_ status: RaftStatus) { self.status = Mutex(status) }
 
-    /// What consensus knows is from the last tick or change of role. All other values are current.
+    /// Consensus fields are as of the last tick or role change. All others are current.
     package var current: RaftStatus {
         var status = status.withLock { $0 }
         status.appliedIndex = appliedIndex

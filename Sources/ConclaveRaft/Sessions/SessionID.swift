@@ -1,10 +1,10 @@
-/// The id of a client's session: the index of the log entry that registered it. So each id is unique.
+/// A unique session id: the index of the log entry that registered the session.
 public struct SessionID: RawRepresentable, Hashable, Comparable, Sendable, CustomStringConvertible {
     /// The number, for the log and the wire format.
     public let rawValue: UInt64
     /// Creates the id from a number that `register` returned.
     public init(rawValue: UInt64) { self.rawValue = rawValue }
-    /// Older sessions are smaller.
+    /// Orders sessions from oldest to newest.
     public static func < (a: Self, b: Self) -> Bool { a.rawValue < b.rawValue }
     /// The number with the prefix `s`.
     public var description: String { "s\(rawValue)" }
@@ -33,6 +33,6 @@ public enum SessionRefusal: UInt8, Error, Hashable, Sendable {
     case unknownSession = 1
     /// The command was applied before, but its response is no longer stored: it was acknowledged or too large.
     case answerForgotten = 2
-    /// The command is too far from the first unanswered one. It was not applied.
+    /// The command was not applied because it is too far ahead of the oldest unanswered one.
     case windowExceeded = 3
 }

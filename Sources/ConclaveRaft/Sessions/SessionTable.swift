@@ -2,13 +2,13 @@ import RaftCore
 
 /// Limits of the session table. Each is at least 1.
 struct SessionLimits: Hashable, Sendable {
-    /// The most sessions. One more ends the session that was inactive longest.
+    /// Maximum sessions. Beyond this, the least recently active one is evicted.
     var sessions: Int
-    /// The most commands of a session, from the first unanswered one on.
+    /// Maximum commands per session, counted from the oldest unanswered one.
     var window: UInt64
-    /// The most bytes of a stored response. For a longer one, only the fact that the command was applied is stored.
+    /// Maximum size of a cached response. A larger one is recorded only as applied.
     var answerBytes: Int
-    /// The most bytes of all responses. More end the session that was inactive longest.
+    /// Maximum size of all responses. Beyond this, the least recently active session is evicted.
     var totalBytes: Int
     /// Log time in nanoseconds after which an inactive session ends.
     var idleNanoseconds: UInt64
@@ -29,12 +29,11 @@ struct SessionLimits: Hashable, Sendable {
     }
 }
 
-/// The sessions of all clients and the responses to repeat (Raft dissertation §6.3). A pure value.
+/// The sessions of all clients and their cached responses (Raft dissertation §6.3). A pure value.
 ///
 /// Part of the replicated state: only log entries change it, and snapshots include it. It uses the time that leaders
-/// write into the log, which never decreases, and no server's own clock.
+/// write into the log, which never decreases, rather than a local clock.
 struct SessionTable: Hashable, Sendable {
-    /// What to do with a session's command.
     enum Admission: Hashable, Sendable {
         /// Apply the command and `record` its response.
         case new
@@ -191,7 +190,6 @@ extension SessionTable {
         return writer.bytes
     }
 
-    /// - Throws: `WireError` if the bytes are not a valid encoding.
     init(decoding encoded: [UInt8], limits: SessionLimits = SessionLimits()) throws(WireError) {
         self.init(limits: limits)
         do {

@@ -7,8 +7,7 @@ extension WireWriter {
         put(bytes)
     }
 
-    /// Kind (1): 1 change, 2 transfer, 3 transfer to any server. Then the number of steps (1) and the steps, or the id
-    /// (8).
+    /// Kind (1): 1 change, 2 transfer, 3 transfer to any server. Then the step count (1) and steps, or the id (8).
     mutating func put(_ command: AdminCommand) {
         switch command {
         case .change(let steps):

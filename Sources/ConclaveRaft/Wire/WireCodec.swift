@@ -15,7 +15,6 @@ package struct RefusedProposal: Hashable, Sendable {
     package enum Reason: UInt8, Hashable, Sendable, CaseIterable {
         /// The server does not lead in that term, or is transferring its leadership.
         case notLeading = 1
-        /// Too many entries are not committed yet.
         case overloaded = 2
         /// The leader's disk is full, and the command does not free space.
         case diskFull = 3
@@ -32,7 +31,6 @@ package struct RefusedProposal: Hashable, Sendable {
     }
 
     package var id: ProposalID
-    /// The term in which the command was forwarded.
     package var term: Term
     package var reason: Reason
 }
@@ -45,8 +43,7 @@ package enum WireMessage: Hashable, Sendable {
     case introduction(MemberRecord)
     /// The answer to a server that asks for votes but is not in the committed configuration at this entry.
     case notMember(LogIndex)
-    /// The sender's log is empty. If this is a question, the receiver answers in the same way if its log is empty too
-    /// (rule P28).
+    /// The sender's log is empty. If asked, a receiver with an empty log replies in kind (rule P28).
     case hasNoLog(isQuestion: Bool)
     /// A follower forwards an operator's request to the leader.
     case adminRequest(UInt64, AdminCommand)
@@ -58,8 +55,7 @@ package enum WireMessage: Hashable, Sendable {
 }
 
 extension WireMessage {
-    /// The first protocol version with this kind of message. It is not sent to servers with an older version. Add new
-    /// kinds here.
+    /// The protocol version that introduced this message. Older servers never receive it. Add new kinds here.
     var since: ProtocolVersion {
         switch self {
         case .proposalRefused(let refused): refused.reason.since
@@ -80,8 +76,7 @@ package enum WireError: Error, Hashable, Sendable {
     case badEntries
     /// A configuration that no server creates.
     case badConfiguration
-    /// An index or term that no server can reach, so that incrementing it would overflow; or an entry with a later term
-    /// than its sender.
+    /// An index or term so large that it could overflow, or an entry with a later term than its sender's.
     case numberOutOfRange(UInt64)
     /// The payload of this size is too large for a log entry.
     case payloadTooLarge(Int)
@@ -173,7 +168,7 @@ package enum WireCodec {
         let (code, bytes): (UInt8, [UInt8]) =
             switch answer {
             case .response(let bytes): (0, bytes)
-            // Without a byte: the only reason that the first builds of this version of the protocol know.
+            // No reason byte: early builds of this protocol version know only this reason.
             case .notDone(.noLeader): (1, [])
             case .notDone(let refusal): (1, [refusal.rawValue])
             case .unknown: (2, [])

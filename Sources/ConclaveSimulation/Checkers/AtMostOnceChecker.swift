@@ -1,4 +1,4 @@
-/// A command has at most one effect, however often it was sent (dissertation §6.3). Every command must be unique.
+/// A command takes effect at most once, however often it is sent (dissertation §6.3). Commands must be unique.
 package struct AtMostOnceChecker: Sendable {
     private var places: [[UInt8]: Int] = [:]
 

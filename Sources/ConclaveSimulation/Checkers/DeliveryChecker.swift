@@ -19,7 +19,7 @@ public struct DeliveryChecker: Sendable {
 
     private var pairs: [Pair: Progress] = [:]
 
-    /// A checker without messages.
+    /// Creates a checker.
     public init() {}
 
     /// The number of the next message from `sender` to `receiver`, starting at 0.

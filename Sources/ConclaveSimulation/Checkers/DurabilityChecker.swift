@@ -35,8 +35,7 @@ package struct DurabilityChecker: Sendable {
         var written = Terms()
         var pending: [Write] = []
         var commit = LogIndex.zero
-        /// Entries that the server knows it has lost. It still counts as a holder, because it elects no leader without
-        /// them (rule P34).
+        /// Known losses. The server still counts as holding them, as it elects no leader without them (rule P34).
         var lost: ClosedRange<LogIndex>?
         /// The latest term of these entries.
         var lostTerm = Term.zero

@@ -1,7 +1,6 @@
 package import RaftCore
 
-/// A server that lost its data is refused by all others that still count it as a member, because they rely on its
-/// promises (rule P28).
+/// Servers that still count a wiped server as a member refuse it, because they rely on its promises (rule P28).
 package struct IdentityChecker: Sendable {
     private struct Wiped {
         let server: NodeID

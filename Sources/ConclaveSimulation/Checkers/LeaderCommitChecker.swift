@@ -1,7 +1,6 @@
 package import RaftCore
 
-/// A leader commits by counting only entries of its own term (Raft §5.4.2, rule P1), and never removes an entry (figure
-/// 3).
+/// A leader counts replicas only for its own term's entries (Raft §5.4.2, rule P1) and only appends (figure 3).
 package struct LeaderCommitChecker: Sendable {
     private struct Seen {
         var term: Term

@@ -20,11 +20,7 @@ package struct LeaseChecker: Sendable {
 
     package mutating func heard(_ server: NodeID, at now: UInt64) { seen[server, default: Seen()].heardAt = now }
 
-    /// Checks a vote against the promise.
-    ///
-    /// - Parameters:
-    ///   - patience: for how many ticks a server elects no other leader after it heard from its own.
-    ///   - isTransfer: whether the leader asked for the election, which is allowed.
+    /// `patience` is how many ticks a server withholds its vote after leader contact. Transfers are exempt.
     package mutating func look(
         at server: NodeID,
         _ hardState: HardState,

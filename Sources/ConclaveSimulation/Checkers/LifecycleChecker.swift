@@ -12,7 +12,7 @@ public struct LifecycleChecker: Sendable {
     private var lives: [Int: Life] = [:]
     private var starts: [Int: Int] = [:]
 
-    /// A checker without actors.
+    /// Creates a checker.
     public init() {}
 
     /// Call this in the `started` hook.
@@ -48,6 +48,6 @@ public struct LifecycleChecker: Sendable {
         }
     }
 
-    /// How often the actor was started.
+    /// The number of times the actor has started.
     public func starts(of actor: Int) -> Int { starts[actor] ?? 0 }
 }

@@ -1,6 +1,6 @@
 package import RaftCore
 
-/// The indexes of a running server never go back, and log start ≤ snapshot ≤ applied ≤ committed ≤ last.
+/// A running server's indexes never decrease, and log start ≤ snapshot ≤ applied ≤ committed ≤ last.
 package struct ProgressChecker: Sendable {
     private struct Seen {
         var hardState = HardState()

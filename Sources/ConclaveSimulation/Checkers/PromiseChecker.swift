@@ -1,6 +1,6 @@
 package import RaftCore
 
-/// Servers keep their votes and acknowledgements, also across restarts (rules P7, P8, P28, P34).
+/// Servers keep their votes and acknowledgements, even across restarts (rules P7, P8, P28, P34).
 package struct PromiseChecker: Sendable {
     private struct Promise {
         var term = Term.zero

@@ -14,11 +14,7 @@ final class ClusterSite: Sendable {
     let wrapDisk: @Sendable (any Disk) -> any Disk
     private let random: Mutex<SimulationRandom>
 
-    /// - Parameters:
-    ///   - simulation: fails with the first violation.
-    ///   - linkPatience: see `SimulatedNetwork`.
-    ///   - faultInjection: bugs to plant in the servers.
-    ///   - wrapDisk: can put a layer between a server and its disk.
+    /// The first violation fails `simulation`. For `linkPatience`, see `SimulatedNetwork`.
     init(
         _ simulation: Simulation,
         linkPatience: Duration = SimulatedNetwork.defaultLinkPatience,

@@ -1,7 +1,7 @@
 internal import RaftLog
 internal import Synchronization
 
-/// The faults of one simulated disk. A failure happens once. A full disk stays full, also after a crash.
+/// The faults of one simulated disk. A failure happens once. A full disk stays full, even after a crash.
 final class DiskFaults: Sendable {
     private struct State {
         /// How many operations of each kind succeed before one fails.
@@ -11,7 +11,7 @@ final class DiskFaults: Sendable {
 
     private let state = Mutex(State())
 
-    /// Fails an operation of this kind after `others` that succeed, unless the server crashes first.
+    /// Fails an operation of this kind after `others` successes, unless the server crashes first.
     func failNext(_ operation: DiskError.Operation, after others: Int = 0) {
         state.withLock { $0.failing[operation] = others }
     }

@@ -4,7 +4,7 @@ public import ConclaveRaft
 public import RaftCore
 internal import RaftLog
 
-/// A cluster of unchanged nodes with your state machine. Each node has a simulated machine and disk.
+/// A cluster of real nodes that run your state machine, each on a simulated machine and disk.
 ///
 ///     let simulation = Simulation(seed: 7)
 ///     let cluster = try SimulatedCluster(simulation, nodes: 3) { _ in Tally() }
@@ -15,7 +15,7 @@ internal import RaftLog
 /// snapshots. This finds an `apply` that uses random numbers, for example. Check everything else with `Simulation.fail`
 /// or `LinearizabilityChecker`.
 public final class SimulatedCluster<Machine: StateMachine>: Sendable {
-    /// All nodes. Each is a voter.
+    /// All nodes, each of which is a voter.
     public let nodes: [NodeID]
     private let site: ClusterSite
     private let servers: [NodeID: SimulatedServer<Replica>]
@@ -26,8 +26,8 @@ public final class SimulatedCluster<Machine: StateMachine>: Sendable {
     /// - Parameters:
     ///   - simulation: the simulation to run in.
     ///   - count: the number of nodes, 1 to 9.
-    ///   - machine: creates a state machine without any data, at each start of a node.
-    /// - Throws: what starting the nodes throws.
+    ///   - machine: creates an empty state machine each time a node starts.
+    /// - Throws: any error from starting a node.
     public convenience init(
         _ simulation: Simulation,
         nodes count: Int,
@@ -139,13 +139,13 @@ extension SimulatedCluster {
         return machine
     }
 
-    /// Sets what happens to frames from now on.
+    /// Sets the faults that apply to subsequent frames.
     public func setNetworkFaults(_ faults: NetworkFaults) { site.network.setFaults(faults) }
 
-    /// Loses everything that one node sends to another.
+    /// Discards all traffic from one node to another.
     public func cut(from: NodeID, to: NodeID) { site.network.cut(from: from, to: to) }
 
-    /// Loses everything that is sent by the node or to it.
+    /// Discards all traffic to and from a node.
     public func isolate(_ node: NodeID) {
         for other in nodes where other != node {
             cut(from: node, to: other)
@@ -156,14 +156,14 @@ extension SimulatedCluster {
     /// Repairs all links.
     public func heal() { site.network.healLinks() }
 
-    /// Ends a node's process. Its disk keeps all writes. Does nothing if the node is down.
+    /// Kills a node's process if it is running, keeping all its disk writes.
     public func kill(_ node: NodeID) { server(node).kill() }
 
-    /// Cuts a node's power. Its disk loses any part of what was not synced. Does nothing if the node is down.
+    /// Cuts a node's power if it is running, which may lose any unsynced write.
     public func cutPower(_ node: NodeID) { server(node).cutPower() }
 
-    /// Restarts a node from its disk. Does nothing if the node is up.
+    /// Restarts a node from its disk, unless it is already running.
     ///
-    /// - Throws: what starting the node throws.
+    /// - Throws: any error from starting the node.
     public func restart(_ node: NodeID) throws { try server(node).restart() }
 }

@@ -6,14 +6,14 @@ internal import RaftLog
 internal import RaftScenario
 internal import Synchronization
 
-/// An unchanged Raft server with its machine and disk, and a launcher that restarts it.
+/// A real Raft server with its machine and disk, and a launcher that restarts it.
 final class SimulatedServer<Machine: StateMachine>: Sendable {
     private struct State {
         var incarnation: UInt64
         var disk: MemoryDisk
         var machine: SimulatedMachine?
         var server: RaftServer<Machine>?
-        /// The server has ended by itself since its last start, or could not start.
+        /// The server stopped on its own since its last start, or failed to start.
         var hasFailed = false
         var starts = 0
         /// In nanoseconds.
@@ -37,15 +37,8 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
     private let onRefusal: (@Sendable (any Error) -> Void)?
     private let state: Mutex<State>
 
-    /// Starts a server on a new machine with an empty disk.
-    ///
-    /// - Parameters:
-    ///   - name: the machine's name.
-    ///   - founders: the cluster's first configuration, which the server gets at each start.
-    ///   - configure: changes the server's configuration at each start.
-    ///   - makeMachine: creates a state machine without any data, at each start.
-    ///   - onRefusal: called if the server cannot start and a later attempt would not help. Nil fails the simulation.
-    /// - Throws: what starting the server throws.
+    /// Starts a server on a new machine with an empty disk. Each start uses `founders`, `configure` and an empty state
+    /// machine from `makeMachine`. A permanent startup failure calls `onRefusal`, or fails the simulation if it is nil.
     init(
         _ id: NodeID,
         incarnation: UInt64,
@@ -107,7 +100,7 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
             seed: seed,
             process: process
         )
-        // No other server can confirm it to a single one. If its disk was wiped, the data is on servers added later.
+        // A sole founder has no peer to confirm this. After a wipe, the data is on servers added later.
         configuration.isNewCluster = founders.voters == [id] && incarnation == firstIncarnation
         configuration.options.requestTimeout = .seconds(2)
         configure(&configuration, incarnation)
@@ -134,8 +127,7 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
 
     // MARK: The launcher
 
-    /// The server has ended by itself, for example because its disk failed. Restarts it later, unless its machine has
-    /// crashed.
+    /// Schedules a restart after the server stops on its own (a disk error, say), unless its machine crashed.
     private func failed(start: Int, _ reason: ExitReason) {
         let isLast = state.withLock { state in
             guard state.starts == start, state.server != nil else { return false }
@@ -191,7 +183,7 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
     /// Ends the process. The disk keeps all writes. Does nothing if the server is down.
     func kill() { end()?.kill() }
 
-    /// Cuts the power. The disk loses any part of what was not synced. Does nothing if the server is down.
+    /// May lose any unsynced write. Does nothing if the server is down.
     func cutPower() {
         end()?.crash { _ in site.draw { Bool.random(using: &$0) } }
     }
@@ -231,7 +223,7 @@ extension SimulatedServer {
     /// Nil before the first start.
     var machine: SimulatedMachine? { state.withLock { $0.machine } }
     var isUp: Bool { machine?.isUp == true }
-    /// Whether the server has ended by itself or could not start, while its machine is up.
+    /// Whether the server stopped on its own or failed to start, while its machine is up.
     var hasFailed: Bool { state.withLock { $0.hasFailed } }
 
     var running: RaftServer<Machine>? { isUp ? state.withLock { $0.server } : nil }

@@ -1,6 +1,6 @@
 /// A counter that starts at zero and wraps around.
 public struct CounterModel: RecordableModel {
-    /// The calls of a counter. Each answers the new number.
+    /// Counter operations, each of which returns the resulting value.
     public enum Call: Hashable, Sendable {
         /// Returns the number.
         case read

@@ -4,8 +4,7 @@ enum FlatJSONValue: Equatable {
     case null
 }
 
-/// Parses and writes a JSON object of strings, whole numbers and nulls. Values do not nest, so parsing takes linear
-/// time.
+/// A JSON object of strings, integers and nulls. Values do not nest, so parsing takes linear time.
 struct FlatJSON {
     struct SyntaxError: Error, Equatable {
         var problem: String

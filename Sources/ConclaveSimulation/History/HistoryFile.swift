@@ -10,9 +10,9 @@
 /// If `returned` is null, the outcome is unknown. If only `answer` is null, the call had no effect and never will.
 /// Times have any unit. Empty lines are ignored.
 public enum HistoryFile<Model: RecordableModel> {
-    /// The most bytes in a line.
+    /// The maximum line length in bytes.
     public static var maximumLineBytes: Int { 1 << 20 }
-    /// The most operations in a file.
+    /// The maximum number of operations in a file.
     public static var maximumOperations: Int { 10_000_000 }
 
     /// Writes a history, with its operations in the order of their invocations.
@@ -108,7 +108,7 @@ public enum HistoryFile<Model: RecordableModel> {
     }
 }
 
-/// Why a text is not a history.
+/// An error in a history file.
 public struct HistoryFileError: Error, Equatable, CustomStringConvertible {
     /// The line, counted from 1.
     public var line: Int

@@ -10,7 +10,7 @@ public final class HistoryRecorder<Model: SequentialModel>: Sendable {
         fileprivate let index: Int
     }
 
-    /// The most operations to record. The caller must not make more calls.
+    /// The maximum number of operations, which the caller must not exceed.
     public let capacity: Int
     private let operations = Mutex<[RecordedOperation<Model>]>([])
 

@@ -1,14 +1,14 @@
 /// A list. Clients append values to it and read all of them, which shows the order of the appends.
 public struct ListModel: RecordableModel {
-    /// The calls of a list.
+    /// List operations.
     public enum Call: Hashable, Sendable {
-        /// Answers `elements`.
+        /// Returns `elements`.
         case read
-        /// Answers `count`.
+        /// Returns `count`.
         case append(String)
     }
 
-    /// The answers of a list.
+    /// Results of list operations.
     public enum Answer: Hashable, Sendable {
         /// All elements, the oldest first.
         case elements([String])

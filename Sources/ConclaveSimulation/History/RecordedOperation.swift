@@ -1,4 +1,4 @@
-/// One call of a client, and what the client knows of its outcome.
+/// A client's call, and what the client knows of its outcome.
 ///
 /// Times may have any unit and origin. If one operation returns at the time at which another is invoked, the two are
 /// concurrent.
@@ -7,8 +7,7 @@ public struct RecordedOperation<Model: SequentialModel>: Sendable {
     public enum Outcome: Sendable {
         /// The call took effect once, between its invocation and this time.
         case answered(Model.Answer, at: UInt64)
-        /// The call timed out or the connection was lost. It may take effect at any time after its invocation, or
-        /// never.
+        /// The call timed out or lost its connection, so it may take effect any time after its invocation, or never.
         case unknown
         /// The call had no effect and never will.
         case failed(at: UInt64)

@@ -3,19 +3,19 @@ public struct RegisterModel: RecordableModel {
     /// Nil if the key has no value.
     public typealias State = String?
 
-    /// The calls of a register.
+    /// Register operations.
     public enum Call: Hashable, Sendable {
-        /// Answers `value`.
+        /// Returns `value`.
         case read
-        /// Answers `done`.
+        /// Returns `done`.
         case write(String)
-        /// Answers `done`.
+        /// Returns `done`.
         case delete
-        /// Writes `new` if the value is `expected`, where nil means no value. Answers `swapped`.
+        /// Writes `new` if the value is `expected` (nil for no value), and returns `swapped`.
         case compareAndSet(expected: String?, new: String)
     }
 
-    /// The answers of a register.
+    /// Results of register operations.
     public enum Answer: Hashable, Sendable {
         /// The value, if the register has one.
         case value(String?)

@@ -1,6 +1,6 @@
-/// An object as it behaves if one client at a time uses it. `LinearizabilityChecker` compares histories with it.
+/// An object's sequential behavior, against which `LinearizabilityChecker` checks histories.
 ///
-/// Each key is an object of its own. If a call involves several keys, give all of them the same key.
+/// Each key is a separate object. If a call involves several keys, give all of them the same key.
 public protocol SequentialModel: Sendable {
     /// The object's state. Equal states must give equal answers forever.
     associatedtype State: Hashable & Sendable

@@ -4,7 +4,7 @@
 /// Linearizability is local, so each key is checked on its own. The search is by Wing and Gong (1993), with Lowe's
 /// memoisation (2017). Its limits count steps, not seconds, so that the result is the same on every machine.
 public struct LinearizabilityChecker<Model: SequentialModel>: Sendable {
-    /// The most work for one key. Beyond it, the result is `undecided`.
+    /// Search limits per key, beyond which the result is `undecided`.
     public struct Limits: Hashable, Sendable {
         /// Steps of the search; 200 million by default, which take about a minute.
         public var steps: Int
@@ -21,7 +21,7 @@ public struct LinearizabilityChecker<Model: SequentialModel>: Sendable {
 
     /// The object as it should behave.
     public let model: Model
-    /// The most work for one key.
+    /// The search limits per key.
     public let limits: Limits
 
     /// Creates a checker.
@@ -48,10 +48,8 @@ public struct LinearizabilityChecker<Model: SequentialModel>: Sendable {
         return undecided.isEmpty ? .linearizable : .undecided(keys: undecided)
     }
 
-    /// Finds the shortest prefix that is not linearizable by bisection: every prefix of a linearizable history is
-    /// linearizable.
-    ///
-    /// - Parameter blocked: all prefixes that end before this operation returns are linearizable.
+    /// Bisects for the shortest failing prefix, since every prefix of a linearizable history is linearizable. All
+    /// prefixes that end before `blocked` returns are known to pass.
     private func shortest(
         _ key: String,
         _ operations: [RecordedOperation<Model>],
@@ -84,8 +82,7 @@ public struct LinearizabilityChecker<Model: SequentialModel>: Sendable {
         )
     }
 
-    /// Everything invoked before the operation `last` returned. Operations that had not returned by then have an
-    /// unknown outcome.
+    /// Everything invoked before `last` returned. Operations still pending at that point get an unknown outcome.
     private static func beginning(
         of operations: [RecordedOperation<Model>],
         to last: Int

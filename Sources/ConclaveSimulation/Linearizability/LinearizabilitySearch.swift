@@ -7,7 +7,7 @@ struct LinearizabilitySearch<Model: SequentialModel> {
     enum Outcome {
         /// An order of all answered operations, and of some with an unknown outcome.
         case placedAll([Int])
-        /// There is no such order. Of all returns that the search could not pass, the one of `blocked` was the latest.
+        /// No such order exists. `blocked` has the latest return that the search could not pass.
         case exhausted(blocked: Int)
         case limitReached
     }
@@ -25,7 +25,7 @@ struct LinearizabilitySearch<Model: SequentialModel> {
         var pending: Pending?
     }
 
-    /// Configurations without a solution. If one has none, it also has none after more unknown operations were placed.
+    /// Dead-end configurations. Placing more unknown operations cannot rescue one.
     private struct Searched {
         private var usedUp: [Configuration: [OperationSet]] = [:]
         private(set) var count = 0
@@ -188,8 +188,7 @@ struct LinearizabilitySearch<Model: SequentialModel> {
             repeat {
                 guard let popped = stack.popLast() else { return .exhausted(blocked: blocked ?? 0) }
                 last = popped
-                // Everything after this configuration was tried. Only now can it occur again, because until here more
-                // operations were placed.
+                // This configuration is exhausted. It could not recur earlier, while more operations were placed.
                 if !last.isForced {
                     searched.insert(Configuration(placed: placed, state: state, pending: pending), using: unknown)
                 }
@@ -203,7 +202,6 @@ struct LinearizabilitySearch<Model: SequentialModel> {
         return .placedAll(stack.map(\.operation))
     }
 
-    /// The one that returned later.
     private func later(_ old: Int?, _ new: Int) -> Int {
         guard let old else { return new }
         return (returns[old], old) > (returns[new], new) ? old : new

@@ -2,8 +2,7 @@
 public struct LinearizabilityViolation<Model: SequentialModel>: Sendable {
     /// The key.
     public let key: String
-    /// All operations of that prefix, in the order of their invocations. Those that had not returned at its end have an
-    /// unknown outcome.
+    /// The prefix's operations in invocation order; those still pending at its end have an unknown outcome.
     public let operations: [RecordedOperation<Model>]
     /// The index in `operations` of the one that returned last. Without its return, the prefix is linearizable.
     public let culprit: Int

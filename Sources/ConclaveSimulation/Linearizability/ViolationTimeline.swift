@@ -1,5 +1,5 @@
 extension LinearizabilityViolation {
-    /// The most operations drawn. Earlier ones are left out, and the page says how many.
+    /// The maximum number of operations drawn; the page reports how many earlier ones it omits.
     public static var timelineLimit: Int { 150 }
 
     /// An HTML page without external files. Each row is a client, and each operation a bar from its invocation to its

@@ -116,7 +116,7 @@ package final class SimulatedNetwork: Sendable {
 
     package var refusalCount: Int { state.withLock { $0.refusalCount } }
 
-    /// Loses everything that is sent in this direction, and what is in transit.
+    /// Discards all traffic in this direction, including frames in transit.
     package func cut(from: NodeID, to: NodeID) {
         state.withLock {
             $0[Link(from: from, to: to)].isCut = true
@@ -204,7 +204,7 @@ package final class SimulatedNetwork: Sendable {
     /// Discards everything that a server has sent. Call this when a server that is down loses its data.
     package func forget(_ peer: NodeID) { state.withLock { $0.endpoints[peer] = nil } }
 
-    /// The sender learns it 0.1 ms later, and opens no other connection before.
+    /// The sender notices 0.1 ms later, and does not reconnect until then.
     private func end(_ link: Link) {
         let ended = state.withLock { state -> Connection? in
             guard let connection = state[link].connection.take() else { return nil }

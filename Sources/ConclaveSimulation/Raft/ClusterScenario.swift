@@ -1,8 +1,7 @@
 internal import Conclave
 internal import RaftScenario
 
-/// A run of a cluster as text: a seed, its faults and the result. People can read, change and replay it. The format is
-/// that of the scenarios of bare cores (`Scenario`).
+/// An editable, replayable cluster run: a seed, its faults and the result. Uses the text format of `Scenario`.
 ///
 ///     # committed on a quorum: server n1 committed i7 of t2, …
 ///     > cluster 3 seed=17 milliseconds=4200
@@ -20,7 +19,7 @@ package struct ClusterScenario: Hashable, Sendable {
     /// The name of the bug planted in the servers.
     package var planted: String?
     package var plan: FaultPlan
-    /// The first line of the failure; nil if the run passed or was not made.
+    /// The first line of the failure; nil if the run passed or has not happened yet.
     package var verdict: String?
 
     package init(seed: UInt64, _ options: RaftRunOptions, planted: String? = nil, verdict: String? = nil) {
@@ -114,11 +113,10 @@ package struct ClusterScenarioError: Error, Hashable, Sendable, CustomStringConv
 // MARK: - Shrinking
 
 extension ClusterScenario {
-    /// Returns the smallest scenario found that fails by the same checker as `failure`. The run ends soon after the
-    /// failure.
+    /// Returns the smallest scenario found that fails the same checker. The run ends soon after the failure.
     ///
     /// - Parameters:
-    ///   - budget: the most runs to make. If it is enough, the failure needs each remaining fault.
+    ///   - budget: the maximum number of runs. Given enough, every remaining fault is necessary.
     ///   - onTry: called before each run with its number of faults.
     ///   - goesOn: called before each run. Return false to stop with the smallest scenario so far.
     package static func shrunk(
@@ -134,7 +132,7 @@ extension ClusterScenario {
         options.traceCapacity = 0
         var last = failure
         func cutShort() {
-            // Up to its end, a shorter run is the same.
+            // A shorter run is a prefix of the longer one.
             let end = Duration.milliseconds(Int64(last.time.milliseconds) + 1)
             if last.kind == .correctness, end < options.faultPhase { options.faultPhase = end }
         }

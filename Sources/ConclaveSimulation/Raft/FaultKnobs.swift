@@ -21,7 +21,6 @@ package enum FaultKind: CaseIterable, Sendable {
     var mends: Bool { self == .heal || self == .restart || self == .freeDisk }
 }
 
-/// How often each fault happens in a run, and how severe it is.
 package struct FaultKnobs: Hashable, Sendable {
     /// Time between two faults; 100 ms to 2.5 s by default.
     package var interval: ClosedRange<Duration> = .milliseconds(100) ... .milliseconds(2_500)

@@ -1,12 +1,12 @@
 internal import Conclave
 package import RaftCore
 
-/// A fault, or a repair. A `NodeID` is a place in the cluster, counted from 1, and means the server that has it now.
+/// A fault or a repair. A `NodeID` names a slot in the cluster, counted from 1, and refers to its current server.
 package enum Fault: Hashable, Sendable {
     // Network
 
     case network(NetworkFaults)
-    /// Loses what one server sends to another. Neither notices: the connection is half open.
+    /// Discards traffic from one server to another. Neither notices: the connection is half open.
     case cut(from: NodeID, to: NodeID)
     case isolate(NodeID)
     /// Leaves only the links of the shape, which starts at this server.
@@ -14,7 +14,6 @@ package enum Fault: Hashable, Sendable {
     case slowLink(from: NodeID, to: NodeID, Duration)
     /// Closes the connections between two servers. Both notice.
     case disconnect(NodeID, NodeID)
-    /// Repairs all links.
     case heal
 
     // Machines and clocks
@@ -22,7 +21,7 @@ package enum Fault: Hashable, Sendable {
     case pause(NodeID, Duration)
     /// Ends a server's process. Its disk keeps all writes.
     case kill(NodeID)
-    /// Cuts a machine's power. Its disk loses any part of what was not synced.
+    /// May lose any unsynced write.
     case powerCut(NodeID)
     case restart(NodeID)
     case clockRate(NodeID, partsPerMillion: Int)
@@ -42,9 +41,9 @@ package enum Fault: Hashable, Sendable {
     case rot(NodeID)
     /// Flips a bit in a server's identity file, and restarts the server.
     case rotIdentity(NodeID)
-    /// Flips a bit in a server's snapshot. Every other time, also restarts the server.
+    /// Flips a bit in a server's snapshot. Half the time, also restarts the server.
     case rotSnapshot(NodeID)
-    /// Writes an acknowledged batch to a wrong place on a server's disk, and restarts the server.
+    /// Writes an acknowledged batch to the wrong place on a server's disk, and restarts the server.
     case misdirectWrite(NodeID)
     /// Removes the last synced batches from a server's disk, and restarts the server (rule P34).
     case loseWrites(NodeID)
@@ -59,7 +58,7 @@ package enum Fault: Hashable, Sendable {
     case replace(NodeID)
     /// Operators replace two servers in one change, by joint consensus.
     case swap(NodeID, NodeID)
-    /// Operators take a server's vote and return it up to 3 s later.
+    /// Operators demote a server and promote it again up to 3 s later.
     case demote(NodeID)
     case transfer(to: NodeID)
 }
@@ -75,7 +74,7 @@ package enum LinkShape: String, CaseIterable, Sendable {
     /// All servers reach only the first one.
     case hub
 
-    /// Whether two of `count` servers reach each other. Their places count from the first server, which has 0.
+    /// Whether two of `count` servers can reach each other. Places are zero-based.
     func joins(_ one: Int, _ other: Int, of count: Int) -> Bool {
         let (near, far) = (min(one, other), max(one, other))
         switch self {
@@ -87,7 +86,6 @@ package enum LinkShape: String, CaseIterable, Sendable {
     }
 }
 
-/// The faults of a run, by time.
 package struct FaultPlan: Hashable, Sendable {
     package struct Step: Hashable, Sendable {
         package var time: Duration

@@ -1,7 +1,6 @@
 internal import Conclave
 internal import RaftCore
 
-/// Something that the operators of a simulated cluster must do, and its progress.
 struct OperatorTask: Sendable {
     enum Kind: Sendable {
         case transfer
@@ -12,9 +11,9 @@ struct OperatorTask: Sendable {
     }
 
     struct Demotion: Sendable {
-        /// When the server gets its vote back; nil while it has its vote.
+        /// When to promote the server again; nil while it is a voter.
         var ends: Duration?
-        /// An earlier request to take the vote may take effect until then. The vote must not be returned before.
+        /// An earlier demotion request may take effect until then, so promotion must wait.
         var isUnsureUntil = Duration.zero
     }
 

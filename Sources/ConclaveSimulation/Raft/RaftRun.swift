@@ -8,19 +8,18 @@ package enum FaultProfile: String, CaseIterable, Sendable {
     case net
     /// Crashes and disk faults.
     case disk
-    /// All faults. Operators also replace servers, take votes and transfer leadership.
+    /// All faults. Operators also replace and demote servers, and transfer leadership.
     case all
 
     var hasNetworkFaults: Bool { self == .net || self == .all }
     var hasDiskFaults: Bool { self == .disk || self == .all }
 }
 
-/// Options of a run.
 package struct RaftRunOptions: Sendable {
     /// The number of servers, which are all voters; 3 by default.
     package var nodes = 3
     package var profile = FaultProfile.all
-    /// Replaces the faults that the seed gives.
+    /// Overrides the faults derived from the seed.
     package var plan: FaultPlan?
     /// How long clients work under faults, in virtual time; 30 s by default.
     package var faultPhase = Duration.seconds(30)
@@ -30,14 +29,12 @@ package struct RaftRunOptions: Sendable {
     package var settlingBound = Duration.seconds(60)
     /// The number of clients, each with one open call; 4 by default. Every second one uses a session.
     package var clients = 4
-    /// The number of keys that clients share; 3 by default.
     package var keys = 3
-    /// How far clocks may drift apart, in percent. Leaders then answer reads under a lease. Nil, the default, disables
-    /// leases.
+    /// Clock drift that lease reads tolerate, in percent. Nil, the default, disables leases.
     package var leaseDriftPercent: Int?
-    /// How much faster each server's clock runs than the right one, in millionths, by place; 0 where missing.
+    /// How fast each server's clock runs relative to true time, in ppm, by place; 0 if missing.
     package var clocksPartsPerMillion: [Int] = []
-    /// The longest time between transfers of the leadership to a random server; nil, the default, for no transfers.
+    /// Maximum time between leadership transfers to a random server. Nil, the default, disables them.
     package var transfersWithin: Duration?
     /// How long a server tolerates a silent peer before it closes the connection; 600 ms by default, as in production.
     package var linkPatience = SimulatedNetwork.defaultLinkPatience
@@ -45,9 +42,7 @@ package struct RaftRunOptions: Sendable {
     package var isRepeated = false
     /// How many of the last events the trace of a failure keeps; 0 by default.
     package var traceCapacity = 0
-    /// Can put a layer between a server and its disk, for example to plant a bug.
     package var wrapDisk: @Sendable (any Disk) -> any Disk = { $0 }
-    /// A bug to plant in the servers.
     package var faultInjection = FaultInjection()
 
     package init() {}
@@ -69,19 +64,17 @@ package struct RaftRunReport: Sendable {
     package var replacements: Int
     /// Changes that replaced two servers at once.
     package var swaps: Int
-    /// Votes that operators took and returned.
+    /// Servers that operators demoted and promoted again.
     package var demotions: Int
     /// Damaged logs that were repaired (rule P34).
     package var repairs: Int
-    /// Batches that were written to a wrong place.
+    /// Batches that were written to the wrong place.
     package var misdirections: Int
-    /// Snapshots with a flipped bit.
     package var rottenSnapshots: Int
     /// Damaged snapshots that a leader found and replaced when it was about to send them.
     package var replacedSnapshots: Int
 }
 
-/// Why a run failed.
 package struct RaftRunFailure: Error, CustomStringConvertible {
     package enum Kind: Hashable, Sendable { case correctness, liveness, broken }
 
@@ -114,7 +107,6 @@ package struct RaftRunFailure: Error, CustomStringConvertible {
     /// The first line of the complaint, which ends a scenario.
     package var verdict: String { String(complaint.prefix { $0 != "\n" }) }
 
-    /// The name of the checker.
     package var checker: String {
         if kind == .liveness { return "liveness phase" }
         return String(verdict.prefix { $0 != ":" })

@@ -12,7 +12,7 @@ package struct RaftSimulation: Sendable {
     private let plan: FaultPlan
     private let recorder = HistoryRecorder<RegisterModel>()
 
-    /// Multiples of this run with one message in a batch, so that actors interleave more.
+    /// Seeds divisible by this use one message per batch, so that actors interleave more.
     package static let oneMessageSeeds: UInt64 = 4
 
     /// Runs a seed; twice if `options.isRepeated`.
@@ -66,7 +66,6 @@ package struct RaftSimulation: Sendable {
         plan = options.plan ?? Self.plan(seed: seed, options)
     }
 
-    /// The faults that follow from a seed.
     package static func plan(seed: UInt64, _ options: RaftRunOptions) -> FaultPlan {
         // Independent of the world's randomness, so that a shorter plan leaves the world unchanged.
         var random = SimulationRandom(seed: ~seed)
@@ -150,7 +149,6 @@ package struct RaftSimulation: Sendable {
 
     // MARK: Clients
 
-    /// Every second client uses a session.
     private func work(as client: Int, _ random: SimulationRandom, until end: Duration) async {
         var random = random
         var number = 0
@@ -178,7 +176,6 @@ package struct RaftSimulation: Sendable {
         }
     }
 
-    /// Transfers leadership to random servers.
     private func handOver(_ random: SimulationRandom, within pause: Duration, until end: Duration) async {
         var random = random
         while simulation.time < end {
@@ -222,8 +219,7 @@ package struct RaftSimulation: Sendable {
         }
     }
 
-    /// Repeats one command of a session on random servers until it is answered, and records one call. Returns false if
-    /// the session cannot be used any more.
+    /// Retries a session command on random servers, recorded as one call. Returns false if the session is unusable.
     private func perform(
         _ call: RegisterModel.Call,
         key: String,
@@ -278,8 +274,7 @@ package struct RaftSimulation: Sendable {
 
     // MARK: Checking
 
-    /// Repairs all faults. Then a write must be acknowledged, logs must be repaired, and operators must finish, all in
-    /// time.
+    /// Repairs all faults, then requires a write, log repairs and operator tasks to finish in time.
     private func checkLiveness() throws {
         world.heal()
         let end = simulation.time + options.livenessBound
@@ -346,7 +341,6 @@ package struct RaftSimulation: Sendable {
         )
     }
 
-    /// The result for the clients' history so far.
     private var verdict: LinearizabilityVerdict<RegisterModel> {
         LinearizabilityChecker(RegisterModel()).check(recorder.history)
     }

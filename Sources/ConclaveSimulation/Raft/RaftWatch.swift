@@ -11,8 +11,7 @@ internal import Synchronization
 /// after each step. These checkers only see what running servers write, send and report, and two independent copies do
 /// not share their mistakes.
 final class RaftWatch: Sendable {
-    /// Everything that the checkers look at in a server. The last position stands for the whole log (log matching, Raft
-    /// §5.3).
+    /// What the checkers inspect. The last position stands for the whole log (log matching, Raft §5.3).
     fileprivate struct CheckedState: Equatable {
         let role: RaftRole
         let hardState: HardState
@@ -68,20 +67,15 @@ final class RaftWatch: Sendable {
     private let onViolation: @Sendable (String) -> Void
     let faultInjection: FaultInjection
 
-    /// - Parameters:
-    ///   - faultInjection: bugs to plant in the servers.
-    ///   - onViolation: called with the first violation.
     init(faultInjection: FaultInjection, onViolation: @escaping @Sendable (String) -> Void) {
         self.faultInjection = faultInjection
         self.onViolation = onViolation
     }
 
-    /// The probe for one start of a server.
     func probe(of id: NodeID) -> some ServerProbe { WatchedServer(id, self) }
 
     var isOver: Bool { checkers.withLock { $0.complaint != nil } }
 
-    /// The numbers of applied commands and elections.
     var counts: (commits: Int, elections: Int) {
         checkers.withLock { ($0.applied.count, $0.elections.electionCount) }
     }
@@ -210,7 +204,7 @@ final class RaftWatch: Sendable {
                 core.hardState,
                 now: core.now,
                 patience: UInt64(core.timing.electionTicks.lowerBound),
-                // A follower stores its leader as its vote, which elects no other.
+                // A follower records its leader as its vote, which cannot elect another server.
                 isTransfer: isTransfer || core.hardState.vote == core.leader
             )
         }
@@ -269,7 +263,6 @@ final class RaftWatch: Sendable {
         }
     }
 
-    /// The hash of a server's state after `count` commands.
     func has(stateHash: UInt64, after count: Int, of id: NodeID) {
         check { $0.states.look(at: stateHash, after: count, of: id) }
     }

@@ -5,7 +5,7 @@ internal import RaftCore
 internal import RaftLog
 
 extension RaftWorld {
-    /// Moves one of a server's batches to a wrong place, and restarts the server. The last batch stays: if it is
+    /// Moves one of a server's batches to the wrong place, and restarts the server. The last batch stays: if it is
     /// missing, it may as well never have been written (see `TornTail`).
     func misdirectWrite(_ place: NodeID) {
         let number = number(of: place)
@@ -47,7 +47,7 @@ extension RaftWorld {
             let surplus = segment == last && last == segments.count - 1 ? 1 : 0
             return batches[segment].dropLast(surplus).map { (segment, $0) }
         }
-        // Replacing a batch shortly before it leaves little to show what is missing.
+        // Overwriting a recent batch leaves little evidence of what is missing.
         let isLate = site.draw { Bool.random(using: &$0) }
         guard let (segment, batch) = site.draw({ choices.suffix(isLate ? 3 : .max).randomElement(using: &$0) }) else {
             return nil
@@ -67,7 +67,7 @@ extension RaftWorld {
         }
     }
 
-    /// Flips a bit in a server's snapshot. Every other time the server restarts at once, if its log is enough for that.
+    /// Flips a bit in a server's snapshot. Half the time the server restarts at once, if its log is enough for that.
     /// Otherwise it finds the damage at its next start, or when it must send the snapshot.
     func rotSnapshot(_ place: NodeID) {
         let number = number(of: place)

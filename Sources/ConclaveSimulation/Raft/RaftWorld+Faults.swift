@@ -5,8 +5,7 @@ internal import RaftCore
 internal import RaftLog
 
 extension RaftWorld {
-    /// Ignores faults that are impossible, such as the crash of a server that is down, and those that the cluster could
-    /// not survive.
+    /// Ignores impossible faults, such as crashing a stopped server, and those that the cluster could not survive.
     func inject(_ fault: Fault) {
         simulation.note("fault: \(fault)")
         switch fault {

@@ -1,4 +1,4 @@
-// The operators of the simulated cluster. They transfer leadership, replace servers, and take and return votes.
+// Simulated operators, who transfer leadership and replace, demote and promote servers.
 
 internal import Conclave
 internal import ConclaveRaft

@@ -1,4 +1,4 @@
-// Losses that a server cannot find on its disk: missing synced writes, and old copies of the data directory.
+// Losses that a server cannot detect on its disk: missing synced writes, and old copies of the data directory.
 
 internal import Conclave
 internal import ConclaveRaft
@@ -9,8 +9,7 @@ extension RaftWorld {
     func loseWrites(_ place: NodeID) {
         lose(place) { [site] disk in
             let segments = ((try? disk.list()) ?? []).filter { $0.hasPrefix("segment-") && $0.hasSuffix(".wal") }
-            // A later segment proves that the earlier ones were written, so only the last one can lose batches
-            // unnoticed.
+            // Only the last segment can lose batches unnoticed: each segment proves that earlier ones were written.
             guard let segment = segments.last else { return disk }
             let batches = disk.batches(of: segment)
             guard let last = batches.last else { return disk }
@@ -27,7 +26,7 @@ extension RaftWorld {
         withState { $0.copies[id] = disk.copy() }
     }
 
-    /// Gives a follower a disk with less of what it acknowledged, and restarts it. It finds nothing wrong.
+    /// Restarts a follower on a disk that lacks entries it acknowledged. Its recovery detects no damage.
     ///
     /// The cluster survives that only if the server hears from the leader first (see `Quarantine`). So at first it
     /// exchanges messages with the leader only. If that leader fails too early, operators replace the server.
@@ -59,7 +58,7 @@ extension RaftWorld {
         return leaders.max { $0.term < $1.term }
     }
 
-    /// Checks every 20 ms whether the server knows what it lost, or has it again.
+    /// Checks every 20 ms whether the server has learned of its loss or recovered the entries.
     private func awaitNews(of id: NodeID, from leader: RaftStatus, upTo last: LogIndex) {
         simulation.world.at(simulation.world.now + 20_000_000) { [weak self] in
             guard let self, let host = host(id) else { return }

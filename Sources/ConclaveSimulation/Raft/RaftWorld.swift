@@ -6,7 +6,7 @@ internal import RaftLog
 internal import RaftScenario
 internal import Synchronization
 
-/// A cluster of unchanged Raft servers on simulated machines, networks and disks.
+/// A cluster of real Raft servers on simulated machines, networks and disks.
 final class RaftWorld: Sendable {
     typealias Server = RaftServer<RegisterMachine>
     typealias Host = SimulatedServer<RegisterMachine>
@@ -24,7 +24,6 @@ final class RaftWorld: Sendable {
         /// Places where acknowledged data was lost during the run. Always fewer than half of all.
         var placesWithLosses: Set<Int> = []
         var unawareOfLoss: Set<NodeID> = []
-        /// Earlier copies of the servers' disks.
         var copies: [NodeID: MemoryDisk] = [:]
         var mustRefuseToStart: Set<NodeID> = []
         var faults = 0
@@ -135,7 +134,6 @@ final class RaftWorld: Sendable {
 
     // MARK: Observing
 
-    /// Servers whose logs are damaged and not repaired yet.
     var quarantined: [NodeID] { ids.filter { server($0)?.status.current.isQuarantined == true } }
 
     var replacements: Int { withState { $0.replacements } }

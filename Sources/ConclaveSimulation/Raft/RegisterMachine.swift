@@ -19,10 +19,7 @@ struct RegisterMachine: StateMachine {
         let place: Int
     }
 
-    /// - Parameters:
-    ///   - forgets: whether the command at this place has no effect here, to plant a bug.
-    ///   - onState: called with the hash of the state and the number of commands applied.
-    ///   - onApply: called with each command.
+    /// `forgets` plants a bug by skipping the command at a place. `onState` gets the state hash and command count.
     init(
         forgets: @escaping @Sendable (_ place: Int) -> Bool,
         onState: @escaping @Sendable (_ hash: UInt64, _ count: Int) -> Void,

@@ -1,4 +1,3 @@
-/// Reduces a fault plan to the faults that a failure needs.
 package struct Shrinker {
     private var shrinker: StepShrinker<FaultPlan.Step>
 

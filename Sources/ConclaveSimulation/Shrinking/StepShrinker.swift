@@ -7,7 +7,7 @@ public struct StepShrinker<Step> {
     private var budget: Int
 
     /// - Parameters:
-    ///   - budget: the most runs to make.
+    ///   - budget: the maximum number of runs.
     ///   - fails: runs these steps in this order and returns whether the run still fails in the same way. The answer
     ///     must be the same each time.
     public init(budget: Int, fails: @escaping ([Step]) -> Bool) {

@@ -1,4 +1,4 @@
-/// A machine's monotonic clock. It shows the world's time until its rate is changed or it jumps ahead.
+/// A machine's monotonic clock. Matches world time until its rate changes or it jumps ahead.
 struct MachineClock {
     private var worldBase: UInt64 = 0
     private var ownBase: UInt64 = 0

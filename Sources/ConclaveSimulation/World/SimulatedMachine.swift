@@ -56,9 +56,9 @@ public final class SimulatedMachine: Sendable {
         }
     }
 
-    /// Runs the boot closure again. A machine that is up crashes first.
+    /// Reruns the boot closure, first crashing the machine if it is up.
     ///
-    /// - Throws: what the boot closure throws. The machine is up then.
+    /// - Throws: any error from the boot closure. The machine is up regardless.
     public func restart() throws {
         crash()
         try start()
@@ -70,9 +70,9 @@ public final class SimulatedMachine: Sendable {
         world.pause(number, until: world.now + duration.nanoseconds)
     }
 
-    /// Changes the rate of the machine's clock and timers, also after crashes.
+    /// Changes the rate of the machine's clock and timers; the rate persists across crashes.
     ///
-    /// - Parameter partsPerMillion: difference to the right rate, -100,000 to 100,000. Negative is slower.
+    /// - Parameter partsPerMillion: deviation from true time, -100,000 to 100,000. Negative is slower.
     public func setClockRate(partsPerMillion: Int) {
         precondition(
             (-100_000...100_000).contains(partsPerMillion),
@@ -88,8 +88,7 @@ public final class SimulatedMachine: Sendable {
         world.changeClock(of: number) { $0.jump(by: duration.nanoseconds, at: $1) }
     }
 
-    /// Simulates a slow disk: each later batch of an actor on its own thread starts this much later. Zero ends the
-    /// delay.
+    /// Simulates a slow disk by delaying each batch of actors that have their own thread; zero removes the delay.
     public func slowDisk(by delay: Duration) {
         world.note(.disk, machine: number, "slower by \(delay)")
         world.slowDisk(of: number, by: delay.nanoseconds)

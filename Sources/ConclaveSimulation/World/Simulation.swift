@@ -1,7 +1,7 @@
 internal import Conclave
 internal import Synchronization
 
-/// Runs unchanged actors in one thread, under virtual time, in an order drawn from a seed.
+/// Runs unmodified actors on one thread, under virtual time, in an order drawn from a seed.
 ///
 ///     let simulation = Simulation(seed: 7)
 ///     let bank = try simulation.machine("bank") { machine in
@@ -19,18 +19,17 @@ internal import Synchronization
 ///
 /// If the process crashes, it first prints the seed to standard error. Use a simulation from one thread at a time.
 public final class Simulation: Sendable {
-    /// Options. The same seed with other options gives another run.
+    /// Options that determine a run, together with the seed.
     public struct Configuration: Hashable, Sendable {
         /// How the next ready actor is picked; `random` by default.
         public var schedule = SchedulePolicy.random
-        /// The most messages an actor receives before others may run; 1 by default. More is faster and finds fewer
-        /// bugs.
+        /// Maximum messages per actor turn, 1 by default; larger values run faster but find fewer bugs.
         public var messagesPerBatch = 1
         /// In how many of 1,000 steps a timer may fire before ready actors run, as on a busy machine; 5 by default.
         public var earlyAlarmsPerMille = 5
         /// How far in the future such a timer may be; 1 ms by default.
         public var earlyAlarmWindow = Duration.milliseconds(1)
-        /// The most steps without time passing. One more fails the run as a livelock; 1,000,000 by default.
+        /// Maximum steps without time advancing before the run fails as a livelock; 1,000,000 by default.
         public var stepsWithoutTime = 1_000_000
         /// How many of the last events `trace` keeps; 0 by default, which is fastest.
         public var traceCapacity = 0
@@ -61,9 +60,9 @@ public final class Simulation: Sendable {
     ///
     /// - Parameters:
     ///   - name: the name in traces.
-    ///   - clockPartsPerMillion: how much faster its clock runs than the right one, in millionths. Negative is slower.
+    ///   - clockPartsPerMillion: how much faster its clock runs than true time. Negative is slower.
     ///   - boot: starts the machine's actors, now and at each restart, on the caller's thread.
-    /// - Throws: what `boot` throws.
+    /// - Throws: any error from `boot`.
     public func machine(
         _ name: String,
         clockPartsPerMillion: Int = 0,
@@ -75,10 +74,10 @@ public final class Simulation: Sendable {
         return machine
     }
 
-    /// Runs `body` in two simulations and compares their steps. This also finds real clocks and random numbers.
+    /// Runs `body` in two simulations and compares their steps, which exposes real clocks and random numbers.
     ///
     /// - Returns: the result of the first run.
-    /// - Throws: what `body` throws in the first run; `SimulationError.notRepeatable` if the second run differs.
+    /// - Throws: any error from `body` in the first run; `SimulationError.notRepeatable` if the second run differs.
     public static func twice<Value>(
         seed: UInt64,
         _ configuration: Configuration = Configuration(),
@@ -97,9 +96,9 @@ public final class Simulation: Sendable {
     /// Runs `body` as a task in the simulation, until it returns.
     ///
     /// - Parameters:
-    ///   - deadline: the most virtual time that `body` may take; one hour by default. Waiting takes no real time.
+    ///   - deadline: the limit in virtual time; one hour by default. Waiting takes no real time.
     ///   - body: must not use other threads or real time.
-    /// - Throws: `SimulationError`, or what `body` throws.
+    /// - Throws: `SimulationError`, or any error from `body`.
     public func run<Value: Sendable>(
         deadline: Duration = .seconds(3600),
         _ body: @escaping @Sendable () async throws -> Value
@@ -112,7 +111,7 @@ public final class Simulation: Sendable {
             let end = world.now + deadline.nanoseconds
             while true {
                 if let result = box.value {
-                    // An answer from another thread comes after the timeout by virtual time.
+                    // A virtual timeout fires before a reply from another thread can arrive.
                     var isLate = false
                     if case .failure(let error as AskError) = result, case .timeout = error { isLate = true }
                     if let failure = isLate ? world.awaitInterference() : world.currentFailure { throw failure }
@@ -154,7 +153,7 @@ public final class Simulation: Sendable {
 
     /// Virtual time since the start.
     public var time: Duration { .nanoseconds(Int64(world.now - SimulatedWorld.start)) }
-    /// How often an actor, a task, a timer or an event has run.
+    /// The number of actor, task, timer and event steps so far.
     public var steps: Int { world.steps }
     /// A hash of all steps so far: equal for the same steps, in any process.
     public var signature: UInt64 { world.currentTrace.signature }

@@ -6,8 +6,7 @@ public enum SimulationError: Error, Sendable, CustomStringConvertible {
     case deadline(Duration)
     /// This many steps ran without time passing, for example because actors send each other messages forever.
     case livelock(steps: Int)
-    /// Something used a thread outside of the simulation, for example by `Task { }` or a socket. The run cannot be
-    /// repeated.
+    /// Code ran on a thread outside the simulation, as with `Task { }` or a socket, so the run is not repeatable.
     case outsideInterference
     /// Two runs with the same seed took different steps. Thrown by `Simulation.twice`.
     case notRepeatable

@@ -4,7 +4,7 @@ internal import SeededRandom
 public struct SimulationRandom: RandomNumberGenerator, Sendable {
     private var generator: SplitMix64
 
-    /// A generator whose numbers follow from `seed`.
+    /// Creates a generator from `seed`.
     public init(seed: UInt64) { generator = SplitMix64(seed: seed) }
 
     /// The next 64 bits.

@@ -16,7 +16,7 @@ public struct SimulationTrace: Sendable, CustomStringConvertible {
         case run, runAndYield = "run+", job, timer, boot, crash, pause, resume, clock, disk, note
     }
 
-    /// The most events to keep, and the most older notes.
+    /// Maximum events to keep. Also limits older notes.
     let capacity: Int
     private var events: [Event] = []
     private var olderNotes: [Event] = []

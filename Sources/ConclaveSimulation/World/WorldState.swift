@@ -25,7 +25,7 @@ struct WorldState {
     struct Event {
         fileprivate enum What {
             case call(@Sendable () -> Void)
-            /// The actor that waits for this event's order can use its disk.
+            /// Wakes the actor in `waitingForDisk` that has this event's `order`.
             case diskDone
         }
         fileprivate let deadline: UInt64
@@ -38,7 +38,7 @@ struct WorldState {
         let name: String
         /// World time; `.max` for never.
         var alarm = UInt64.max
-        /// The same by the machine's own clock.
+        /// `alarm` on the machine's own clock.
         var ownAlarm: UInt64 = 0
         /// Alarms for the same moment fire in this order.
         var alarmOrder = 0
@@ -315,7 +315,7 @@ extension WorldState {
         held.removeAll { $0.machine == machine }
     }
 
-    /// The machine's alarm fires by the changed clock.
+    /// Reschedules the machine's alarm for the changed clock.
     mutating func changeClock(of machine: Int, _ change: (inout MachineClock, UInt64) -> Void) {
         var own = machines[machine].clock ?? MachineClock()
         change(&own, clock)

@@ -9,7 +9,7 @@ package struct ClusterFacts: Sendable {
     package var clusterID: String
     package var incarnation: UInt64
     package var status: RaftStatus
-    /// Resources that the server has run out of, as texts for people.
+    /// Resources that the server has run out of, in human-readable form.
     package var shortages: [String]
 
     package init(
@@ -26,7 +26,7 @@ package struct ClusterFacts: Sendable {
         self.status = status
     }
 
-    /// The reply to RAFT.INFO: a map. `errors` is a list of texts, empty if there is no problem.
+    /// The reply to RAFT.INFO: a map. `errors` is a list of strings, empty if there is no problem.
     package var info: RESPReply {
         let leader = status.leader
         let leaderAddress = leader.flatMap { status.configuration.record(of: $0)?.clientAddress } ?? ""

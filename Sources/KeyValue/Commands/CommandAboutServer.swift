@@ -108,8 +108,7 @@ extension Command {
         }
     }
 
-    /// A word that is valid in CLIENT INFO: printable ASCII without spaces, at most 1024 bytes since the connection
-    /// keeps it.
+    /// Valid in CLIENT INFO: printable ASCII without spaces, at most 1024 bytes because the connection stores it.
     private static func plainWord(_ word: Bytes, _ what: String) throws(ReplyError) -> Bytes {
         guard word.count <= 1024 else { throw ReplyError(message: "\(what) cannot be longer than 1024 bytes") }
         guard word.allSatisfy({ (0x21...0x7E).contains($0) }) else {

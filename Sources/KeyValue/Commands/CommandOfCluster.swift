@@ -3,7 +3,6 @@ package import ConclaveRaft
 import RaftCore
 
 extension Command {
-    /// The commands of operators.
     package enum Cluster: Hashable, Sendable {
         /// The leader runs this, whichever server receives it.
         case administrate(AdminCommand)

@@ -24,14 +24,13 @@ package struct ConnectionState: Sendable {
         self.localAddress = localAddress
     }
 
-    /// What the caller must do with a request.
     package enum Handling: Hashable, Sendable {
         case reply(RESPReply)
         /// Propose this write. Applying it returns the reply.
         case write(KeyValueWrite)
         /// Answer this from the store with a linearizable read.
         case read(KeyValueRead)
-        /// Propose this write of a session. The reply is that of the first time it was applied.
+        /// Propose this session write. A retry gets the original reply.
         case once(SessionCommand, KeyValueWrite)
         /// Propose this. The reply is the session's number or OK.
         case session(Command.Session)

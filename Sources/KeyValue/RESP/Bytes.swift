@@ -1,6 +1,6 @@
 /// A slice of a byte array. Slicing a received buffer or a log entry copies nothing.
 ///
-/// A slice keeps the whole array in memory. To keep one for long, copy it: `Bytes(Array(slice))`.
+/// A slice keeps the whole array in memory. To keep one for a long time, copy it: `Bytes(Array(slice))`.
 package typealias Bytes = ArraySlice<UInt8>
 
 extension ArraySlice<UInt8> {

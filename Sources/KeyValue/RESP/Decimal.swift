@@ -3,7 +3,6 @@ enum Decimal {
     /// The length of the longest spelling: `-9223372036854775808`.
     static let maximumDigits = 20
 
-    /// Returns nil if the bytes are not an integer.
     static func parse(_ bytes: UnsafeRawBufferPointer) -> Int64? {
         guard let first = bytes.first, bytes.count <= maximumDigits else { return nil }
         let negative = first == ASCII.minus

@@ -6,7 +6,6 @@ package enum RESPError: Error, Hashable, Sendable {
     case invalidBulkLength
     /// An argument of a command that does not start with `$`.
     case expectedBulk(got: UInt8)
-    /// A bulk string that is not followed by a line end.
     case unterminatedBulk
     /// A line longer than `RESPLimits.lineSizeBytes`.
     case tooBigInlineRequest
@@ -14,14 +13,13 @@ package enum RESPError: Error, Hashable, Sendable {
     case unbalancedQuotes
     /// A command or a reply longer than `RESPLimits.totalSizeBytes`.
     case tooBigRequest
-    /// The first byte of a reply is not a known type.
     case unknownType(UInt8)
     /// The line of a reply does not fit its type.
     case invalidLine
     /// A reply that is nested deeper than `RESPLimits.depth`.
     case tooDeep
 
-    /// The text of Redis 7 if Redis has this error.
+    /// Matches Redis 7's message, if it has one.
     package var message: String {
         switch self {
         case .invalidMultibulkLength: "Protocol error: invalid multibulk length"

@@ -2,7 +2,7 @@
 package struct RESPLimits: Hashable, Sendable {
     /// The longest bulk string, in bytes.
     package var bulkSizeBytes = 16 << 20
-    /// The most elements in one array, and the most arguments of one command.
+    /// Maximum elements per array, and arguments per command.
     package var arrayCount = 1_048_576
     /// The longest inline command, simple string or error, in bytes without the line end.
     package var lineSizeBytes = 64 << 10

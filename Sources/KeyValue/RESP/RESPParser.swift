@@ -31,8 +31,7 @@ package struct RESPParser: Sendable {
         buffer.append(chunk)
     }
 
-    /// Returns the next complete command, or nil if more bytes are needed.
-    /// - Throws: the first error in the bytes. Every later call throws it again.
+    /// Returns the next command, or nil if more bytes are needed. After an error, every call rethrows it.
     package mutating func next() throws(RESPError) -> RESPRequest? {
         if let failure { throw failure }
         do {
@@ -94,7 +93,7 @@ package struct RESPParser: Sendable {
         return true
     }
 
-    /// Moves the cursor past the `*` or `$` line at it. Returns the line's number, or nil if more bytes are needed.
+    /// Consumes a `*` or `$` header and returns its number, or nil if more bytes are needed.
     private mutating func takeHeader(otherwise error: RESPError) throws(RESPError) -> Int? {
         switch RESPHeader.read(buffer.bytes, at: buffer.cursor + 1) {
         case .number(let number, let end):

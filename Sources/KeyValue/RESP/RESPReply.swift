@@ -44,7 +44,7 @@ package enum RESPReply: Hashable, Sendable {
 package struct ReplyError: Error, Hashable, Sendable {
     /// One word that clients compare: `ERR`, `WRONGPASS`, `CLUSTERDOWN`.
     package var code: String
-    /// A text for people. Line ends are written as spaces.
+    /// Human-readable text. Line ends are written as spaces.
     package var message: String
 
     package init(code: String = "ERR", message: String) {

@@ -13,7 +13,7 @@ package struct RESPReplyParser: Sendable {
     private struct Aggregate {
         enum Kind { case array, set, push, map, attribute }
         var kind: Kind
-        /// The number of elements that are not read yet. At least 1.
+        /// The number of elements still to be read. At least 1.
         var missing: Int
         var elements: [RESPReply] = []
     }
@@ -31,8 +31,7 @@ package struct RESPReplyParser: Sendable {
         buffer.append(chunk)
     }
 
-    /// Returns the next complete reply, or nil if more bytes are needed.
-    /// - Throws: the first error in the bytes. Every later call throws it again.
+    /// Returns the next reply, or nil if more bytes are needed. After an error, every call rethrows it.
     package mutating func next() throws(RESPError) -> RESPReply? {
         if let failure { throw failure }
         do {
@@ -69,8 +68,7 @@ package struct RESPReplyParser: Sendable {
         return nil
     }
 
-    /// Adds a complete value to its aggregate and closes every aggregate that is then complete. Returns the whole reply
-    /// at its end.
+    /// Adds a value to its aggregate and closes any that are complete. Returns the reply once it is finished.
     private mutating func fold(_ value: RESPReply?) -> RESPReply? {
         var value = value
         while let finished = value {

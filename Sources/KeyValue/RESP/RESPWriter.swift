@@ -61,16 +61,14 @@ package struct RESPWriter: Sendable {
 // MARK: - Replies in chunks
 
 extension RESPWriter {
-    /// Begins a bulk string. Its content follows with `append`.
+    /// Follow with `append` to write the content.
     mutating func beginBulk(sizeBytes: Int) { line("$", Int64(sizeBytes)) }
 
-    /// Adds a chunk of the bulk string that was begun.
     mutating func append(_ chunk: Bytes, endsBulk: Bool) {
         bytes.append(contentsOf: chunk)
         if endsBulk { endLine() }
     }
 
-    /// Begins an array. Its elements follow.
     mutating func beginArray(count: Int) { line("*", Int64(count)) }
 
     /// Begins a map. Its keys and values follow alternately.

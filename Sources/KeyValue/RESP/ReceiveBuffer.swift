@@ -46,9 +46,7 @@ struct ReceiveBuffer: Sendable {
         }
     }
 
-    /// Moves the cursor past the line at it.
-    /// - Parameter limit: the longest allowed line, in bytes.
-    /// - Returns: the range of the line without its end, or nil if more bytes are needed.
+    /// Consumes a line of at most `limit` bytes. Returns its range without the terminator, or nil if incomplete.
     mutating func takeLine(limit: Int) throws(RESPError) -> Range<Int>? {
         let from = max(cursor, scanned)
         let found: Int? = bytes.withUnsafeBytes { all in

@@ -6,7 +6,7 @@ enum ClientConnectionMessage: Sendable {
     case socketReady
     /// The commands in progress were applied or have failed.
     case finished(Result<[RESPReply], RaftError>)
-    /// The connection has let other actors run and continues sending.
+    /// Resume sending after yielding to other actors.
     case proceed
     /// The server stops: answer the commands that have arrived and read nothing more.
     case endInput
@@ -26,7 +26,7 @@ struct ClientConnection: Behavior {
         var count: Int
         /// The protocol version of the replies. A later HELLO must not change it.
         var version: RESPVersion
-        /// Empty for commands other than reads. A query may answer only the first reads; the rest is asked again.
+        /// Empty except for reads. A query may answer only the first few; the rest are resubmitted.
         var reads: [KeyValueRead] = []
         /// The proposal, if some of its writes free space and others add data. Empty otherwise.
         var mixedWrites: [UInt8] = []
@@ -49,7 +49,7 @@ struct ClientConnection: Behavior {
     private static let groupedReads = 4096
     /// A proposal that has reached this many bytes takes no more writes.
     private static let proposalBytes = 1 << 20
-    /// The most writes in one proposal that return an old value. Together these values fit in the longest reply.
+    /// Maximum writes per proposal that return an old value, so that all the values fit in the largest reply.
     private static let groupedOldValues = ClientLimits.replyBytes / KeyValueStore.valueSizeBytesLimit
     /// Bytes that are parsed, or encoded and sent, at a time.
     private static let chunkBytes = 64 << 10
@@ -63,9 +63,9 @@ struct ClientConnection: Behavior {
     private var state: ConnectionState
     private var input = Input.open
     private var inProgress: Group?
-    /// The unanswered rest of a query. It is asked before `next` is executed.
+    /// The unanswered part of a query. Resubmitted before `next` runs.
     private var unanswered: Group?
-    /// They are proposed again before `next` is executed: those that free space apart from those that add data.
+    /// Proposed again before `next` runs, with writes that free space separated from those that add data.
     private var refused: RefusedWrites?
     /// A parsed command that does not fit in the group in progress.
     private var next: ConnectionState.Handling?
@@ -138,7 +138,7 @@ extension ClientConnection {
         case .open: break
         case .ended: endInput()
         case .failed(let error):
-            // A disconnected client may have sent more before, so reading continues until the end of input.
+            // A disconnected client may have left unread input, so keep reading until EOF.
             if error.operation != .send { endInput() }
             loseOutput(io)
         }
@@ -167,8 +167,8 @@ extension ClientConnection {
         }
     }
 
-    /// Disconnects a client that sends ahead while the others together exceed the limit. Pausing would not help: they
-    /// may never complete their commands.
+    /// Disconnects a client whose buffered input grows while the others' total exceeds the limit. Pausing would not
+    /// help: they may never complete their commands.
     private mutating func countInput(_ io: ConnectionIO) {
         let bytes = io.received.count + parser.unusedCount
         // Clients with little input are not counted, to avoid contention on the shared counter.
@@ -279,8 +279,7 @@ extension ClientConnection {
         var isMixed = false
         let isShortOfSpace = service.server.isShortOfSpace
         while batch.bytes.count < Self.proposalBytes, oldValues < Self.groupedOldValues, let handling = takeNext(io) {
-            // A batch is accepted or refused as a whole. If space is short, deletions must not be refused with writes
-            // that add data.
+            // Batches are refused as a whole, so keep deletions apart from other writes when space is short.
             guard case .write(let write) = handling, !isShortOfSpace || write.freesSpace == first.freesSpace else {
                 next = handling
                 break
@@ -293,7 +292,7 @@ extension ClientConnection {
         service.server.propose(batch.bytes, commandCompletion(myself))
     }
 
-    /// Proposes the first refused writes that all free space, or that all add data.
+    /// Proposes the leading run of refused writes that either all free space or all add data.
     private mutating func proposeRefused(_ myself: ActorRef<Message>) {
         guard var rest = refused.take(), let first = rest.writes.last else { return }
         var batch = WriteBatch()

@@ -2,14 +2,14 @@ import ConclaveNet
 import ConclaveRaft
 
 package struct ClientLimits: Hashable, Sendable {
-    /// The most connections at a time. More are refused with `-ERR max number of clients reached`.
+    /// Maximum concurrent connections. More are refused with `-ERR max number of clients reached`.
     package var maximumClients = 10_000
 
-    /// The most bytes of commands that all clients together may send ahead. Nil means an eighth of the server's memory.
-    /// Above it, clients in the middle of a long command are disconnected.
+    /// Maximum bytes of buffered input across all clients. Nil means an eighth of the server's memory. Above it,
+    /// clients in the middle of a long command are disconnected.
     package var inputBytes: Int?
 
-    /// A client that has sent at most this many bytes ahead is not counted.
+    /// Clients with at most this much buffered input are not counted.
     static let smallInputBytes = 1 << 20
     /// Bytes that are read ahead while earlier commands are executed.
     static let readAheadBytes = 1 << 20
@@ -18,7 +18,7 @@ package struct ClientLimits: Hashable, Sendable {
     static func unreadBytes(within memory: MemoryLimit?) -> Int {
         min(64 << 20, memory.map { $0.totalBytes / 32 } ?? .max)
     }
-    /// The most bytes of distinct values in one reply.
+    /// Maximum total size of the distinct values in one reply.
     static let replyBytes = 512 << 20
     /// Closes the connection of a client that stops responding, for example after a power failure, within two minutes.
     static let probing = Socket.Probing(after: .seconds(60), every: .seconds(20), count: 3)

@@ -120,8 +120,7 @@ package struct KeyValueMachine: StateMachine {
 
     package var contentHash: UInt64? { store.contentHash }
 
-    /// Answers the reads in order until the answers take `answerBytes`, but at least one. The caller sends these
-    /// answers, then asks for the rest.
+    /// Answers reads in order up to `answerBytes`, but at least one. The caller sends these, then asks for the rest.
     package func answer(_ query: [KeyValueRead]) -> [RESPReply] {
         var answers: [RESPReply] = []
         answers.reserveCapacity(query.count)

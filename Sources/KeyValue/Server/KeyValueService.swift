@@ -12,9 +12,9 @@ package final class KeyValueService: Sendable {
     let events: any SocketEvents
     let onEvent: @Sendable (ClientEvent) -> Void
     private let limits: ClientLimits
-    /// How much one client may send ahead while it does not read its replies.
+    /// Maximum buffered input for a client that is not reading its replies.
     let unreadBytes: Int
-    /// How much all clients together may send ahead.
+    /// Maximum buffered input across all clients.
     let maximumInputBytes: Int
     private let inputBytes = Atomic<Int>(0)
     private let connectionIDs = Atomic<UInt64>(0)
@@ -43,7 +43,6 @@ package final class KeyValueService: Sendable {
         self.onEvent = onEvent
     }
 
-    /// - Throws: the error of `spawn`.
     package func listen(on socket: Socket, in system: ActorSystem) throws {
         var refusal = RESPWriter()
         refusal.write(.error("ERR", "max number of clients reached"))
@@ -99,7 +98,7 @@ package final class KeyValueService: Sendable {
         noneIsLeft?.finish()
     }
 
-    /// Adds a change of the bytes that one client has sent ahead. Returns the sum over all clients.
+    /// Adjusts the count of buffered input bytes. Returns the total across all clients.
     @discardableResult
     func countInput(_ change: Int) -> Int { inputBytes.add(change, ordering: .relaxed).newValue }
 }

@@ -10,7 +10,7 @@ extension RaftError {
         case .notDone(.tooLarge): .error("ERR", "The command is too long for an entry of the replicated log")
         case .notDone(.diskFull):
             .error("MISCONF", "The server's disk is full: only reads and deletions are accepted until there is space")
-        // The text of Redis, which clients compare.
+        // Redis's exact message, which clients match on.
         case .notDone(.outOfMemory): .error("OOM", "command not allowed when used memory > 'maxmemory'.")
         case .notDone(.answerTooLarge):
             .error(

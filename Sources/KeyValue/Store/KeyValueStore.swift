@@ -12,8 +12,7 @@ package struct KeyValueStore: Sendable {
     package private(set) var count = 0
     /// Tables that FLUSHALL removed, until `takeDeletedTables`.
     private var deletedTables: [[PairTable]] = []
-    /// The estimated memory of the pairs and tables, in bytes. It differs between servers, so the result of a write
-    /// must not depend on it.
+    /// Estimated bytes used by pairs and tables. Varies between servers, so no write's result may depend on it.
     package private(set) var memoryBytes = 0
 
     package init() {}

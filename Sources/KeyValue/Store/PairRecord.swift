@@ -43,7 +43,7 @@ struct PairRecord: Sendable {
 
     var valueCount: Int { bytes.count - valueStart }
 
-    /// The heap memory of the pair. At most an eighth too low, see `appendToValue`. Blocks are multiples of 16 bytes.
+    /// The pair's heap usage, in 16-byte blocks. Underestimates by at most an eighth; see `appendToValue`.
     var memoryBytes: Int { (bytes.count + Self.allocationOverheadBytes + 15) & ~15 }
 
     var spareBytes: Int { bytes.capacity - bytes.count }

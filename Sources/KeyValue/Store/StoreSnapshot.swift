@@ -1,5 +1,4 @@
 package enum StoreSnapshotError: Error, Hashable {
-    /// The data ends within a pair.
     case truncated
     case unknownVersion(UInt8)
 }
@@ -67,7 +66,7 @@ struct StoreSnapshotReader {
         return store
     }
 
-    /// The least number of bytes that the pair still needs. Before its header is complete, only the header counts.
+    /// The minimum bytes that the pair still needs. Until its header is complete, counts only the header.
     private static func missingBytes(_ pair: [UInt8]) -> Int {
         guard pair.count >= StoreSnapshotFormat.pairHeaderSizeBytes else {
             return StoreSnapshotFormat.pairHeaderSizeBytes - pair.count
@@ -92,7 +91,6 @@ struct StoreSnapshotReader {
         return position
     }
 
-    /// The size of a pair's key, and of the pair with its header.
     private static func sizeBytes(ofPair bytes: UnsafeRawBufferPointer, at position: Int) -> (key: Int, pair: Int) {
         let key = Int(UInt32(littleEndian: bytes.loadUnaligned(fromByteOffset: position, as: UInt32.self)))
         let value = Int(UInt32(littleEndian: bytes.loadUnaligned(fromByteOffset: position + 4, as: UInt32.self)))

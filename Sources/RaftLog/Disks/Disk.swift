@@ -6,7 +6,7 @@
 ///
 /// Calls may block. No failed call is retried, except system calls that a signal interrupted.
 package protocol Disk: AnyObject, Sendable {
-    /// For messages.
+    /// For error messages.
     var location: String { get }
 
     /// Locks the directory until the returned handle is closed or the process ends.
@@ -21,8 +21,7 @@ package protocol Disk: AnyObject, Sendable {
     func read(_ file: DiskFile, at offset: Int, into buffer: UnsafeMutableRawBufferPointer) throws(DiskError) -> Int
     /// Extends the file if necessary.
     func write(_ file: DiskFile, at offset: Int, _ bytes: UnsafeRawBufferPointer) throws(DiskError)
-    /// Extends the file with zeros and allocates the space, so that writing there cannot fail for lack of it. Never
-    /// shortens a file.
+    /// Extends the file with allocated zeros, so that writes there cannot run out of space. Never shrinks it.
     func reserve(_ file: DiskFile, sizeBytes: Int) throws(DiskError)
     /// Returns when everything written is on stable storage. After an error, the content of the file is unknown.
     func sync(_ file: DiskFile) throws(DiskError)
@@ -31,7 +30,7 @@ package protocol Disk: AnyObject, Sendable {
     /// Replaces any file that already has the new name.
     func rename(_ name: String, to newName: String) throws(DiskError)
     func remove(_ name: String) throws(DiskError)
-    /// Returns when all changes of names are on stable storage.
+    /// Returns once all directory changes are on stable storage.
     func syncDirectory() throws(DiskError)
 }
 

@@ -1,9 +1,7 @@
 import Synchronization
 
-/// A disk in memory for tests and the simulator. It knows which changes are durable. `crash` simulates a power failure,
-/// `kill` the end of the process alone.
-///
-/// Space that was never written needs no memory.
+/// An in-memory disk that tracks which changes are durable. `crash` simulates a power failure, `kill` a process crash.
+/// Unwritten space uses no memory.
 package final class MemoryDisk: Disk {
     /// A crash keeps or discards whole sectors.
     package static let sectorSizeBytes = 512
@@ -159,10 +157,10 @@ extension MemoryDisk {
 
     package func setFaults(_ rule: FaultRule?) { state.withLock { $0.faults = rule } }
 
-    /// Limits the length of all files together. Nil removes the limit.
+    /// Limits the total size of all files. Nil removes the limit.
     package func setCapacity(_ sizeBytes: Int?) { state.withLock { $0.capacityBytes = sizeBytes } }
 
-    /// Without open files and faults.
+    /// Does not copy open handles or faults.
     package func copy() -> MemoryDisk {
         var copied = state.withLock { $0 }
         copied.handles = [:]
@@ -171,7 +169,7 @@ extension MemoryDisk {
         return MemoryDisk(copying: copied, location: location)
     }
 
-    /// Without trailing zeros that were never written.
+    /// Omits trailing zeros that were never written.
     package func contents(of name: String) -> [UInt8]? {
         state.withLock { state in state.names[name].flatMap { state.inodes[$0]?.current.bytes } }
     }
@@ -186,7 +184,7 @@ extension MemoryDisk {
         }
     }
 
-    /// Flips one bit of a file, also in its durable content if that is long enough.
+    /// Flips one bit of a file, including its durable content if that is long enough.
     package func flipBit(of name: String, byte: Int, bit: Int) {
         state.withLock { state in
             guard let inode = state.names[name] else { preconditionFailure("no file \(name)") }
@@ -199,7 +197,7 @@ extension MemoryDisk {
 }
 
 extension MemoryDisk {
-    /// Overwrites bytes of a file, also in its durable content.
+    /// Overwrites bytes of a file, including its durable content.
     func overwrite(_ name: String, at offset: Int, _ bytes: [UInt8]) {
         state.withLock { state in
             guard let inode = state.names[name] else { preconditionFailure("no file \(name)") }

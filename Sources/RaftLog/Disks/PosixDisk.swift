@@ -154,7 +154,6 @@ extension PosixDisk {
         }
     }
 
-    /// The process id in the lock file, if it is readable.
     private func holderOfLock(_ file: DiskFile) -> Int32? {
         let text = withUnsafeTemporaryAllocation(byteCount: 16, alignment: 1) { buffer in
             let count = (try? read(file, at: 0, into: buffer)) ?? 0

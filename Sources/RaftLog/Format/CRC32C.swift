@@ -1,7 +1,6 @@
 import ConclavePlatform
 
-/// CRC-32C (Castagnoli), the checksum of everything in the log. Detects every burst error of up to 32 bits, and misses
-/// one in 2³² of all others.
+/// CRC-32C (Castagnoli). Detects all burst errors of up to 32 bits, and misses one in 2³² of the rest.
 package enum CRC32C {
     /// The checksum of `bytes`, or of the bytes that `previous` covers followed by `bytes`.
     package static func checksum(_ bytes: UnsafeRawBufferPointer, continuing previous: UInt32 = 0) -> UInt32 {

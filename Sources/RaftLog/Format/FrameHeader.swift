@@ -38,7 +38,7 @@ struct FrameHeader: Hashable {
         case append
         /// Records a complete snapshot.
         case snapshot
-        /// The same, and the log starts again after it.
+        /// Records a snapshot that replaces the whole log.
         case replacingSnapshot
         /// Contains intact copies of damaged entries.
         case repair

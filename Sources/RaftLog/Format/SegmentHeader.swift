@@ -14,10 +14,11 @@ import RaftCore
 /// Flags: bit 0, the file was used before, so old data may follow its batches; bit 1, there is a vote. All integers are
 /// little-endian. Batches start at byte 4096, so that writing them never touches the header's page.
 ///
-/// With position, hard state and snapshot, earlier segments can be removed. The first batch may replace earlier
-/// entries. A crash may prevent it, and a different one may follow.
+/// The header records the log position, hard state and snapshot, so earlier segments can be removed. It does not
+/// describe the first batch, which may replace earlier entries. A crash may lose that batch, and a different one may be
+/// written in its place.
 ///
-/// Format 1 had no position, hard state and snapshot, and only one copy. It is refused.
+/// Format 1 had no position, hard state or snapshot, and only one copy. It is refused.
 struct SegmentHeader: Hashable {
     static let magic: UInt64 = 0x4c41_574c_434e_4f43
     static let formatVersion: UInt32 = 2
@@ -113,7 +114,7 @@ struct SegmentHeader: Hashable {
 // MARK: Errors
 
 extension SegmentHeader {
-    /// Decodes the first page of a file. Nil stands for a file that is shorter than a page.
+    /// Decodes the first page of a file. `page` is nil if the file is shorter than a page.
     static func read(
         _ page: UnsafeRawBufferPointer?,
         file: String,
@@ -139,7 +140,7 @@ extension SegmentHeader {
 extension SegmentHeader {
     static func fileName(_ id: UInt64) -> String { "segment-\(hexadecimal(id)).wal" }
 
-    /// The name of a segment whose header is not durable yet. After a crash, the next opening removes such files.
+    /// The name of a segment whose header is not durable yet. After a crash, opening the log removes such files.
     static func temporaryName(_ id: UInt64) -> String { fileName(id) + ".tmp" }
 
     static func id(fromFileName name: String) -> UInt64? {

@@ -1,5 +1,4 @@
-/// The intact frames after an unreadable one, in the order in which they were written. That differs from the order of
-/// their offsets only if the disk wrote a batch to the wrong place.
+/// The intact frames after an unreadable one, in write order. Only misdirected writes make that differ from file order.
 struct LaterFrames {
     typealias Frame = (offset: Int, header: FrameHeader)
 

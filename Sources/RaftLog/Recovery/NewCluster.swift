@@ -5,7 +5,7 @@ extension WriteAheadLog {
     /// intact entries, including those that the old cluster may not have committed.
     ///
     /// Every configuration in the log is replaced by `configuration`. Otherwise a server that receives the log could
-    /// take servers of the old cluster for voters.
+    /// mistake servers of the old cluster for voters.
     ///
     /// - Parameter files: the snapshot files of the old log.
     package static func begin(

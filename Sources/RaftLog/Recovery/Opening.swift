@@ -111,20 +111,20 @@ extension WriteAheadLog {
     }
 }
 
-/// A log that owns its open files, and what is still to be written before anyone may use it.
+/// An open log, and the writes that must finish before it is used.
 private struct OpenedLog {
     let log: WriteAheadLog
     var recovered: Recovered
     /// Whether the snapshot has to replace the log.
     var needsRecord = false
-    /// Whether only a torn batch shows that damage before it was synced.
+    /// Whether a torn batch is the only proof that the damaged data before it was synced.
     var needsNextSegment = false
     var needsIdentity = true
 
     func finish() throws(LogError) -> Recovered {
         if needsNextSegment { try log.files.startNextSegment() }
         if needsRecord, let snapshot = log.snapshot { try log.record(snapshot.position, replacingLog: true) }
-        // Last. After a crash before that, the next opening adds it.
+        // Written last. If a crash intervenes, the next open adds it.
         if needsIdentity {
             do { try IdentityFile.write(recovered.identity, log.disk) } catch {
                 throw error.isShortage ? .diskFull(error) : .io(error)
@@ -178,9 +178,9 @@ private struct Opening {
         try refuseDamage(&recovery)
 
         let torn = try recovery.tornTail(&tail)
-        // The torn batch proves that the damaged data before it was synced. Without this proof, the next opening would
-        // take the damage for a torn batch, and forget acknowledged entries and votes. A new segment is the same proof,
-        // and appears at once.
+        // The torn batch proves that the damaged data before it was synced. Without it, the next open would mistake the
+        // damage for a torn batch and forget acknowledged entries and votes. A new segment gives the same proof and
+        // appears atomically.
         let needsNextSegment = torn != nil && recovery.corruptions.contains { $0.file == tail.reader.file.name }
         if let torn, !needsNextSegment { try recovery.remove(torn, tail) }
         try survey.complete(disk)
@@ -239,8 +239,7 @@ private struct Opening {
             )
         }
         guard let snapshot = survey.best?.position else { return false }
-        // A snapshot contains only committed entries. If the log lacks the last one, it has no committed entries after
-        // it.
+        // Snapshots hold only committed entries. A log without the last of them has no later committed entries.
         guard recovery.replay.contains(snapshot) else {
             recovery.replaceLog(by: snapshot)
             return true

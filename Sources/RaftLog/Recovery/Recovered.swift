@@ -7,18 +7,14 @@ package struct Recovered: Sendable {
     package var hardState: HardState
     /// The position before `entries`: zero, or a position that the snapshot covers.
     package var start = LogPosition.start
-    /// All entries after `start`, in order. A damaged entry has its index, the lowest term it can have and no payload;
-    /// see `damaged`.
+    /// All entries after `start`. Those in `damaged` have their index, the lowest possible term and no payload.
     package var entries: [Entry]
     package var snapshot: SnapshotInfo?
     package var tornTail: TornTail?
-    /// Acknowledged entries whose content is lost here, in ascending order. Always empty without
-    /// `IfDamaged.quarantine`.
-    ///
-    /// Until `WriteAheadLog.repair` has repaired all, the server must not campaign or deny that it has these entries
-    /// (rule P34).
+    /// Acknowledged entries whose content is lost, ascending. Empty without `IfDamaged.quarantine`. Until all are
+    /// repaired (`WriteAheadLog.repair`), the server must not campaign or deny having them (rule P34).
     package var damaged: [DamagedEntry] = []
-    /// For messages.
+    /// For error messages.
     package var corruptions: [Corruption] = []
 
     /// The entries before the first damaged one. A server in quarantine may use only these.
@@ -57,8 +53,7 @@ package struct DamagedEntry: Hashable, Sendable, CustomStringConvertible {
         self.checksum = checksum
     }
 
-    /// Whether another server's copy is this entry, as far as is known. If `term` is unknown, use only committed
-    /// entries.
+    /// Whether a peer's copy matches what is known of this entry. If `term` is nil, pass only committed entries.
     package func matches(_ entry: Entry) -> Bool {
         guard entry.index == index, term == nil || entry.term == term else { return false }
         guard let checksum else { return true }

@@ -6,7 +6,6 @@ struct Recovery {
     let disk: any Disk
     let expected: LogIdentity
     private(set) var replay = Replay()
-    /// The identity in the first segment.
     private(set) var identity: LogIdentity?
     private(set) var corruptions: [Corruption] = []
     private(set) var sealed: [SealedSegment] = []
@@ -76,8 +75,8 @@ struct Recovery {
     /// Replaces the log by a snapshot that it does not reach or that contradicts it.
     mutating func replaceLog(by snapshot: LogPosition) {
         replay.reset(to: snapshot)
-        // A snapshot gets its name after the log has its term. So the disk has lost the term, and maybe a vote in it.
-        // After a vote for itself, this server votes for no other in that term.
+        // A snapshot is renamed only after its term is logged, so the disk has lost that term and perhaps a vote.
+        // Voting for itself keeps this server from voting for another in that term.
         if snapshot.term > replay.hardState.term {
             replay.hardState = HardState(term: snapshot.term, vote: expected.node)
         }
@@ -204,7 +203,7 @@ extension Recovery {
         return stop
     }
 
-    /// Applies the expected batch, also if it is damaged. Returns false if it is torn: damaged, and the last one.
+    /// Applies the expected batch, even if it is damaged. Returns false if it is torn: damaged, and the last one.
     private mutating func apply(
         _ header: FrameHeader,
         _ reader: inout SegmentReader,

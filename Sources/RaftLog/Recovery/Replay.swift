@@ -9,7 +9,7 @@ struct Replay {
     var entries: [Entry] = []
     /// Invariant: each is also in `entries`.
     var damaged: [LogIndex: DamagedEntry] = [:]
-    /// A lost batch replaced entries up to this index, from an unknown one on. Zero if there is no such batch.
+    /// A lost batch replaced an unknown range of entries ending at this index. Zero if none did.
     var possiblyReplacedUpTo = LogIndex.zero
     var snapshot = LogPosition.start
     var nextSequence: UInt64 = 1
@@ -115,16 +115,15 @@ extension Replay {
         possiblyReplacedUpTo = min(possiblyReplacedUpTo, index)
     }
 
-    /// Notes the position of the last entry, which a later header states. If the entry is damaged, its term may have
-    /// been unknown.
+    /// Records the last entry's position from a later header. A damaged entry's term may have been unknown.
     mutating func learn(_ position: LogPosition) {
         guard let lost = damaged[position.index], lost.term == nil else { return }
         damaged[position.index]?.term = position.term
         entries[position.index - start.index - 1] = Entry(term: position.term, index: position.index, kind: .noop)
     }
 
-    /// Notes the term of the log's last entry if it is unknown: as the torn batch after it states, or else the latest
-    /// possible one. A server that believed an earlier one could elect a leader without committed entries.
+    /// Fills in the last entry's unknown term from the torn batch after it, or else assumes the latest possible term.
+    /// Assuming an earlier one could help elect a leader that lacks committed entries.
     mutating func learnLastTerm(from torn: FrameHeader?) {
         if let torn { learn(torn.base) }
         learn(LogPosition(index: last.index, term: hardState.term))
@@ -215,7 +214,7 @@ extension Replay {
         }
         truncate(after: base.index)
         learn(base)
-        // One of the lost batches replaced entries up to here, from an unknown index on.
+        // A lost batch replaced an unknown range of entries ending here.
         if term(at: base.index) != base.term { possiblyReplacedUpTo = base.index }
         return true
     }

@@ -18,8 +18,7 @@ struct SegmentFiles {
     private var nextSequence: UInt64
     private var previousChecksum: UInt32
     private var previousBase: LogIndex
-    /// Hard state and last entry in the files. The header of a new segment states these, not those of its first batch,
-    /// because a crash may prevent that batch.
+    /// The hard state and last entry on disk. New segment headers use these, as a crash may lose the first batch.
     private var hardState: HardState
     private(set) var last: LogPosition
     /// The last complete snapshot, for the headers of new segments.
@@ -51,7 +50,7 @@ struct SegmentFiles {
     }
 
     var count: Int { sealed.count + 1 }
-    /// Without allocated but unused space.
+    /// Excludes allocated but unused space.
     var usedBytes: Int { sealedBytes + active.end }
     /// The position before the first segment.
     var base: LogPosition { sealed.first?.base ?? active.base }
@@ -93,8 +92,7 @@ extension SegmentFiles {
             try disk.write(active.file, at: active.end, UnsafeRawBufferPointer(frame))
             try disk.sync(active.file)
         } catch {
-            // File systems that copy on write may lack space even for allocated blocks. The next attempt overwrites
-            // this one.
+            // Copy-on-write file systems can run out of space even in allocated blocks. A retry overwrites this.
             throw error.cause == .noSpace && error.operation == .write ? .diskFull(error) : .failed(error)
         }
         active.end += length
@@ -148,8 +146,7 @@ extension SegmentFiles {
                 next = try .create(on: disk, header, sizeBytes: sizeBytes)
             }
         } catch {
-            // After the rename, the segment may be part of the log, and only the batch that it was created for may
-            // follow.
+            // Once renamed, the segment may be part of the log, so only its intended batch may follow.
             let isPublished = error.operation == .rename || error.operation == .syncDirectory
             guard error.isShortage, !isPublished else { throw .failed(error) }
             if let spare { spares.add(spare) }

@@ -10,7 +10,6 @@ struct SpareSegments {
     private(set) var names: [String] = []
     private var nextNumber: UInt64 = 1
 
-    /// Takes over the spares among `files`.
     init(_ files: [String]) {
         for name in files {
             guard let number = Self.number(of: name) else { continue }

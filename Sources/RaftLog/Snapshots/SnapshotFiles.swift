@@ -1,7 +1,6 @@
 package import RaftCore
 
-/// Writes, receives and reads the snapshot files of one server. Any thread may use it, but each writer, receiver and
-/// reader only one at a time.
+/// One server's snapshot files. Thread-safe, but its writers, receivers and readers are not.
 package struct SnapshotFiles: Sendable {
     let disk: any Disk
     let cluster: ClusterID
@@ -40,7 +39,6 @@ package struct SnapshotFiles: Sendable {
 extension WriteAheadLog {
     package var snapshotFiles: SnapshotFiles { SnapshotFiles(disk: disk, cluster: identity.cluster) }
 
-    /// Removes a snapshot that will not be adopted.
     package func discard(_ sealed: SealedSnapshot) { snapshotFiles.discard(sealed) }
 }
 

@@ -41,7 +41,7 @@ enum SnapshotFormat {
     static let headerSizeBytes = 64
     static let chunkHeaderSizeBytes = 16
     static let trailerSizeBytes = 64
-    /// Without the header. The last chunk of a section may be smaller.
+    /// Excludes the header. A section's last chunk may be smaller.
     static let chunkSizeBytes = 256 << 10
 
     enum Section: UInt32, CaseIterable {
@@ -54,11 +54,9 @@ enum SnapshotFormat {
         "snapshot-\(hexadecimal(position.index.rawValue))-\(hexadecimal(position.term.rawValue)).snap"
     }
 
-    /// The name while this server writes the snapshot.
     static func temporaryName(_ position: LogPosition) -> String { fileName(position) + ".tmp" }
 
-    /// The name while the snapshot is received. Differs from `names`, because an earlier file for the same position may
-    /// still be in use.
+    /// The name while receiving. Avoids `names`, because an earlier file for this position may still be in use.
     static func receivedName(_ position: LogPosition, besides names: [String]) -> String {
         var name = fileName(position) + ".part"
         var number = 1
@@ -102,7 +100,7 @@ enum SnapshotFormat {
 
 struct SnapshotTrailer: Hashable {
     var position: LogPosition
-    /// Without chunk headers.
+    /// Excludes chunk headers.
     var stateBytes = 0
     var configurationBytes = 0
     var sessionsBytes = 0
@@ -120,13 +118,13 @@ struct SnapshotTrailer: Hashable {
         var section: SnapshotFormat.Section
         var number: Int
         var offset: Int
-        /// Without the header.
+        /// Excludes the header.
         var sizeBytes: Int
 
         var storedBytes: Int { SnapshotFormat.chunkHeaderSizeBytes + sizeBytes }
     }
 
-    /// Nil if the header or the trailer is there.
+    /// Nil if `offset` is in the header or trailer.
     func chunk(at offset: Int) -> Chunk? {
         var start = SnapshotFormat.headerSizeBytes
         var number = 0
@@ -160,7 +158,7 @@ struct SnapshotTrailer: Hashable {
         (count + SnapshotFormat.chunkSizeBytes - 1) / SnapshotFormat.chunkSizeBytes
     }
 
-    /// With chunk headers.
+    /// Includes chunk headers.
     private static func storedBytes(_ count: Int) -> Int {
         count + chunkCount(count) * SnapshotFormat.chunkHeaderSizeBytes
     }

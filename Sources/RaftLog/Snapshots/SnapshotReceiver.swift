@@ -3,7 +3,7 @@ import RaftCore
 /// Receives a snapshot file from another server, in chunks. Releasing it before `finish` removes the file.
 package final class SnapshotReceiver {
     package let info: SnapshotInfo
-    /// Received without a gap. The sender continues there.
+    /// Contiguous bytes received. The sender resumes at this offset.
     package private(set) var receivedBytes = 0
 
     private let disk: any Disk

@@ -2,7 +2,7 @@ import RaftCore
 
 /// Writes a snapshot file: any number of `write`, then `finish`. Releasing it before `finish` removes the file.
 package final class SnapshotWriter {
-    /// The maximum that is written but not synced. One long sync at the end would delay those of the log.
+    /// Maximum unsynced bytes. One long sync at the end would delay the log's syncs.
     static let syncIntervalBytes = 8 << 20
 
     private let disk: any Disk
@@ -36,7 +36,6 @@ package final class SnapshotWriter {
 
     package func write(_ bytes: UnsafeRawBufferPointer) throws(LogError) { try write(bytes, to: .state) }
 
-    /// Appends to the state machine's state.
     package func write(_ bytes: [UInt8]) throws(LogError) { try write(bytes, to: .state) }
 
     /// Completes the file and makes it durable, for `WriteAheadLog.adopt`.
@@ -126,6 +125,6 @@ package final class SnapshotWriter {
 }
 
 extension LogError {
-    /// For errors while writing other files than the log. They do not affect acknowledged data.
+    /// For write errors outside the log, which do not affect acknowledged data.
     init(writing error: DiskError) { self = error.isShortage ? .diskFull(error) : .io(error) }
 }
