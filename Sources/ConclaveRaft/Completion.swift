@@ -12,19 +12,21 @@ package class Completion: @unchecked Sendable {
 
 /// Awaits an entry's result. Early release fails with `serverStopped`, because the entry may be in the log.
 package final class EntryCompletion<Value: Sendable>: Completion, @unchecked Sendable {
-    // SAFETY: see `Completion`. Nil once finished.
-    private var finish: (@Sendable (Result<Value, RaftError>) -> Void)?
+    // SAFETY: see `Completion`.
+    private let finish: @Sendable (Result<Value, RaftError>) -> Void
+    private var isFinished = false
 
     package init(_ finish: @escaping @Sendable (Result<Value, RaftError>) -> Void) { self.finish = finish }
 
-    deinit { finish?(.failure(.serverStopped)) }
+    deinit { if !isFinished { finish(.failure(.serverStopped)) } }
 
     package override func fail(_ error: RaftError) { end(.failure(error)) }
 
     func succeed(_ value: Value) { end(.success(value)) }
 
     private func end(_ result: Result<Value, RaftError>) {
-        guard let finish = finish.take() else { preconditionFailure("an entry was finished twice") }
+        precondition(!isFinished, "an entry was finished twice")
+        isFinished = true
         finish(result)
     }
 }
@@ -35,9 +37,10 @@ package typealias SessionCompletion = EntryCompletion<SessionID>
 
 /// Waits for a query. If released early it fails with `noLeader`, because a query may always be repeated.
 package final class QueryCompletion<Machine: StateMachine>: Completion, @unchecked Sendable {
-    // SAFETY: `query` is constant; for `finish` see `Completion`. Nil once finished.
+    // SAFETY: see `Completion`.
     let query: Machine.Query
-    private var finish: (@Sendable (Result<Machine.Response, RaftError>) -> Void)?
+    private let finish: @Sendable (Result<Machine.Response, RaftError>) -> Void
+    private var isFinished = false
 
     package init(
         _ query: Machine.Query,
@@ -47,7 +50,7 @@ package final class QueryCompletion<Machine: StateMachine>: Completion, @uncheck
         self.finish = finish
     }
 
-    deinit { finish?(.failure(.noLeader)) }
+    deinit { if !isFinished { finish(.failure(.noLeader)) } }
 
     package override func fail(_ error: RaftError) { end(.failure(error)) }
 
@@ -56,7 +59,8 @@ package final class QueryCompletion<Machine: StateMachine>: Completion, @uncheck
     func succeed(_ response: Machine.Response) { end(.success(response)) }
 
     private func end(_ result: Result<Machine.Response, RaftError>) {
-        guard let finish = finish.take() else { preconditionFailure("a query was finished twice") }
+        precondition(!isFinished, "a query was finished twice")
+        isFinished = true
         finish(result)
     }
 }

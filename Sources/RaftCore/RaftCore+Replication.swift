@@ -15,17 +15,27 @@ extension RaftCore {
         replicationDue = true
     }
 
+    /// The last entry that may be written and sent now. See `RaftLimits.groupsEntries`.
+    var releasedIndex: LogIndex {
+        guard limits.groupsEntries, max(persistedIndex, commitIndex) < handedToDisk, hasCommittedInTerm else {
+            return log.lastIndex
+        }
+        return handedToDisk
+    }
+
     /// Sends each peer what it can receive now. Called once for each output, so that commands are sent together.
     mutating func replicate() {
         // Peers usually need the same entries, so the last batch is reused.
         var batch = EntryLog.Batch.none
+        let last = releasedIndex
         for place in peers.indices {
             if needsSnapshot(leading.peers[place]) { beginSnapshot(toPeerAt: place) }
             sendDueChunk(toPeerAt: place)
-            while leading.peers[place].next <= log.lastIndex && leading.peers[place].acceptsEntries {
+            while leading.peers[place].next <= last && leading.peers[place].acceptsEntries {
                 let first = leading.peers[place].next
                 if batch.first != first {
-                    batch = log.batch(from: first, count: limits.entriesPerMessage, bytes: limits.bytesPerMessage)
+                    let count = min(limits.entriesPerMessage, last - first + 1)
+                    batch = log.batch(from: first, count: count, bytes: limits.bytesPerMessage)
                 }
                 sendAppend(batch.entries, toPeerAt: place)
                 leading.peers[place].sent(upTo: first + (batch.entries.count - 1), bytes: batch.bytes)

@@ -251,7 +251,7 @@ extension RaftCore {
 
 extension RaftCore {
     package var hasOutput: Bool {
-        replicationDue || hardStateChanged || handedToDisk < log.lastIndex || mayApply
+        replicationDue || hardStateChanged || handedToDisk < releasedIndex || mayApply
             || !output.messages.isEmpty || !output.messagesAfterPersist.isEmpty
             || !output.readsReady.isEmpty || !output.readsFailed.isEmpty || !output.events.isEmpty
             || !output.chunksToSend.isEmpty || !output.chunksToStore.isEmpty || output.snapshotToInstall != nil
@@ -260,7 +260,7 @@ extension RaftCore {
 
     package mutating func takeOutput() -> RaftOutput {
         startReads()
-        if replicationDue {
+        if replicationDue || handedToDisk < releasedIndex {
             replicationDue = false
             if role == .leader { replicate() }
         }
@@ -270,7 +270,7 @@ extension RaftCore {
             hardStateChanged = false
             taken.hardState = hardState
         }
-        if handedToDisk < log.lastIndex {
+        if handedToDisk < releasedIndex {
             taken.entriesToAppend = log.copy(handedToDisk.next...log.lastIndex)
             handedToDisk = log.lastIndex
         }

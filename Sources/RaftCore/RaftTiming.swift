@@ -70,6 +70,9 @@ package struct RaftLimits: Hashable, Sendable {
     package var promotionLagEntries: Int
     /// The entries kept for a peer that is receiving a snapshot. If it falls further behind, it needs another snapshot.
     package var keptForSnapshots: LogTail
+    /// Whether a leader collects new entries until its last batch is on its disk or committed. It then sends one
+    /// message to each peer for each write to its disk.
+    package var groupsEntries = false
 
     package init(
         entriesPerMessage: Int = 4096,

@@ -54,7 +54,7 @@ package final class WriteAheadLog {
     /// Not repaired yet. In ascending order.
     package var damagedEntries: [DamagedEntry] { damaged.values.sorted { $0.index < $1.index } }
 
-    var disk: any Disk { files.disk }
+    package var disk: any Disk { files.disk }
     private let lockFile: DiskFile
     var files: SegmentFiles
     var terms: TermRuns
@@ -101,7 +101,8 @@ package final class WriteAheadLog {
     package func close() {
         if case .closed = condition { return }
         condition = .closed
-        disk.close(files.active.file)
+        files.closeActive()
+        files.background = nil
         disk.close(lockFile)
     }
 }
@@ -263,12 +264,40 @@ extension WriteAheadLog {
     }
 }
 
+// MARK: Syncing in the background
+
+extension WriteAheadLog {
+    /// Enables `startSync`. From now on, frames are padded to whole sectors.
+    package func use(_ writer: any BackgroundWriter) { files.background = writer }
+
+    /// Between `startSync` and `finishSync`. Meanwhile, only `close` may be called.
+    package var isSyncing: Bool { files.inFlight != nil }
+
+    /// Starts to make all that is buffered durable, without waiting. Returns false if the caller must use `sync`.
+    package func startSync() throws(LogError) -> Bool {
+        try requireHealthy()
+        guard files.background != nil, hardState.lost == writtenLoss, pendingRepairs.isEmpty else { return false }
+        let (count, bytes) = prefixThatFits()
+        guard count == pendingEntries.count, bytes > 0 else { return false }
+        return files.startWrite(after: pendingPosition, hardState, entries: pendingEntries[...], payloadBytes: bytes)
+    }
+
+    /// Returns when the batch of `startSync` is on stable storage.
+    ///
+    /// - Throws: `LogError.failed`. The log is unusable from then on.
+    package func finishSync() throws(LogError) {
+        do { try files.finishWrite() } catch { throw stop(after: error) }
+        hardStateIsPending = false
+        pendingEntries = []
+    }
+}
+
 // MARK: Writing
 
 extension WriteAheadLog {
     func requireHealthy() throws(LogError) {
         switch condition {
-        case .healthy: return
+        case .healthy: precondition(!isSyncing, "the log was used before finishSync")
         case .failed(let error): throw .failed(error)
         case .closed: preconditionFailure("the log is closed")
         }

@@ -15,7 +15,8 @@ public import Synchronization
 struct CellHeader: ~Copyable {
     /// Calls the behaviour's specialised code. A metatype, to avoid reference counting.
     @usableFromInline let runtime: any BehaviorRuntime.Type
-    /// The `schedulerID` of the workers that may run this actor next. 0 if it has its own thread or has terminated.
+    /// The `schedulerID` of the workers that may run this actor next. 0 if it has its own thread, has terminated or
+    /// has called `runAfterReadyActors`.
     @usableFromInline let workersID: Atomic<UInt>
     /// The rest of the actor. Not retained, because it owns this memory. Changes when the code that runs in this memory
     /// is abandoned; `leaveCode` then waits for the change.

@@ -93,6 +93,10 @@ extension UnsafeMutablePointer where Pointee == CellHeader {
         let scheduler = pointee.cell.system.scheduler
         if pointee.runsOnOwnThread {
             scheduler.scheduleOnOwnThread(RunnableCell(self))
+        } else if let worker = ThreadState.current.pointee.worker,
+            worker.pointee.schedulerID == UInt(bitPattern: ObjectIdentifier(scheduler))
+        {
+            worker.wakeLast(self)
         } else {
             scheduler.schedule(RunnableCell(self))
         }
@@ -133,6 +137,16 @@ extension UnsafeMutablePointer where Pointee == CellHeader {
     func timeFromFirstMessage(_ thread: ThreadPointer) -> (firstCheck: Int, start: UInt64) {
         // The length of a simulated batch must not depend on the real clock.
         return thread.pointee.yieldsAtCheck ? (thread.pointee.messagesToFirstCheck, 0) : (1, MonotonicClock.now)
+    }
+}
+
+extension Context {
+    /// From now on, a message puts this actor behind the actors that are ready on the sender's worker.
+    ///
+    /// By default a woken actor runs next. One that collects the messages of many senders then has batches of one.
+    package func runAfterReadyActors() {
+        // Relaxed: see `wake`, which now takes its slow path.
+        header.pointee.workersID.store(0, ordering: .relaxed)
     }
 }
 

@@ -55,6 +55,13 @@ extension UnsafeMutablePointer where Pointee == WorkerState {
         }
     }
 
+    /// Runs an actor after all others that wait for this worker. Called by the worker's own thread.
+    func wakeLast(_ header: CellPointer) {
+        // Relaxed: only this thread fills the slot.
+        let isAlone = pointee.nextSlot.load(ordering: .relaxed) == 0 && pointee.runQueue.isEmpty
+        if isAlone { wakeNext(header) } else { queue(bits: UInt(bitPattern: header)) }
+    }
+
     @usableFromInline @inline(never)
     func displaceNext(by woken: UInt) {
         let displaced = pointee.nextSlot.exchange(woken, ordering: .acquiringAndReleasing)

@@ -8,6 +8,7 @@ struct ResourceOptions: Equatable {
     static let snapshotBytesRange = (1 << 20)...(1 << 40)
     static let snapshotEntriesRange = 1_000...1_000_000_000
     static let clientsRange = 1...1_000_000
+    static let threadsRange = 1...64
 
     /// The server's memory limit. Nil means its share of the available memory.
     var memoryBytes: Int?
@@ -16,6 +17,8 @@ struct ResourceOptions: Equatable {
     /// Take a snapshot when the log has grown by this many entries, or by `snapshotBytes`.
     var snapshotEntries = SnapshotPolicy().entries
     var clients = ClientLimits()
+    /// The number of threads that run the server's actors. Nil means its share of the processors.
+    var threads: Int?
 
     var arguments: [String] {
         let defaults = ResourceOptions()
@@ -24,6 +27,7 @@ struct ResourceOptions: Equatable {
         if snapshotBytes != defaults.snapshotBytes { arguments += ["--snapshot-bytes", "\(snapshotBytes)"] }
         if snapshotEntries != defaults.snapshotEntries { arguments += ["--snapshot-entries", "\(snapshotEntries)"] }
         if clients != defaults.clients { arguments += ["--max-clients", "\(clients.maximumClients)"] }
+        if let threads { arguments += ["--threads", "\(threads)"] }
         return arguments
     }
 
@@ -48,6 +52,11 @@ struct ResourceOptions: Equatable {
             placeholder: "N",
             help: "clients per server at a time; more are refused (default 10000)"
         ),
+        OptionSpec(
+            name: "--threads",
+            placeholder: "N",
+            help: "worker threads per server (default: the processors divided by the servers)"
+        ),
     ]
 
     static let notes = """
@@ -66,6 +75,7 @@ extension ResourceOptions {
             try arguments.integer("--snapshot-entries", in: Self.snapshotEntriesRange) ?? snapshotEntries
         clients.maximumClients =
             try arguments.integer("--max-clients", in: Self.clientsRange) ?? clients.maximumClients
+        threads = try arguments.integer("--threads", in: Self.threadsRange)
     }
 }
 

@@ -24,7 +24,7 @@ func runNode(_ options: NodeOptions) async throws {
     let watching = Task { for await _ in received { end.yield(nil) } }
     defer { withExtendedLifetime(signals) { watching.cancel() } }
 
-    let system = ActorSystem("node-\(options.id.rawValue)")
+    let system = ActorSystem("node-\(options.id.rawValue)", workers: options.threads)
     let service: KeyValueService
     do {
         service = try startNode(options, in: system) { end.yield($0) }
@@ -190,10 +190,14 @@ private func cluster(of options: NodeOptions, _ disk: PosixDisk) throws -> Clust
 }
 
 extension NodeOptions {
+    /// The servers that share this machine. A cluster that a server joins usually has at least three.
+    private var servers: Int { join == nil ? peers.count : 4 }
+
+    /// Threads beyond a server's share of the processors only add context switches.
+    var threads: Int { resources.threads ?? max(1, ActorSystem.processorCount / servers) }
+
     /// By default, the share of one server if all servers of the cluster run on this machine.
     var memoryLimit: MemoryLimit {
-        // A cluster that a server joins usually has at least three servers.
-        let servers = join == nil ? peers.count : 4
         let share = { AvailableMemory.current.share(ofServers: servers, isLimitShared: false) }
         return MemoryLimit(totalBytes: resources.memoryBytes ?? share())
     }

@@ -37,12 +37,12 @@ package struct PeerConnection: Behavior {
     private let owner: any PeerConnectionOwner
     private var io: ConnectionIO!
     private var state = State.ended
-    /// Whether to answer the peer's next bytes with a keepalive frame. Set again by each check.
-    private var owesKeepalive = true
+    /// From this time on, the peer's next bytes are answered with a keepalive frame. In nanoseconds.
+    private var keepaliveDueAt: UInt64 = 0
     /// Checks since the peer sent something.
     private var silentChecks = 0
-    /// Checks per `patience` interval. The peer uses the same number.
-    private static let checks = 4
+    /// Twice as many as the peer asks for, so that each of its keepalive frames is answered.
+    private static let keepalivesPerPatience = 8
     /// How long the peer tolerates silence from this side.
     private var patience: Duration
     /// The peer's introduction, once it has arrived.
@@ -75,7 +75,7 @@ package struct PeerConnection: Behavior {
         case .socketReady:
             let input = io.receive()
             read(context)
-            if owesKeepalive, case .open(_, let codec) = state, codec.hasChecksums { sendKeepalive(codec, context) }
+            if case .open(_, let codec) = state, codec.hasChecksums { sendKeepalive(codec, context) }
             switch input {
             case .open: break
             case .ended: end(.closed, context)
@@ -89,7 +89,10 @@ package struct PeerConnection: Behavior {
     }
 
     private mutating func sendKeepalive(_ codec: FrameCodec, _ context: borrowing Context<Message>) {
-        (owesKeepalive, silentChecks) = (false, 0)
+        silentChecks = 0
+        let now = context.now.nanoseconds
+        guard now >= keepaliveDueAt else { return }
+        keepaliveDueAt = now + (patience / Self.keepalivesPerPatience).nanoseconds
         _ = codec.append([], to: &io.outgoing)
         do { try io.flush() } catch { end(.socket(error), context) }
     }
@@ -98,9 +101,9 @@ package struct PeerConnection: Behavior {
     /// may never close this one. It gets more time than it gives this side, so that it notices first.
     private mutating func check(_ context: borrowing Context<Message>) {
         guard case .open = state else { return }
-        guard silentChecks < 3 * Self.checks else { return end(.silent, context) }
-        (owesKeepalive, silentChecks) = (true, silentChecks + 1)
-        context.after(patience / Self.checks, send: .check)
+        guard silentChecks < 3 else { return end(.silent, context) }
+        silentChecks += 1
+        context.after(patience, send: .check)
     }
 
     private mutating func read(_ context: borrowing Context<Message>) {

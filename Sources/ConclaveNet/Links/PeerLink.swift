@@ -169,7 +169,10 @@ package struct PeerLink: Behavior {
         openChecks += 1
         // If there is no room, the peer answers what is already on the way.
         _ = configuration.codec.speaking(version).append([], to: &io.outgoing)
-        nextCheck = context.after(configuration.patience / Self.checks, send: .check)
+        // All links check at the same moments, so that an idle server wakes less often.
+        let (now, period) = (context.now.nanoseconds, (configuration.patience / Self.checks).nanoseconds)
+        let next = ((now + period / 2) / period + 1) * period
+        nextCheck = context.after(.nanoseconds(next - now), send: .check)
     }
 
     private mutating func socketReady(_ context: borrowing Context<Message>) {

@@ -24,6 +24,14 @@ public final class Socket: Sendable {
         self.descriptor = descriptor
     }
 
+    #if os(Linux)
+        /// An eventfd, which can be watched like a socket. Nil if the process has no descriptor left.
+        package static func eventCounter() -> Socket? {
+            let descriptor = conclave_eventfd_create()
+            return descriptor < 0 ? nil : Socket(adopting: descriptor)
+        }
+    #endif
+
     deinit {
         _ = close(descriptor)
     }

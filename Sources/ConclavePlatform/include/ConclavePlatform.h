@@ -6,6 +6,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "ConclaveDirectWrites.h"
 #include "ConclaveFences.h"
 #include "ConclaveLinux.h"
 #include "ConclaveOutput.h"

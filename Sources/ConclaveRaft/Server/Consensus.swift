@@ -91,6 +91,7 @@ struct Consensus: Behavior {
     }
 
     mutating func started(_ context: borrowing Context<ConsensusMessage>) {
+        context.runAfterReadyActors()
         startedAt = context.now.nanoseconds
         membership.follow(core)
         publishStatus()

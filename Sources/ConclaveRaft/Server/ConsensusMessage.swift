@@ -52,7 +52,7 @@ package struct ConsensusOptions: Sendable {
     /// How much of the log to keep before a snapshot, in memory and on disk, for followers that are slightly behind.
     package var logTail = LogTail()
 
-    package init() {}
+    package init() { limits.groupsEntries = true }
 
     /// Allowed heartbeat intervals.
     package static let heartbeatRange: ClosedRange<Duration> = .milliseconds(5) ... .seconds(10)

@@ -27,9 +27,14 @@ enum LogWriterMessage: Sendable {
     case snapshotWanted(AdminCompletion)
     case snapshotDamaged(LogPosition)
     case lookForSpace
+    /// The sync in the background has ended.
+    case synced
 }
 
-/// Owns the write-ahead log. Runs on its own thread because a sync blocks.
+/// Owns the write-ahead log.
+///
+/// With a `BackgroundSync` it runs on the workers, and declares each step that blocks. Without one, it has a thread of
+/// its own. Either way, it handles no other message during a sync.
 ///
 /// Group commit without timers: all writes that arrive during a sync form the next batch. If a sync fails, this actor
 /// fails and the server stops. The content of the disk is then unknown, so nothing may be acknowledged (rule P32).
@@ -52,7 +57,8 @@ struct LogWriter: Behavior {
     /// How long to reserve space for a snapshot that ran out and has stalled. Each attempt briefly fills the disk.
     private static let snapshotPatience = Duration.seconds(2)
 
-    private let log: WriteAheadLog
+    let log: WriteAheadLog
+    private let background: BackgroundSync?
     private let outbox: Outbox
     private let snapshots: Snapshots
     private let status: StatusBoard
@@ -75,8 +81,16 @@ struct LogWriter: Behavior {
     private var snapshotLackedSpaceAt: UInt64?
     private var unfinishedSnapshotBytes = 0
 
-    init(_ log: WriteAheadLog, outbox: Outbox, snapshots: Snapshots, status: StatusBoard, gauge: DiskGauge) {
+    init(
+        _ log: WriteAheadLog,
+        background: BackgroundSync?,
+        outbox: Outbox,
+        snapshots: Snapshots,
+        status: StatusBoard,
+        gauge: DiskGauge
+    ) {
         self.log = log
+        self.background = background
         self.outbox = outbox
         self.snapshots = snapshots
         self.status = status
@@ -84,6 +98,10 @@ struct LogWriter: Behavior {
     }
 
     mutating func started(_ context: borrowing Context<LogWriterMessage>) throws {
+        // The leader's entries must leave for its peers before the write starts.
+        context.runAfterReadyActors()
+        let myself = context.myself
+        try background?.start { myself.send(.synced) }
         publish()
         try provideSpace(context)
     }
@@ -91,6 +109,17 @@ struct LogWriter: Behavior {
     mutating func receive(_ message: consuming LogWriterMessage, _ context: borrowing Context<LogWriterMessage>) throws
     {
         switch consume message {
+        case .synced: try finishSync(context)
+        // No limit: these messages would otherwise wait in the mailbox.
+        case let other where log.isSyncing: try context.stash(other, limit: .max)
+        case .write(let write) where write.snapshot == nil: try append(write)
+        case let other: try usingDisk { try handle(other, context) }
+        }
+    }
+
+    private mutating func handle(_ message: LogWriterMessage, _ context: borrowing Context<LogWriterMessage>) throws {
+        switch message {
+        case .synced: preconditionFailure("the end of a sync does not use the disk")
         case .write(let write): try append(write)
         case .adopt(let sealed, let metadata): try adopt(sealed, metadata)
         case .snapshotFailed(let lacksSpace):
@@ -114,13 +143,26 @@ struct LogWriter: Behavior {
     }
 
     mutating func batchEnded(_ context: borrowing Context<LogWriterMessage>) throws {
-        if !postponed.isEmpty { try appendPostponed() }
+        if log.isSyncing { return }
+        if !postponed.isEmpty { try usingDisk { try appendPostponed() } }
+        if postponed.isEmpty, ticket != nil, try log.startSync() { return }
         guard postponed.isEmpty, try sync() else {
             gauge.setSpace(.none)
-            try saveHardState()
+            try usingDisk { try saveHardState() }
             return lookForSpaceLater(context)
         }
-        guard writes > 0 else { return }
+        if writes > 0 { try acknowledge(context) }
+    }
+
+    private mutating func finishSync(_ context: borrowing Context<LogWriterMessage>) throws {
+        background?.rearm()
+        try log.finishSync()
+        try acknowledge(context)
+        context.unstash()
+    }
+
+    /// Reports all writes so far as durable.
+    private mutating func acknowledge(_ context: borrowing Context<LogWriterMessage>) throws {
         for message in messages { outbox.send(message) }
         consensus?.send(.persisted(ticket, writes: writes))
         ticket = nil
@@ -128,11 +170,15 @@ struct LogWriter: Behavior {
         writes = 0
         // No client waits for the following steps.
         publish()
-        if gauge.space == .none || (log.needsSpareSegment && !isLookingForSpace) { try provideSpace(context) }
+        if gauge.space == .none || (log.needsSpareSegment && !isLookingForSpace) {
+            try usingDisk { try provideSpace(context) }
+        }
         if isSnapshotDue { takeSnapshot(context) }
     }
 
-    mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<LogWriterMessage>) { log.close() }
+    mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<LogWriterMessage>) {
+        try? usingDisk { log.close() }
+    }
 
     var isCaughtUp: Bool { writes == 0 && postponed.isEmpty }
 
@@ -177,7 +223,7 @@ struct LogWriter: Behavior {
     /// Returns false if the appended entries do not fit on the disk.
     private func sync() throws -> Bool {
         guard ticket != nil else { return true }
-        return try unlessDiskIsFull { () throws(LogError) in try log.sync() }
+        return try usingDisk { try unlessDiskIsFull { () throws(LogError) in try log.sync() } }
     }
 
     /// Saves the term even if the entries do not fit, so that the server can follow its leader and serve reads.
@@ -306,6 +352,12 @@ struct LogWriter: Behavior {
         isLookingForSpace = true
         _ = context.after(Self.spaceInterval, send: .lookForSpace)
     }
+}
+
+/// Runs code that waits for the disk while another thread replaces this worker.
+private func usingDisk<Result>(_ body: () throws -> Result) throws -> Result {
+    // If no thread is left, a delay of other actors is better than a stopped server.
+    do { return try runBlocking(body) } catch is BlockingError { return try body() }
 }
 
 /// Encodes messages and passes them to the transport. Any thread may use it.

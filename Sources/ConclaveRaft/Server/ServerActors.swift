@@ -64,16 +64,20 @@ struct ServerActors<Machine: StateMachine>: Sendable {
         _ applier: ActorRef<ApplierMessage>
     ) throws -> ActorRef<LogWriterMessage> {
         let snapshots = LogWriter.Snapshots(
-            policy: options.snapshotPolicy,
-            tail: options.logTail,
+            policy: self.options.snapshotPolicy,
+            tail: self.options.logTail,
             keeper: keeper,
             applier: applier
         )
-        let make = { @Sendable [log, status, disk] in
-            LogWriter(log.take(), outbox: outbox, snapshots: snapshots, status: status, gauge: disk)
-        }
-        guard let probe else { return try node.spawn("log", options: Self.blocking, make) }
-        return try node.spawn("log", options: Self.blocking) { ProbedLogWriter(make(), outbox, probe) }
+        let log = log.take()
+        let background = BackgroundSync(of: log, in: node.system)
+        var options = Self.blocking
+        if background != nil { options.runsOn = .workers }
+        let writer = Handover(
+            LogWriter(log, background: background, outbox: outbox, snapshots: snapshots, status: status, gauge: disk)
+        )
+        guard let probe else { return try node.spawn("log", options: options) { writer.take() } }
+        return try node.spawn("log", options: options) { ProbedLogWriter(writer.take(), outbox, probe) }
     }
 
     private func startConsensus(

@@ -23,6 +23,8 @@ package protocol ServerProbe: Sendable {
     func sendsBeforePersist(_ message: RaftMessage) -> Bool
     /// Whether to report writes as durable before they are.
     var reportsWritesEarly: Bool { get }
+    /// Whether the log syncs in two steps, as with a `BackgroundSync`.
+    var syncsInBackground: Bool { get }
 }
 
 struct ProbedConsensus: Behavior {
@@ -91,11 +93,20 @@ struct ProbedLogWriter: Behavior {
         self.probe = probe
     }
 
-    mutating func started(_ context: borrowing Context<LogWriterMessage>) throws { try inner.started(context) }
+    mutating func started(_ context: borrowing Context<LogWriterMessage>) throws {
+        let myself = context.myself
+        if probe.syncsInBackground { inner.log.use(DeferredWriter(inner.log.disk) { myself.send(.synced) }) }
+        try inner.started(context)
+    }
 
     mutating func receive(_ message: consuming LogWriterMessage, _ context: borrowing Context<LogWriterMessage>) throws
     {
         guard !probe.isOver else { return }
+        if inner.log.isSyncing {
+            try inner.receive(message, context)
+            if inner.isCaughtUp { probe.didWrite() }
+            return
+        }
         guard case .write(var write) = message else { return try inner.receive(message, context) }
         probe.willWrite(write.hardState, snapshot: write.snapshot?.info.position, write.entries)
         for message in write.messages where probe.sendsBeforePersist(message) { outbox.send(message) }

@@ -330,6 +330,9 @@ private final class WatchedServer: ServerProbe {
     }
 
     func didWrite() { watch.didWrite(id) }
+
+    /// Every cluster has servers of both kinds.
+    var syncsInBackground: Bool { id.rawValue % 2 == 1 }
 }
 
 /// Notes a server's promises when they leave it.

@@ -273,7 +273,8 @@ extension ClientConnection {
 
     private mutating func propose(_ first: KeyValueWrite, _ io: ConnectionIO, _ myself: ActorRef<Message>) {
         let version = state.version
-        var batch = WriteBatch()
+        // Enough for a typical write, and for those that have arrived behind it.
+        var batch = WriteBatch(reservingBytes: 384 + parser.unusedCount)
         batch.append(first)
         var oldValues = first.returnsOldValue ? 1 : 0
         var isMixed = false

@@ -7,12 +7,13 @@ package struct WriteBatch: Sendable {
     package static let version: UInt8 = 1
 
     /// The encoded writes. Valid at any time.
-    package private(set) var bytes: [UInt8] = [Self.version]
+    package private(set) var bytes: [UInt8] = []
     package private(set) var count = 0
 
     /// - Parameter reservingBytes: memory to reserve. The size of the received commands is a good estimate.
     package init(reservingBytes: Int = 0) {
         bytes.reserveCapacity(reservingBytes)
+        bytes.append(Self.version)
     }
 
     package init(_ writes: [KeyValueWrite]) {

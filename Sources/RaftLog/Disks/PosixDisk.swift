@@ -12,7 +12,7 @@ package final class PosixDisk: Disk {
     static let lockName = "LOCK"
 
     package let location: String
-    private let directory: Int32
+    let directory: Int32
 
     /// Opens a directory. With `createIfMissing`, creates it and its parents durably if necessary.
     package init(directory path: String, createIfMissing: Bool) throws(DiskError) {
@@ -162,7 +162,7 @@ extension PosixDisk {
         return Int32(text)
     }
 
-    private func failure(_ operation: DiskError.Operation, _ name: String?, _ code: Int32) -> DiskError {
+    func failure(_ operation: DiskError.Operation, _ name: String?, _ code: Int32) -> DiskError {
         Self.failure(operation, name.map { "\(location)/\($0)" } ?? location, code)
     }
 

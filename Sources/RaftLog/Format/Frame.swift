@@ -38,7 +38,7 @@ struct Batch {
                 payloadEnd += count
             }
         }
-        for offset in payloadEnd..<frame.count { frame[offset] = 0 }
+        _ = frame[payloadEnd...].initializeMemory(as: UInt8.self, repeating: 0)
 
         let tableSize = tableEnd - FrameHeader.sizeBytes
         frame.store(FrameHeader.magic, at: 0)

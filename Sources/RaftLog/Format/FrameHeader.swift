@@ -15,7 +15,7 @@ import RaftCore
 ///
 /// Then comes the table. In a record or a repair it starts with 16 bytes: the snapshot's index and term, or the first
 /// repaired index and zero. Each entry has 16 bytes: term, payload length in the low 24 bits and kind in the high 8,
-/// payload checksum. Then come the payloads, and zeros up to a multiple of 8 bytes.
+/// payload checksum. Then come the payloads, and zeros up to a multiple of 8 bytes or to the end of a sector.
 ///
 /// The header's checksum covers the table's, which covers those of the payloads. It is seeded with the segment
 /// header's, so a frame from an earlier use of the file, or one that a client sent as a value, is not accepted.

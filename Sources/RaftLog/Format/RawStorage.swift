@@ -4,9 +4,11 @@
 /// Its users (`WriteAheadLog`, `SegmentReader`, the snapshot files) keep the object as long as they use a view of it.
 final class RawStorage {
     private(set) var bytes: UnsafeMutableRawBufferPointer
+    private let alignment: Int
 
-    init(capacity: Int) {
-        bytes = .allocate(byteCount: capacity, alignment: 16)
+    init(capacity: Int, alignment: Int = 16) {
+        self.alignment = alignment
+        bytes = .allocate(byteCount: capacity, alignment: alignment)
     }
 
     convenience init(zeros count: Int) {
@@ -20,14 +22,14 @@ final class RawStorage {
     func require(_ count: Int) {
         guard count > bytes.count else { return }
         bytes.deallocate()
-        bytes = .allocate(byteCount: max(count, bytes.count * 2), alignment: 16)
+        bytes = .allocate(byteCount: max(count, bytes.count * 2), alignment: alignment)
     }
 
     /// Frees memory after an unusually large use. Shrinking discards the content.
     func shrink(to count: Int) {
         guard bytes.count > count else { return }
         bytes.deallocate()
-        bytes = .allocate(byteCount: count, alignment: 16)
+        bytes = .allocate(byteCount: count, alignment: alignment)
     }
 }
 

@@ -23,7 +23,22 @@ struct SegmentFiles {
     private(set) var last: LogPosition
     /// The last complete snapshot, for the headers of new segments.
     var snapshot = LogPosition.start
-    private let buffer = RawStorage(capacity: 64 << 10)
+    private let buffer = RawStorage(capacity: 64 << 10, alignment: blockBytes)
+    /// If set, batches with payload are padded to the end of a sector.
+    var background: (any BackgroundWriter)?
+    /// The batch that `background` is writing from `buffer`.
+    private(set) var inFlight: EncodedBatch?
+
+    /// The unit in which file systems allocate space.
+    private static let blockBytes = 4096
+    /// Longer batches are written through the page cache. A thread switch is cheap compared with them.
+    private static let backgroundBytes = 512 << 10
+
+    struct EncodedBatch {
+        let batch: Batch
+        let lengthBytes: Int
+        let checksum: UInt32
+    }
 
     init(
         disk: any Disk,
@@ -74,8 +89,73 @@ extension SegmentFiles {
         if active.end + length > (payloadBytes > 0 ? active.payloadEnd : active.sizeBytes) {
             try startNextSegment(atLeast: length)
         }
-        buffer.require(length)
-        let frame = UnsafeMutableRawBufferPointer(rebasing: buffer.bytes[..<length])
+        let padded = payloadBytes > 0 ? paddedLength(length) ?? length : length
+        let encoded = encode(purpose, after: base, hardState, snapshot, entries, lengthBytes: padded)
+        do {
+            if length <= options.smallBatchBytes { try writeZerosAhead(of: active.end + padded) }
+            try disk.write(active.file, at: active.end, UnsafeRawBufferPointer(buffer.bytes).part(0, padded))
+            try disk.sync(active.file)
+        } catch {
+            // Copy-on-write file systems can run out of space even in allocated blocks. A retry overwrites this.
+            throw error.cause == .noSpace && error.operation == .write ? .diskFull(error) : .failed(error)
+        }
+        noteDurable(encoded)
+    }
+
+    /// Starts to append one batch in the background. Returns false, and changes nothing, if the batch needs a step that
+    /// blocks, such as a new segment.
+    mutating func startWrite(
+        after base: LogPosition,
+        _ hardState: HardState,
+        entries: ArraySlice<Entry>,
+        payloadBytes: Int
+    ) -> Bool {
+        let length = FrameHeader.lengthBytes(.append, entryCount: entries.count, payloadBytes: payloadBytes)
+        guard let background, let padded = paddedLength(length), !needsZeros(length),
+            active.end % alignment(length, background) == 0
+        else { return false }
+        let encoded = encode(.append, after: base, hardState, .start, entries, lengthBytes: padded)
+        guard background.start(active.file, at: active.end, UnsafeRawBufferPointer(buffer.bytes).part(0, padded)) else {
+            return false
+        }
+        inFlight = encoded
+        return true
+    }
+
+    /// Returns when the batch of `startWrite` is durable.
+    mutating func finishWrite() throws(LogError) {
+        guard let background, let encoded = inFlight.take() else { preconditionFailure("no batch is in flight") }
+        do { try background.finish() } catch { throw .failed(error) }
+        noteDurable(encoded)
+    }
+
+    /// The length of the next frame with padding. Nil if it is not to be padded, or if it would not fit.
+    private func paddedLength(_ length: Int) -> Int? {
+        guard let background, length <= Self.backgroundBytes else { return nil }
+        let end = (active.end + length).roundedUp(to: alignment(length, background))
+        return end <= active.payloadEnd ? end - active.end : nil
+    }
+
+    /// The kernel blocks the caller of a direct write that covers only part of a block that was never written.
+    private func alignment(_ length: Int, _ background: any BackgroundWriter) -> Int {
+        length <= options.smallBatchBytes || active.end + length <= active.zeroedEnd
+            ? background.sectorBytes : Self.blockBytes
+    }
+
+    private func needsZeros(_ length: Int) -> Bool {
+        options.zeroAheadBytes > 0 && length <= options.smallBatchBytes && active.end + length > active.zeroedEnd
+    }
+
+    /// Puts the next frame into `buffer`.
+    private func encode(
+        _ purpose: FrameHeader.Purpose,
+        after base: LogPosition,
+        _ hardState: HardState,
+        _ snapshot: LogPosition,
+        _ entries: ArraySlice<Entry>,
+        lengthBytes: Int
+    ) -> EncodedBatch {
+        buffer.require(lengthBytes)
         let batch = Batch(
             sequence: nextSequence,
             previousChecksum: previousChecksum,
@@ -86,24 +166,24 @@ extension SegmentFiles {
             snapshot: snapshot,
             entries: entries
         )
+        let frame = UnsafeMutableRawBufferPointer(rebasing: buffer.bytes[..<lengthBytes])
         let checksum = batch.encode(into: frame, seed: active.seed)
-        do {
-            if length <= options.smallBatchBytes { try writeZerosAhead(of: active.end + length) }
-            try disk.write(active.file, at: active.end, UnsafeRawBufferPointer(frame))
-            try disk.sync(active.file)
-        } catch {
-            // Copy-on-write file systems can run out of space even in allocated blocks. A retry overwrites this.
-            throw error.cause == .noSpace && error.operation == .write ? .diskFull(error) : .failed(error)
-        }
-        active.end += length
+        return EncodedBatch(batch: batch, lengthBytes: lengthBytes, checksum: checksum)
+    }
+
+    private mutating func noteDurable(_ encoded: EncodedBatch) {
+        let batch = encoded.batch
+        active.end += encoded.lengthBytes
         active.zeroedEnd = max(active.zeroedEnd, active.end)
-        totalBytes += length
+        totalBytes += encoded.lengthBytes
         nextSequence += 1
-        previousChecksum = checksum
-        previousBase = base.index
-        self.hardState = hardState
-        last = base
-        if purpose == .append, let entry = entries.last { last = LogPosition(index: entry.index, term: entry.term) }
+        previousChecksum = encoded.checksum
+        previousBase = batch.base.index
+        hardState = batch.hardState
+        last = batch.base
+        if batch.purpose == .append, let entry = batch.entries.last {
+            last = LogPosition(index: entry.index, term: entry.term)
+        }
         active.highestIndex = max(active.highestIndex, last.index)
         buffer.shrink(to: 1 << 20)
     }
@@ -116,7 +196,8 @@ extension SegmentFiles {
     /// other syncs. Recycled segments need no zeros.
     private mutating func writeZerosAhead(of end: Int) throws(DiskError) {
         guard end > active.zeroedEnd, options.zeroAheadBytes > 0 else { return }
-        let zeroedEnd = min(end + options.zeroAheadBytes, active.sizeBytes)
+        let unit = background == nil ? 1 : Self.blockBytes
+        let zeroedEnd = min((end + options.zeroAheadBytes).roundedUp(to: unit), active.sizeBytes)
         let zeros = RawStorage(zeros: max(zeroedEnd - end, 1))
         try disk.write(active.file, at: end, UnsafeRawBufferPointer(zeros.bytes).part(0, zeroedEnd - end))
         active.zeroedEnd = zeroedEnd
@@ -152,10 +233,16 @@ extension SegmentFiles {
             if let spare { spares.add(spare) }
             throw .diskFull(error)
         }
-        disk.close(active.file)
+        closeActive()
         sealed.append(active.sealed)
         sealedBytes += active.end
         active = next
+    }
+
+    /// Waits for a batch in flight.
+    func closeActive() {
+        background?.closeFile()
+        disk.close(active.file)
     }
 }
 
@@ -232,4 +319,8 @@ extension SegmentFiles {
         spares.add(name)
         isLowOnSpace = false
     }
+}
+
+extension Int {
+    fileprivate func roundedUp(to unit: Int) -> Int { (self + unit - 1) / unit * unit }
 }

@@ -50,6 +50,28 @@ import Testing
         #expect(core.commitIndex == LogIndex(3))
     }
 
+    @Test("a leader collects entries until its last batch is durable or committed", arguments: [false, true])
+    func groupedEntries(isOwnDiskFirst: Bool) throws {
+        var limits = RaftLimits()
+        limits.groupsEntries = true
+        var core = RaftCore.lone(limits: limits)
+        core.win()
+        for peer in [n2, n3] { core.hear(accepted(1), from: peer) }
+        core.sync()
+        _ = core.propose([1])
+        let ticket = try #require(core.takeOutput().ticket)
+        for command: UInt8 in 2...4 {
+            _ = core.propose([command])
+            let output = core.takeOutput()
+            #expect(output.entriesToAppend.isEmpty && output.messages.isEmpty && !core.hasOutput)
+        }
+        if isOwnDiskFirst { core.persisted(ticket) } else { for peer in [n2, n3] { core.hear(accepted(2), from: peer) } }
+        #expect(core.hasOutput)
+        let output = core.takeOutput()
+        #expect(output.entriesToAppend.map(\.payload) == [[2], [3], [4]])
+        #expect(output.messages.map(\.to) == [n2, n3])
+    }
+
     @Test("P6: the commit index never passes the last entry of an AppendEntries")
     func commitIsProven() {
         var core = RaftCore.lone(term: 1, log: [1, 1, 1, 1])

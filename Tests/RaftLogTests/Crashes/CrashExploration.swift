@@ -14,6 +14,8 @@ struct CrashExploration {
     var secondScriptOneIn: UInt64 = 16
     /// The number of operations from one power failure to the next.
     var operationsPerCut = 1
+    /// Whether frames are padded, and synced in two steps where possible.
+    var syncsInBackground = false
     private(set) var census = CrashCensus()
 
     init(
@@ -53,6 +55,7 @@ struct CrashExploration {
         do throws(LogError) {
             var log = try RaftLogTests.open(disk, options: options).log
             for step in script {
+                if syncsInBackground { log.use(DeferredWriter(disk)) }
                 switch step {
                 case .append(let hardState, let added):
                     if let first = added.first, first.index <= promise.acknowledged.lastIndex {
@@ -63,7 +66,7 @@ struct CrashExploration {
                 case .sync:
                     promise.attempted = buffered
                     if log.hasPending { promise.beforeLastBatch = promise.acknowledged }
-                    try log.sync()
+                    if try log.startSync() { try log.finishSync() } else { try log.sync() }
                     promise.acknowledged = buffered
                     promise.isReplacing = false
                 case .reopen:

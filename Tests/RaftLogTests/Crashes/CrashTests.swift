@@ -70,6 +70,18 @@ struct CrashTests {
         print("\(history.testDescription): \(census)")
     }
 
+    @Test("a power failure loses nothing acknowledged from padded frames", arguments: [ScriptFocus.recycling, .restarting])
+    func paddedFrames(focus: ScriptFocus) {
+        var generator = TestRandom.seeded()
+        var options = small(segmentSizeBytes: 12 << 10)
+        options.smallBatchBytes = 2 << 10
+        let script = makeScript(seed: generator.next(), focus: focus)
+        var exploration = CrashExploration(script: script, focus: focus, options: options)
+        exploration.syncsInBackground = true
+        exploration.operationsPerCut = testSize(quick: 7, full: 1)
+        #expect(exploration.run(generator: &generator) == [])
+    }
+
     @Test("the explorations include every kind of crash")
     func everyKind() {
         var census = CrashCensus()

@@ -1,0 +1,52 @@
+#if defined(__linux__)
+
+#define _GNU_SOURCE
+
+#include "ConclaveDirectWrites.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/aio_abi.h>
+#include <linux/magic.h>
+#include <sys/syscall.h>
+#include <sys/vfs.h>
+#include <unistd.h>
+
+int conclave_open_direct(int directory, const char *name) {
+    struct statfs system;
+    if (fstatfs(directory, &system) != 0) return -1;
+    if (system.f_type != EXT4_SUPER_MAGIC && system.f_type != XFS_SUPER_MAGIC) return -1;
+    return openat(directory, name, O_RDWR | O_DIRECT | O_DSYNC | O_CLOEXEC);
+}
+
+unsigned long conclave_aio_create(void) {
+    aio_context_t context = 0;
+    return syscall(SYS_io_setup, 1, &context) == 0 ? context : 0;
+}
+
+void conclave_aio_destroy(unsigned long context) { syscall(SYS_io_destroy, context); }
+
+int conclave_aio_write(unsigned long context, int file, const void *bytes, size_t count, int64_t offset, int eventfd) {
+    struct iocb request = {
+        .aio_lio_opcode = IOCB_CMD_PWRITE,
+        .aio_fildes = (uint32_t)file,
+        .aio_buf = (uintptr_t)bytes,
+        .aio_nbytes = count,
+        .aio_offset = offset,
+        .aio_flags = IOCB_FLAG_RESFD,
+        .aio_resfd = (uint32_t)eventfd,
+    };
+    struct iocb *requests = &request;
+    return syscall(SYS_io_submit, context, 1L, &requests) == 1 ? 0 : -1;
+}
+
+int64_t conclave_aio_wait(unsigned long context) {
+    struct io_event event;
+    while (1) {
+        long count = syscall(SYS_io_getevents, context, 1L, 1L, &event, NULL);
+        if (count == 1) return event.res;
+        if (count < 0 && errno != EINTR) return -errno;
+    }
+}
+
+#endif

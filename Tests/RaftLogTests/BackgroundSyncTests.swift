@@ -1,0 +1,86 @@
+import ConclavePlatform
+import Foundation
+import RaftCore
+import RaftLog
+import TestSupport
+import Testing
+
+@Suite("Syncing in the background") struct BackgroundSyncTests {
+    private final class CountingDisk: ForwardingDisk, @unchecked Sendable {
+        var syncs = 0
+
+        override func sync(_ file: DiskFile) throws(DiskError) {
+            syncs += 1
+            try base.sync(file)
+        }
+    }
+
+    @Test("each batch takes one sync, and padded frames may follow unpadded ones")
+    func oneSync() throws {
+        let disk = CountingDisk(MemoryDisk())
+        let (log, _) = try open(disk, options: small(segmentSizeBytes: 64 << 10, zeroAheadBytes: 0))
+        disk.syncs = 0
+        for index in 1...10 {
+            if index == 2 { log.use(DeferredWriter(disk)) }
+            try log.append(entries: [entry(index)])
+            // The second frame starts in the middle of a sector.
+            #expect(try log.startSync() == (index > 2))
+            if log.isSyncing { try log.finishSync() } else { try log.sync() }
+            #expect(disk.syncs == index && !log.hasPending)
+        }
+        log.close()
+        #expect(try recover(disk).entries == entries(1...10))
+    }
+
+    @Test("P32: a failed sync in the background makes the log unusable")
+    func failure() throws {
+        let disk = MemoryDisk()
+        let (log, _) = try open(disk, options: small(zeroAheadBytes: 0))
+        log.use(DeferredWriter(disk))
+        try log.append(entries: [entry(1)])
+        try #require(try log.startSync())
+        disk.setFaults { operation, _, _ in operation == .sync ? .system(code: 5, message: "I/O error") : nil }
+        #expect(throws: LogError.self) { try log.finishSync() }
+        disk.setFaults(nil)
+        #expect(throws: LogError.self) { try log.startSync() }
+        #expect(throws: LogError.self) { try log.sync() }
+    }
+
+    #if os(Linux)
+        private static func withRealLog<Result>(
+            _ body: (PosixDisk, WriteAheadLog, DirectWriter?) throws -> Result
+        ) throws -> Result {
+            let path = FileManager.default.temporaryDirectory.path + "/conclave-\(UUID().uuidString)"
+            let signal = conclave_eventfd_create()
+            defer {
+                close(signal)
+                try? FileManager.default.removeItem(atPath: path)
+            }
+            let disk = try PosixDisk(directory: path, createIfMissing: true)
+            let (log, _) = try open(disk, options: small(segmentSizeBytes: 256 << 10, zeroAheadBytes: 32 << 10))
+            return try body(disk, log, DirectWriter(for: log, signal: signal))
+        }
+
+        @Test(
+            "direct and ordinary writes of all sizes are recovered from a real disk",
+            .enabled("this file system has no direct writes") { try withRealLog { _, _, writer in writer != nil } }
+        )
+        func realDisk() throws {
+            var random = TestRandom.seeded()
+            try Self.withRealLog { disk, log, writer in
+                log.use(try #require(writer))
+                let all = (1...100).map { entry($0, payloadBytes: .random(in: 1...16_000, using: &random)) }
+                var started = 0
+                for entry in all {
+                    if log.isSyncing { try log.finishSync() }
+                    try log.append(entries: [entry])
+                    if try log.startSync() { started += 1 } else { try log.sync() }
+                }
+                #expect(started > 20 && log.segmentCount > 1)
+                // Closing waits for the last write.
+                log.close()
+                #expect(try recover(disk).entries == all)
+            }
+        }
+    #endif
+}
