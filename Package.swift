@@ -79,7 +79,7 @@ let package = Package(
 
         .executableTarget(
             name: "ConcurrencyTour",
-            dependencies: ["Conclave", "ConclaveNet", "ConclaveRaft", "RaftCore"],
+            dependencies: ["Conclave", "ConclaveNet", "ConclaveRaft", "RaftCore", "SeededRandom"],
             path: "Demos/ConcurrencyTour"
         ),
 

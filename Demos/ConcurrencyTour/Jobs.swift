@@ -1,5 +1,7 @@
 // The three jobs that every approach does, with results that show each lost or doubled update.
 
+import SeededRandom
+
 /// How much work the tour does.
 struct Size: Sendable {
     /// The length of the vector in `Sum`.
@@ -79,11 +81,9 @@ struct Transfers: Sendable {
     /// The transfer with this number. `from` and `to` differ. Balances may become negative, so the order does not
     /// matter.
     func transfer(_ number: Int) -> (from: Int, to: Int, amount: Int) {
-        // SplitMix64 (Steele, Lea and Flood, 2014): any thread can compute any transfer.
-        var bits = UInt64(number) &* 0x9E37_79B9_7F4A_7C15
-        bits = (bits ^ bits >> 30) &* 0xBF58_476D_1CE4_E5B9
-        bits = (bits ^ bits >> 27) &* 0x94D0_49BB_1331_11EB
-        bits ^= bits >> 31
+        // Any thread can compute any transfer.
+        var generator = SplitMix64(seed: UInt64(number))
+        let bits = generator.next()
         let from = Int(bits % UInt64(Self.accounts))
         let to = (from + 1 + Int(bits >> 20 % UInt64(Self.accounts - 1))) % Self.accounts
         return (from, to, 1 + Int(bits >> 40 & 63))

@@ -164,6 +164,7 @@ public final class ActorSystem: @unchecked Sendable {
     public func stop<Message>(_ actor: ActorRef<Message>) {
         let isOurs = actor.cell.system === self && actor.cell.parent.map { $0.parent == nil } == true
         precondition(isOurs, "\(actor) was not spawned by this system. Stop it from its parent with context.stop.")
+        if ThreadState.current.isDiscarding { return }
         actor.cell.orderEnd(isFinal: true)
     }
 

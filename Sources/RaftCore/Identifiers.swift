@@ -1,4 +1,4 @@
-/// Identifies a server in a cluster; do not give a removed server's id to a different server.
+/// Identifies a server in a cluster.
 public struct NodeID: RawRepresentable, Hashable, Comparable, Sendable, CustomStringConvertible {
     /// The number on disk and in messages.
     public let rawValue: UInt64

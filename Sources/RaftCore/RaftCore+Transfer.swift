@@ -69,7 +69,7 @@ extension RaftCore {
     /// Ticks that the disk has spent on its oldest pending write, if any.
     package var oldestWriteAge: UInt64? { openWrite.map { now - $0.since } }
 
-    var isDiskStalled: Bool { (oldestWriteAge ?? 0) >= UInt64(timing.electionTicks.upperBound) }
+    package var isDiskStalled: Bool { (oldestWriteAge ?? 0) >= UInt64(timing.electionTicks.upperBound) }
 
     /// Reports each stalled write once.
     mutating func reportStalledDisk() {

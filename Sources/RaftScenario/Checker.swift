@@ -160,7 +160,7 @@ package struct Checker: Sendable {
     func checkState(of server: Server) throws(Violation) {
         let place = Int(server.machine.index.rawValue)
         if place < truth.count && truth[place] != server.machine {
-            throw Violation("\(server.id): another state than others at \(server.machine.index)")
+            throw Violation("\(server.id): a different state than others at \(server.machine.index)")
         }
     }
 

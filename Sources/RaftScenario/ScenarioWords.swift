@@ -31,7 +31,7 @@ struct ScenarioWords {
 
     mutating func takeNumber() throws(ScenarioError) -> Int {
         let word = try take()
-        guard let number = Int(word), number >= 0 else { throw failure("\(word) is no number") }
+        guard let number = Int(word), number >= 0 else { throw failure("\(word) is not a number") }
         return number
     }
 
@@ -62,7 +62,7 @@ struct ScenarioWords {
         var options: [String: Int] = [:]
         while let word = words.first, let equals = word.firstIndex(of: "=") {
             words.removeFirst()
-            guard let number = Int(word[word.index(after: equals)...]) else { throw failure("\(word) is no number") }
+            guard let number = Int(word[word.index(after: equals)...]) else { throw failure("\(word) is not a number") }
             options[String(word[..<equals])] = number
         }
         return options
@@ -79,7 +79,7 @@ struct ScenarioWords {
             } else if let kind = MessageFilter.Kind(rawValue: word) {
                 filter.kinds.insert(kind)
             } else {
-                throw failure("\(word) is no kind of message")
+                throw failure("\(word) is not a kind of message")
             }
         }
         return filter
@@ -87,7 +87,7 @@ struct ScenarioWords {
 
     private func side(_ word: Substring) throws(ScenarioError) -> NodeID? {
         if word == "*" { return nil }
-        guard let number = UInt64(word) else { throw failure("\(word) is no server") }
+        guard let number = UInt64(word) else { throw failure("\(word) is not a server") }
         return NodeID(number)
     }
 }

@@ -184,7 +184,7 @@ final class AdminCluster: Sendable {
     static func run(_ arguments: [String]) -> Outcome {
         do {
             guard case .admin(let options) = try CommandLineRequest(arguments: arguments) else {
-                preconditionFailure("\(arguments) is no verb of operators")
+                preconditionFailure("\(arguments) is not an administrative command")
             }
             var output = ""
             do throws(CommandFailure) {

@@ -26,6 +26,23 @@ import Testing
         return directory.clusterID
     }
 
+    @Test("recovery keeps the operator's own copies, and refuses a symbolic link")
+    func neighbours() async throws {
+        let files = FileManager.default
+        let path = files.temporaryDirectory.path + "/conclave-\(UUID().uuidString)"
+        defer { try? files.removeItem(atPath: path) }
+        _ = try makeCluster(path)
+        try files.createDirectory(atPath: "\(path)/node-3.new", withIntermediateDirectories: false)
+        try files.createSymbolicLink(atPath: "\(path)/link", withDestinationPath: "node-3")
+        func recover(_ name: String) async throws {
+            let options = RecoverOptions(dataDirectory: "\(path)/\(name)", isConfirmed: true)
+            _ = try await recoverCluster(options, ask: { _ in false }, write: { _ in })
+        }
+        await #expect(throws: CommandFailure.self) { try await recover("link") }
+        try await recover("node-3")
+        #expect(files.fileExists(atPath: "\(path)/node-3.new"))
+    }
+
     @Test("the same command completes a recovery that was interrupted", arguments: 1...6)
     func interrupted(step: Int) async throws {
         let path = FileManager.default.temporaryDirectory.path + "/conclave-\(UUID().uuidString)"

@@ -81,6 +81,11 @@ struct HostileFrameTests {
         try await cluster.deceive(leader, .request(1, .command(payload)), as: other)
         let registration = ProposalHeader(id: id, purpose: .registerSession).payload([])
         try await cluster.deceive(leader, .request(2, .command(registration)), as: other)
+        // As from the leader of the next term.
+        var append = AppendEntries.emptyHeartbeat
+        append.entries = [Entry(term: proposal.term.next, index: LogIndex(1), kind: .command, payload: payload)]
+        let message = RaftMessage(from: other, to: leader, term: proposal.term.next, kind: .appendEntries(append))
+        try await cluster.deceive(leader, .raft(message), as: other)
         #expect(await cluster.count(7, on: leader) == 1)
         #expect(cluster.board.facts.failures.isEmpty)
         await cluster.shutdown()

@@ -105,7 +105,7 @@ struct WireCodecTests {
         do { return try frame.withUnsafeBytes { try WireCodec.decode($0) } } catch let error as WireError {
             throw error
         } catch {
-            preconditionFailure("\(error) is no wire error")
+            preconditionFailure("\(error) is not a wire error")
         }
     }
 

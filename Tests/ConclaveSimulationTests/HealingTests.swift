@@ -6,7 +6,7 @@ import Testing
 @Suite struct HealingTests {
     @Test("a run passes if no server is up when the faults are repaired")
     func allServersDown() throws {
-        // All servers are down, and the first sync of each fails after its restart.
+        // All servers are down, with disk failures pending that must not outlast the repair.
         let text = """
               1000 ms  power-cut 1
               1000 ms  power-cut 2
@@ -25,8 +25,9 @@ import Testing
                 try simulation.advance(by: step.time - simulation.time)
                 world.inject(step.fault)
             }
-            world.heal()
             #expect(world.ids.allSatisfy { world.server($0) == nil }, "seed \(seed)")
+            world.heal()
+            #expect(world.ids.allSatisfy { world.server($0) != nil }, "seed \(seed)")
             #expect(try RaftSimulation.run(seed: seed, options).answered > 0)
         }
     }

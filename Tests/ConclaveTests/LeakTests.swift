@@ -13,7 +13,9 @@ import Testing
                 try await Self.live(round, &random)
                 // Tasks hold their actor until they get a thread and end.
                 let end = ContinuousClock.now + .seconds(20)
-                while ActorSystem.liveSystemCount > 0, ContinuousClock.now < end { await Task.yield() }
+                while ActorSystem.liveSystemCount + ActorSystem.nodesInUse + ThreadBudget.inUse > 0,
+                    ContinuousClock.now < end
+                { await Task.yield() }
                 #expect(ActorSystem.liveSystemCount == 0)
                 #expect(ActorSystem.nodesInUse == 0)
                 #expect(ThreadBudget.inUse == 0)

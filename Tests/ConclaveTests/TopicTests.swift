@@ -36,7 +36,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("a subscriber that ends is removed, and later events are no dead letters")
+    @Test("a subscriber that ends is removed, and later events are not dead letters")
     func ended() async throws {
         let system = ActorSystem("topics")
         let topic = Topic<Int>()

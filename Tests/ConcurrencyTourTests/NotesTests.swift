@@ -7,7 +7,7 @@ import Testing
 
 @Suite("The notes and the page", .timeLimit(.minutes(1)))
 struct NotesTests {
-    @Test("each approach and each question belongs to a heading of the notes")
+    @Test("each approach and each question belongs to a heading of the tour")
     func headings() {
         #expect(Notes.entries.count == Approach.all.count + Question.all.count, "a heading is not in the notes")
         #expect(Set(Notes.entries.map(\.name)).count == Notes.entries.count, "two entries have the same name")

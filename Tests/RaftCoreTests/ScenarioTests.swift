@@ -65,7 +65,8 @@ import Testing
         }
     }
 
-    @Test("P1: the scenario of figure 8 detects commits by counting old entries")
+    /// Raft, figure 8.
+    @Test("P1: a scripted scenario detects commits by counting old entries")
     func figure8Catches() throws {
         let file = try #require(Self.files.first { $0.url.lastPathComponent == "P01-figure-8.txt" })
         let scenario = Scenario(parsing: try String(contentsOf: file.url, encoding: .utf8))

@@ -281,7 +281,7 @@ func main() {
 	must(len(os.Args) == 3, "usage: peerbench BENCH DIVISOR")
 	bench := os.Args[1]
 	divisor, err := strconv.Atoi(os.Args[2])
-	must(err == nil && divisor > 0, "the divisor is no number above 0")
+	must(err == nil && divisor > 0, "the divisor is not a number above 0")
 	key, value := "ops_per_s", 0.0
 	million := 1_000_000 / divisor
 	switch bench {

@@ -10,6 +10,7 @@ struct WaitingRequest {
     }
 
     func send(_ node: NodePointer) {
+        if ThreadState.current.isDiscarding { return cell.send(node) }
         waiter.message = node
         // The result reaches the asker through its reply token.
         _ = cell.addOrWait(waiter, lane)

@@ -218,6 +218,7 @@ extension ActorCell {
             thread.pointee.current = memory
             thread.pointee.jobStart = 0
             thread.enter(memory)
+            expectEndOfHook()
             thread.enterCode()
             job.runSynchronously(on: executor.asUnownedTaskExecutor())
             thread.leaveCode()

@@ -40,7 +40,10 @@ extension ActorCell {
         owningSystem._withUnsafeGuaranteedRef { system in
             let now = system.timers.now
             let wait = end.addingWithoutOverflow(Self.graceNanoseconds) - min(end, now)
-            if let earlier = endDeadline.load(ordering: .relaxed).wait(at: now), earlier <= wait { return }
+            if let earlier = endDeadline.load(ordering: .relaxed).wait(at: now), earlier <= wait {
+                // The check for the earlier deadline may have come while no code was running.
+                return system.scheduler.expectEnd(by: now + earlier)
+            }
             // Sequentially consistent: see `DispatchScheduler.expectEnd`.
             endDeadline.store(CodeDeadline(in: wait, at: now), ordering: .sequentiallyConsistent)
             system.scheduler.expectEnd(by: now.addingWithoutOverflow(wait))
@@ -60,6 +63,19 @@ extension ActorCell {
         owningSystem._withUnsafeGuaranteedRef { system in
             let now = system.timers.now
             if let wait = deadline.wait(at: now) { system.scheduler.expectEnd(by: now + wait) }
+        }
+    }
+
+    /// Drops the last incarnation's deadline. Orders that are still unread apply to the next incarnation.
+    func renewCodeLimit() {
+        // Sequentially consistent, so that the lane is read after the store.
+        endDeadline.store(.none, ordering: .sequentiallyConsistent)
+        for mail in header.peekSystemMail() + (relations?.unreadMail ?? []) {
+            switch mail {
+            case .kill: limitCode(to: system.timers.now)
+            case .end(let order): if let end = order.kills ? system.timers.now : order.deadline { limitCode(to: end) }
+            default: break
+            }
         }
     }
 

@@ -440,6 +440,8 @@ final class ActorCell: @unchecked Sendable {
         case .childStopped(let child): supervise(child) { $0.childStopped(child.number, now: $1, children: $2) }
         case .childStarted(let child): supervise(child) { $0.childStarted(child.number, now: $1, children: $2) }
         case .childGone(let child, let byItself):
+            // A group restart may have replaced the child before this report arrived.
+            if let successor = relations?.children?.member(child.number), successor !== child { return }
             supervise(nil) { $0.childGone(child.asEnded(byItself), byItself: byItself, now: $1, children: $2) }
         case .restart(let notBefore, let isAnswered): restart(notBefore: notBefore, isAnswered: isAnswered)
         case .backoffOver(let entry): if relations?.restartTimer === entry { restartIncarnation() }
@@ -603,7 +605,7 @@ final class ActorCell: @unchecked Sendable {
         guard life.phase == .suspended else { return }
         if onRestart == .discardMailbox { discardMessages() }
         life.restartIncarnation()
-        endDeadline.store(.none, ordering: .relaxed)
+        renewCodeLimit()
         if let relations {
             relations.restartTimer = nil
             relations.children?.reopen(relations.intensity)

@@ -130,6 +130,20 @@ extension UnsafeMutablePointer where Pointee == CellHeader {
     /// Relaxed: a hint. The sender of mail that this misses also enqueues a node, so the actor runs again.
     var hasSystemMail: Bool { CellHeader.firstMessage(pointee.systemLane.load(ordering: .relaxed)) != 0 }
 
+    /// The mail in the system lane, newest first, without removing it. The caller has the scheduling right.
+    func peekSystemMail() -> [SystemMail] {
+        var mail: [SystemMail] = []
+        // Sequentially consistent: see `renewCodeLimit`.
+        var address = CellHeader.firstMessage(pointee.systemLane.load(ordering: .sequentiallyConsistent))
+        while let opaque = UnsafeRawPointer(bitPattern: address) {
+            // SAFETY: the lane retains its messages, and only the holder of the scheduling right removes them.
+            let message = Unmanaged<SystemMessage>.fromOpaque(opaque).takeUnretainedValue()
+            mail.append(message.mail)
+            address = message.next
+        }
+        return mail
+    }
+
     /// Everything in the system lane, oldest first.
     func takeSystemMail() -> [SystemMail] {
         // Relaxed: only a hint, because the exchange below decides. The mark changes only under the scheduling right.

@@ -27,6 +27,7 @@ public final class Channel<Element: Sendable>: @unchecked Sendable {
 
     /// Closes the channel, failing waiting senders with `ChannelError.closed` but keeping buffered values.
     public func close() {
+        if ThreadState.current.isDiscarding { return }
         lock.lock()
         let waiting = state.close()
         lock.unlock()
@@ -61,6 +62,7 @@ extension Channel {
     public func trySend(_ value: Element) -> Bool { (try? sendAtOnce(value)) ?? false }
 
     private func sendAtOnce(_ value: Element) throws(ChannelError) -> Bool {
+        if ThreadState.current.isDiscarding { throw .closed }
         lock.lock()
         let action = offer(value)
         lock.unlock()

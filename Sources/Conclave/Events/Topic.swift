@@ -30,7 +30,7 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
 
     /// Delivers `event` to all current subscribers.
     public func publish(_ event: Event) {
-        guard hasSubscribers else { return }
+        guard hasSubscribers, !ThreadState.current.isDiscarding else { return }
         lock.lock()
         let all = entries.all
         lock.unlock()

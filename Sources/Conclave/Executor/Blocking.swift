@@ -10,7 +10,7 @@ extension BlockingError: CustomStringConvertible {
     /// A human-readable description.
     public var description: String {
         switch self {
-        case .tooManyThreads(let limit): "\(limit) threads of this process are kept by code that blocks"
+        case .tooManyThreads(let limit): "\(limit) threads of this process are already running blocking code"
         }
     }
 }

@@ -54,7 +54,7 @@ extension ActorSystem {
                 next += 1
                 continue
             }
-            let room = limit - cells.count
+            let room = max(limit, cells.count) - cells.count
             let found = table.oldest(room + 1)
             cells += found.prefix(room)
             parents += Array(repeating: next, count: min(found.count, room))

@@ -34,6 +34,7 @@ public final class Registry: @unchecked Sendable {
 
     /// Removes a name from the actor that has it, if any.
     public func unregister(_ name: String) {
+        if ThreadState.current.isDiscarding { return }
         lock.lock()
         let entry = entries.removeValue(forKey: name)
         lock.unlock()
@@ -75,9 +76,9 @@ public final class Registry: @unchecked Sendable {
         if cell.isKnownToHaveEnded { throw .ended }
         let watch = ListingWatch(cell) { [weak self, unowned cell] in self?.remove(name, cell) }
         lock.lock()
-        if let owner = entries[name]?.cell {
+        if let holder = entries[name]?.cell {
             lock.unlock()
-            if owner === cell { return }
+            if holder === cell { return }
             throw .nameTaken(name)
         }
         entries[name] = Entry(cell: cell, watch: watch, isVisible: isVisible)

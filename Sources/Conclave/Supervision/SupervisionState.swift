@@ -158,7 +158,8 @@ struct SupervisionState {
             if !child.hasEnded { group.gone.insert(child.number) }
             return child.number == awaited ? advance(now, children) : nil
         case .starting(let awaited):
-            group.gone.insert(child.number)
+            // The report of a normal exit may arrive after the restart has begun.
+            if !child.hasEnded { group.gone.insert(child.number) }
             if child.number == awaited {
                 return shutsDown(after: child, byItself, children) ? .shutDown : advance(now, children)
             }

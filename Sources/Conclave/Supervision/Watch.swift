@@ -36,11 +36,11 @@ class Watch: @unchecked Sendable {
 /// An actor's monitor of another. The DOWN arrives after all messages that the other sent.
 final class ActorWatch<Message>: Watch, @unchecked Sendable {
     // SAFETY: `makeMessage` is only called by the watching actor, and changes only in `deinit`.
-    private let owner: ActorCell
+    private let watchingCell: ActorCell
     fileprivate private(set) var makeMessage: ((ExitReason) -> Message)?
 
     init(watcher: ActorCell, target: ActorCell, makeMessage: @escaping (ExitReason) -> Message) {
-        owner = watcher
+        watchingCell = watcher
         self.makeMessage = makeMessage
         super.init(target: target)
     }
@@ -48,16 +48,16 @@ final class ActorWatch<Message>: Watch, @unchecked Sendable {
     /// The message may own another monitor.
     deinit { ThreadState.current.release(makeMessage as Any) { makeMessage = nil } }
 
-    override var watcher: ActorCell? { owner }
+    override var watcher: ActorCell? { watchingCell }
 
     override func deliverDown(_ reason: ExitReason) {
         guard isActive else { return }
-        owner.deliver(DownSignal(watch: self, reason: reason))
+        watchingCell.deliver(DownSignal(watch: self, reason: reason))
     }
 
     fileprivate func isReceived() -> Bool {
         guard isActive else { return false }
-        owner.relations?.endMonitor(self)
+        watchingCell.relations?.endMonitor(self)
         return true
     }
 }

@@ -85,7 +85,8 @@ extension AdminAction {
             }
             self = .change(words)
         case .transfer: self = .transfer(to: words.isEmpty ? nil : try id(0))
-        case .cluster, .node, .client, .sim, .recover: preconditionFailure("'\(verb.rawValue)' is no verb of operators")
+        case .cluster, .node, .client, .sim, .recover:
+            preconditionFailure("'\(verb.rawValue)' is not an administrative command")
         }
     }
 }

@@ -130,7 +130,7 @@ enum HelpText {
 
     private static let connectionNotes = """
         A server accepts at most 10,000 clients at a time, fewer if the hard limit of open files (ulimit -Hn) is too
-        low. More clients get "-ERR max number of clients reached". A client that stops responding without closing its
+        low. Extra clients get "-ERR max number of clients reached". A client that stops responding without closing its
         connection, as after a power failure, is disconnected after two minutes, or about 15 minutes if a reply is being
         sent to it.
 
@@ -165,7 +165,7 @@ enum HelpText {
         With --planted, known bugs of real implementations are planted in the servers, one at a time. The table shows
         how many seeds it took to catch each bug, which checker caught it, and how many lines its scenario has. The exit
         code is 2 if a bug is not caught within its bound, or if its scenario fails to reproduce it or has more than 60
-        lines. Each scenario is written to a file, also if you stop the run with Ctrl-C.
+        lines. Each scenario is written to a file, even if you stop the run with Ctrl-C.
 
         Exit codes: 0 all seeds passed, 2 a guarantee was violated, 3 no progress after the faults were repaired, 70 the
         simulation itself failed, 65 a file is not a scenario or plan, 74 a file cannot be read or written.
@@ -212,7 +212,7 @@ enum HelpText {
 
     private static let changeNotes = """
         Either all of the changes are made or none. During the change, a decision needs a majority of the old voters and
-        a majority of the new ones. This example replaces 1 and 2 by servers 4 and 5, which were added with --learner:
+        a majority of the new ones. This example replaces 1 and 2 with servers 4 and 5, which were added with --learner:
 
           conclave change promote 4 promote 5 remove 1 remove 2
 

@@ -220,7 +220,9 @@ struct ClusterShell {
         close(child.output)
         close(child.lifeline)
         let exit = ChildExit(waitStatus: status)
-        guard let file = upgraded.removeValue(forKey: id), exit.isPermanent, ProgramFile.running != nil else {
+        // The dynamic loader exits with 127 if a library is missing.
+        let cannotRun = exit.isPermanent || exit == .code(127)
+        guard let file = upgraded.removeValue(forKey: id), cannotRun, ProgramFile.running != nil else {
             return .exited(id, exit)
         }
         rejecting = file

@@ -16,7 +16,7 @@ struct ProgramFile {
     }()
 
     let path: String
-    /// The device and inode of the file when the launcher started.
+    /// The identity of the file when the launcher started.
     private let original: [UInt64]?
 
     /// Call this when the process starts, before the file can be replaced.
@@ -32,7 +32,7 @@ struct ProgramFile {
     /// Whether the path now refers to a file other than the running one.
     var isReplaced: Bool { current != original }
 
-    /// The device and inode of the file that is there now. Nil if the file is missing.
+    /// The identity of the file that is there now. Nil if the file is missing.
     var current: [UInt64]? { Self.identity(of: path) }
 
     private static func candidates(_ name: String) -> [String] {
@@ -44,7 +44,14 @@ struct ProgramFile {
     private static func identity(of path: String) -> [UInt64]? {
         var status = stat()
         guard stat(path, &status) == 0 else { return nil }
-        return [UInt64(truncatingIfNeeded: status.st_dev), UInt64(truncatingIfNeeded: status.st_ino)]
+        // `cp` over an existing file keeps the inode.
+        #if canImport(Glibc)
+            let modified = status.st_mtim
+        #else
+            let modified = status.st_mtimespec
+        #endif
+        let fields: [any BinaryInteger] = [status.st_dev, status.st_ino, modified.tv_sec, modified.tv_nsec]
+        return fields.map { UInt64(truncatingIfNeeded: $0) }
     }
 
     /// The path of the running program, without symbolic links.

@@ -46,6 +46,7 @@ func recoverCluster(
         write("An earlier recovery was interrupted, and is complete now.\n" + advice)
         return .success
     }
+    try data.checkReplaceable()
     let survivor = try Survivor(path)
     guard options.isConfirmed || ask(survivor.question) else {
         throw CommandFailure(code: .usage, message: "nothing was changed; answer 'yes' or pass --yes")

@@ -13,8 +13,8 @@ import RaftLog
 
 /// Replaces a server's old data with the recovered data.
 ///
-/// 1. The new data is written to `<path>.new`, with a note in it that says what is left to do.
-/// 2. `<path>.new` becomes `<path>.ready`: the new data is complete.
+/// 1. The new data is written to `<path>.recovery-new`, with a note in it that says what is left to do.
+/// 2. `<path>.recovery-new` becomes `<path>.recovery-ready`: the new data is complete.
 /// 3. The old data moves to `<path>.old`.
 /// 4. The new data moves to `<path>`.
 /// 5. `cluster.json` gets the id of the new cluster.
@@ -36,8 +36,8 @@ struct RecoveredData {
     /// Called before each of the steps 2 to 6. Tests interrupt there.
     let onStep: () throws -> Void
 
-    var newPath: String { path + ".new" }
-    private var readyPath: String { path + ".ready" }
+    var newPath: String { path + ".recovery-new" }
+    private var readyPath: String { path + ".recovery-ready" }
 
     /// A name for the old data that is not in use.
     var oldPath: String {
@@ -94,6 +94,24 @@ struct RecoveredData {
         else { return nil }
         try complete(ClusterID(hex: note.oldCluster).flatMap { try LaunchedCluster(of: path, $0) }, note)
         return note.advice
+    }
+
+    /// Fails if the data cannot be replaced by renaming `path`.
+    func checkReplaceable() throws(CommandFailure) {
+        var (own, parent) = (stat(), stat())
+        guard lstat(path, &own) == 0, stat(parentDirectory(of: path), &parent) == 0 else { return }
+        if own.st_mode & S_IFMT == S_IFLNK {
+            throw CommandFailure(
+                code: .usage,
+                message: "\(path) is a symbolic link. Pass the directory that it points to"
+            )
+        }
+        if own.st_dev != parent.st_dev {
+            throw CommandFailure(
+                code: .usage,
+                message: "\(path) is a mount point and cannot be renamed. Move the data to a directory and pass that"
+            )
+        }
     }
 
     private var noteFile: String { "\(path)/\(Note.fileName)" }

@@ -58,11 +58,11 @@ package struct LinkRefusal: Error, Hashable, Sendable, CustomStringConvertible {
     /// The first bytes are not a greeting.
     package static let badMagic = LinkRefusal(
         1,
-        "no handshake of a Conclave server: does another program use this port?"
+        "not a Conclave handshake: does another program use this port?"
     )
     package static let version = LinkRefusal(
         2,
-        "no common version of the protocol between servers: upgrade the older server, one release after the other"
+        "the servers have no protocol version in common: upgrade the older server, one release at a time"
     )
     /// The other side refuses for a reason that this build does not know.
     package static let other = LinkRefusal(

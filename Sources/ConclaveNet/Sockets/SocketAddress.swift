@@ -208,13 +208,13 @@ public enum SocketAddressError: Error, Equatable, CustomStringConvertible {
     public var description: String {
         switch self {
         case .malformed(let text):
-            "'\(Self.quote(text))' is no address: write host:port, for example 127.0.0.1:7001 or [::1]:7001"
+            "'\(Self.quote(text))' is not an address: write host:port, for example 127.0.0.1:7001 or [::1]:7001"
         case .badPort(let text):
             "'\(Self.quote(text))' has no valid port: write host:port with a port from 0 to 65535"
         case .notNumeric(let text):
-            "'\(Self.quote(text))' is no numeric IPv4 or IPv6 address: names are not looked up"
+            "'\(Self.quote(text))' is not a numeric IPv4 or IPv6 address: names are not looked up"
         case .notLoopback(let text):
-            "'\(Self.quote(text))' is refused: everything binds to loopback because there are no secrets yet; "
+            "'\(Self.quote(text))' is refused: everything binds to loopback because there is no authentication yet; "
                 + "use 127.0.0.1, ::1 or localhost"
         }
     }

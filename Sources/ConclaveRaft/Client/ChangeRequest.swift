@@ -99,7 +99,7 @@ struct ChangeRequest {
         case .anotherLeads: .end(.refused(.anotherLeads))
         case .addressTaken: .end(.refused(.portTaken))
         case .noSuccessor: .end(.refused(.noSuccessor))
-        case .snapshotFailed: preconditionFailure("\(command) is no snapshot")
+        case .snapshotFailed: preconditionFailure("\(command) is not a snapshot")
         }
     }
 }

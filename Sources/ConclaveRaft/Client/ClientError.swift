@@ -109,7 +109,7 @@ extension ChangeRefused: CustomStringConvertible {
         case .notVoter: "refused: the target has no vote"
         case .unreachable: "refused: the leader has not heard from the target recently"
         case .notTakenOver: "refused: the target did not take over in time; the leader continues"
-        case .anotherLeads: "refused: another node than the requested one took over"
+        case .anotherLeads: "refused: a node other than the requested one took over"
         case .noSuccessor: "refused: no other voter can lead"
         case .busy: "refused: another change was in progress until the timeout"
         }

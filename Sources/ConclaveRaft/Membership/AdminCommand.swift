@@ -67,7 +67,7 @@ extension AdminRefusal: CustomStringConvertible {
         case .alreadyLeader: "the target is already the leader"
         case .unreachable: "the leader has not heard from the target recently"
         case .transferFailed: "the target did not take over in time; the leader continues"
-        case .anotherLeads: "another server than the requested one took over"
+        case .anotherLeads: "a server other than the requested one took over"
         case .addressTaken: "another member has this address"
         case .noSuccessor: "no other voter can take over"
         case .snapshotFailed: "the snapshot could not be written"

@@ -152,7 +152,7 @@ struct Administration<Client> {
             case .promote(let id): if configuration.isVoter(id) { return .alreadyVoter }
             case .demote(let id): if configuration.learners.contains(id) { return .alreadyLearner }
             case .remove: break
-            case .addLearner, .describe: preconditionFailure("\(step) is no step of an operator")
+            case .addLearner, .describe: preconditionFailure("\(step) cannot be requested by an operator")
             }
         }
         return nil

@@ -62,10 +62,10 @@ extension LinkRefusal {
     /// This side connected to one server, and another one answered.
     package static let wrongNode = LinkRefusal(
         4,
-        "another server than expected answers at this address: check the addresses of the servers"
+        "an unexpected server answers at this address: check the addresses of the servers"
     )
     /// The server is not in the configuration.
-    package static let unknownNode = LinkRefusal(5, "the server is no member of this cluster")
+    package static let unknownNode = LinkRefusal(5, "the server is not a member of this cluster")
     /// The server has a new incarnation: its data was lost or replaced.
     package static let incarnation = LinkRefusal(
         6,

@@ -35,6 +35,9 @@ struct ConsensusSink: TransportSink {
                 throw Misdirected(message: .raft(message))
             }
             try check(message.term)
+            if case .appendEntries(let append) = message.kind {
+                for entry in append.entries where entry.kind == .command { _ = try checkCommand(in: entry.payload) }
+            }
             consensus.send(.peer(message))
         case .proposal(let proposal):
             try check(proposal.term)

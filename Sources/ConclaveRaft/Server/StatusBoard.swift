@@ -29,6 +29,8 @@ public struct RaftStatus: Hashable, Sendable {
     public package(set) var isQuarantined = false
     /// Whether the server has no data and is waiting for a leader or for all founders to report the same (rule P28).
     public package(set) var awaitsFounding = false
+    /// Whether a write to the storage has been waiting for longer than two election timeouts.
+    public package(set) var isDiskStalled = false
     package var logSizeBytes = 0
     package var snapshotIndex = LogIndex.zero
 
@@ -45,6 +47,7 @@ public struct RaftStatus: Hashable, Sendable {
         commitIndex = core.commitIndex
         configuration = core.configuration
         isQuarantined = core.isQuarantined
+        isDiskStalled = core.isDiskStalled
         awaitsFounding = core.awaitsFounding
         self.standing = standing
     }

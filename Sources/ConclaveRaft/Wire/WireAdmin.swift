@@ -28,7 +28,7 @@ extension WireWriter {
         case .promote(let id): put(2, id)
         case .demote(let id): put(3, id)
         case .remove(let id): put(4, id)
-        case .addLearner, .describe: preconditionFailure("\(step) is no step of an operator")
+        case .addLearner, .describe: preconditionFailure("\(step) cannot be requested by an operator")
         }
     }
 

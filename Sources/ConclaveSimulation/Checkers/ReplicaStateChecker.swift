@@ -22,7 +22,7 @@ package struct ReplicaStateChecker {
         if first.hash == hash { return nil }
         let other = first.server == server ? "it had before its restart" : "server \(first.server) had"
         return
-            "replicated state: after \(count) commands server \(server) has another state than \(other): does `apply`, "
+            "replicated state: after \(count) commands server \(server) has a different state than \(other): does `apply`, "
             + "`batchEnded` or a snapshot depend on random numbers, a clock, the order of a dictionary or a set, or the size of a batch?"
     }
 }

@@ -61,6 +61,8 @@ package struct ClusterFacts: Sendable {
         case .voter, .learner: if status.leader == nil { errors.append("no leader is known") }
         }
         errors += shortages
+        // A full disk also makes writes wait.
+        if status.isDiskStalled, shortages.isEmpty { errors.append("the disk does not respond") }
         if status.isQuarantined {
             errors.append(
                 status.leader == nil

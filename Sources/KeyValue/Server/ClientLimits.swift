@@ -10,7 +10,7 @@ package struct ClientLimits: Hashable, Sendable {
     package var inputBytes: Int?
 
     /// Clients with at most this much buffered input are not counted.
-    static let smallInputBytes = 1 << 20
+    static let smallInputBytes = 16 << 10
     /// Bytes that are read ahead while earlier commands are executed.
     static let readAheadBytes = 1 << 20
     /// Bytes that are read ahead while the client does not read its replies. Many clients send a whole pipeline before

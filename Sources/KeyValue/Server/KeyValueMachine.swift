@@ -52,7 +52,11 @@ package struct KeyValueMachine: StateMachine {
 
     package static func encode(_ response: [RESPReply]) -> [UInt8] {
         var writer = RESPWriter(version: .three)
-        for reply in response { writer.write(reply) }
+        for reply in response {
+            // An MGET that repeats a large value would take gigabytes, and would fit in no message.
+            let isTooLarge = reply.memoryBytes > 4 * KeyValueStore.valueSizeBytesLimit
+            writer.write(isTooLarge ? RaftError.notDone(.answerTooLarge).reply : reply)
+        }
         return writer.take()
     }
 

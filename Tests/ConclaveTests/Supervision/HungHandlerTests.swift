@@ -120,6 +120,55 @@ import Testing
         try await expectNothingLeft(of: system)
     }
 
+    @Test("an abandoned handler cannot change channels, topics, names or other actors")
+    func lateCalls() async throws {
+        let system = ActorSystem("late", workers: 2)
+        let (hang, done, published) = (Hang(), Journal<Int>(), Journal<Int>())
+        let (channel, topic) = (Channel<Int>(capacity: 1), Topic<Int>())
+        topic.observe { published.note($0) }
+        let other = try system.spawn("other") { Puppet() }
+        try system.registry.register("other", other)
+        let actor = try system.spawn("culprit") { Puppet() }
+        hang.getReady()
+        actor.act { context in
+            hang.hangIfReady()
+            _ = channel.trySend(1)
+            channel.close()
+            topic.publish(1)
+            context.system.registry.unregister("other")
+            context.system.stop(other)
+            done.note(1)
+        }
+        _ = await hang.begun.first(1)
+        actor.kill()
+        _ = try await actor.terminated()
+        hang.end()
+        _ = await done.first(1)
+        try await other.settle()
+        #expect(channel.count == 0 && !channel.isClosed && published.entries.isEmpty)
+        #expect(system.registry.names == ["other"])
+        await system.shutdown()
+    }
+
+    @Test("a kill that is queued behind a restart ends a start that hangs")
+    func killBehindRestart() async throws {
+        let system = ActorSystem("queued", workers: 1, failureOutput: .none)
+        let (hang, overdue) = (Hang(), overdueHandlers(of: system))
+        // The warning is published after the parent has ordered the restart, before the only worker can run it.
+        let children = Journal<ActorRef<Puppet.Message>>()
+        system.onEvent { if case .restartsNearlyUsedUp = $0 { children.entries[0].kill() } }
+        try system.spawn("parent") {
+            Supervisor(intensity: RestartIntensity(1, per: .seconds(60))) { context in
+                children.note(try Self.spawnCulprit(.restart, hang, context))
+            }
+        }
+        hang.getReady()
+        children.entries[0].act { _ in throw Planned() }
+        #expect(await overdue.first(1).first?.actor == "/parent/culprit")
+        hang.end()
+        await system.shutdown()
+    }
+
     @Test("a handler that calls its context in a loop is abandoned as well")
     func busyHandler() async throws {
         let system = ActorSystem("busy", workers: 2, restartIntensity: RestartIntensity(100, per: .seconds(60)))

@@ -49,7 +49,7 @@ import Testing
     }
 
     @Test(
-        "a child that stops itself in started is not restarted, and that is no failure",
+        "a child that stops itself in started is not restarted, and that is not a failure",
         arguments: ConformanceTests.restarts,
         ConformanceTests.strategies
     )

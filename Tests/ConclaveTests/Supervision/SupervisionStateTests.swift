@@ -61,6 +61,16 @@ import Testing
 
     // MARK: Strategies
 
+    @Test("a group restart includes a child whose normal exit is reported late")
+    func lateExit() {
+        var state = SupervisionState(SupervisionRules(strategy: .oneForAll, intensity: .default, autoShutdown: .never))
+        let ended = SupervisionState.Child(number: 2, restart: .transient, hasEnded: true)
+        let all = [SupervisionState.Child(number: 1, restart: .permanent), ended]
+        #expect(state.childEnded(1, now: 0) { all } == .start(1, notBefore: 0))
+        #expect(state.childGone(ended, byItself: true, now: 0) { all } == nil)
+        #expect(state.childStarted(1, now: 0) { all } == .start(2, notBefore: 0))
+    }
+
     @Test("oneForOne restarts only the child that ended")
     func oneForOne() {
         var parent = Parent(.oneForOne, [.permanent, .permanent, .permanent])

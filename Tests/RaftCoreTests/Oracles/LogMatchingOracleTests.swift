@@ -114,7 +114,7 @@ import Testing
         return true
     }
 
-    @Test("P6, P7: a follower behaves like the one in the paper")
+    @Test("P6, P7: a follower behaves like a simple reference model")
     func agrees() async {
         let wrong = await wrongSeeds { Self.history(&$0) }
         #expect(wrong.isEmpty)

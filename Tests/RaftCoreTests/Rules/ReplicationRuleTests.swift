@@ -65,7 +65,11 @@ import Testing
             let output = core.takeOutput()
             #expect(output.entriesToAppend.isEmpty && output.messages.isEmpty && !core.hasOutput)
         }
-        if isOwnDiskFirst { core.persisted(ticket) } else { for peer in [n2, n3] { core.hear(accepted(2), from: peer) } }
+        if isOwnDiskFirst {
+            core.persisted(ticket)
+        } else {
+            for peer in [n2, n3] { core.hear(accepted(2), from: peer) }
+        }
         #expect(core.hasOutput)
         let output = core.takeOutput()
         #expect(output.entriesToAppend.map(\.payload) == [[2], [3], [4]])

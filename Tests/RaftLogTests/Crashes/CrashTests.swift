@@ -70,7 +70,10 @@ struct CrashTests {
         print("\(history.testDescription): \(census)")
     }
 
-    @Test("a power failure loses nothing acknowledged from padded frames", arguments: [ScriptFocus.recycling, .restarting])
+    @Test(
+        "a power failure loses nothing acknowledged from padded frames",
+        arguments: [ScriptFocus.recycling, .restarting]
+    )
     func paddedFrames(focus: ScriptFocus) {
         var generator = TestRandom.seeded()
         var options = small(segmentSizeBytes: 12 << 10)
