@@ -239,7 +239,9 @@ extension RaftCore {
             leading.peers[place].disconnected(now: now)
         case .follower where leader == peer:
             following.leader?.isConnected = false
-            timeoutAt = min(timeoutAt, now + random.ticks(in: timing.disconnectGraceTicks))
+            // All followers notice this at once. Taking turns is faster than random delays, and avoids split votes.
+            let (grace, turn) = (timing.disconnectGraceTicks, configuration.voters.count { $0 < id && $0 != peer })
+            timeoutAt = min(timeoutAt, now + UInt64(grace.lowerBound + turn % grace.count))
             failReads()
         case .follower, .preCandidate, .candidate:
             break
