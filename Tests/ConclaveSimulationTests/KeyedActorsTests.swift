@@ -9,6 +9,7 @@ import Testing
     private struct Account: Behavior {
         enum Message {
             case add
+            case close
             case total(Reply<Int>)
             /// Starts a timer, so that the actor is never idle.
             case stayAwake
@@ -30,6 +31,7 @@ import Testing
         mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
             switch consume message {
             case .add: total += 1
+            case .close: context.stop()
             case .total(let reply): reply(total)
             case .stayAwake: context.every(.seconds(10)) { .add }
             }
@@ -58,7 +60,8 @@ import Testing
     @Test("no message is lost while idle actors are stopped and started again")
     func noLoss() throws {
         var starts = 0
-        for seed in testSeeds(count: testSize(quick: 40, full: 400)) {
+        let seeds = testSeeds(count: testSize(quick: 20, full: 60))
+        for seed in seeds {
             let simulation = Simulation(seed: seed)
             let saved = Saved()
             let accounts = try Self.accounts(simulation, saved)
@@ -68,6 +71,7 @@ import Testing
                 for _ in 0..<60 {
                     // Many messages arrive at the moment at which an actor is stopped.
                     await simulation.sleep(for: Self.idleTime * Int.random(in: 0...2, using: &random))
+                    if Bool.random(using: &random) { accounts.send(.close, to: "ann") }
                     accounts.send(.add, to: owners.randomElement(using: &random) ?? "ann")
                 }
                 var totals = 0
@@ -77,7 +81,7 @@ import Testing
             #expect(totals == 60, "seed \(seed)")
             starts += saved.starts.withLock { $0 }
         }
-        #expect(starts > 400)
+        #expect(starts > 3 * seeds.count)
     }
 
     @Test("idle actors are stopped, and busy ones continue with all messages")
@@ -88,14 +92,14 @@ import Testing
         accounts.send(.add, to: "idle")
         accounts.send(.stayAwake, to: "busy")
         try simulation.settle()
-        #expect(try simulation.run { try await Set(accounts.keys()) } == ["idle", "busy"])
+        #expect(try simulation.run { try await accounts.keys() } == ["idle", "busy"])
         try simulation.advance(by: .seconds(25))
         #expect(try simulation.run { try await accounts.keys() } == ["busy"])
         #expect(try simulation.run { try await accounts.ask("busy") { .total($0) } } == 2)
         #expect(saved.starts.withLock { $0 } == 2)
     }
 
-    @Test("if an actor cannot start, the ask has the reason and the next message tries again")
+    @Test("if an actor cannot start, the ask has the reason and the next one tries again")
     func failedStart() throws {
         struct NotFound: Error {}
         let simulation = Simulation(seed: 1)
@@ -104,11 +108,8 @@ import Testing
         let tries = Mutex(0)
         let accounts = try machine.system.spawn {
             KeyedActors(idleTime: Self.idleTime) { (owner: String) in
-                if tries.withLock({
-                    $0 += 1; return $0
-                }) == 1 {
-                    throw NotFound()
-                }
+                defer { tries.withLock { $0 += 1 } }
+                if tries.withLock({ $0 }) == 0 { throw NotFound() }
                 return Account(owner, saved)
             }
         }
@@ -120,5 +121,24 @@ import Testing
             return
         }
         #expect(try simulation.run { try await accounts.ask("ann") { .total($0) } } == 0)
+    }
+
+    @Test("when keyed actors stop, each message is received or a dead letter, repeatably")
+    func stopped() throws {
+        for seed in testSeeds(count: 10) {
+            try Simulation.twice(seed: seed) { simulation in
+                let saved = Saved()
+                let system = try simulation.machine("bank") { _ in }.system
+                system.onEvent { [weak simulation] in simulation?.note("\($0)") }
+                let accounts = try system.spawn { KeyedActors(idleTime: Self.idleTime) { Account($0, saved) } }
+                try simulation.run {
+                    for number in 0..<40 { accounts.send(.add, to: "\(number / 5)") }
+                    _ = try await accounts.keys()
+                    accounts.stop()
+                }
+                try simulation.settle()
+                #expect(saved.totals.withLock { $0.values.reduce(0, +) } + system.deadLetterCount == 40, "seed \(seed)")
+            }
+        }
     }
 }

@@ -1,3 +1,5 @@
+internal import Synchronization
+
 /// An ask with any type of reply, for the asker to withdraw.
 protocol WithdrawableAsk {
     func withdraw()
@@ -18,6 +20,7 @@ final class PipedAsk<Value, Message>: AskPromise, WithdrawableAsk, @unchecked Se
         self.asker = asker
         self.makeMessage = makeMessage
         incarnation = asker.incarnation
+        asker.lane?.pendingAsks.add(1, ordering: .relaxed)
         super.init(asking: asked)
     }
 
@@ -41,7 +44,9 @@ final class PipedAsk<Value, Message>: AskPromise, WithdrawableAsk, @unchecked Se
 
     func withdraw() {
         isWithdrawn = true
-        if settle() != nil { clear() }
+        guard settle() != nil else { return }
+        asker.lane?.pendingAsks.subtract(1, ordering: .relaxed)
+        clear()
     }
 
     private func clear() {
@@ -51,7 +56,8 @@ final class PipedAsk<Value, Message>: AskPromise, WithdrawableAsk, @unchecked Se
 
     /// Nil if the ask was withdrawn or an earlier incarnation made it.
     fileprivate func message(_ result: Result<Value, any Error>) -> Message? {
-        isWithdrawn || incarnation != asker.incarnation ? nil : makeMessage?(result)
+        asker.lane?.pendingAsks.subtract(1, ordering: .relaxed)
+        return isWithdrawn || incarnation != asker.incarnation ? nil : makeMessage?(result)
     }
 }
 

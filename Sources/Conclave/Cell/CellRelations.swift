@@ -71,7 +71,7 @@ final class CellRelations {
         return dropped
     }
 
-    /// Whether the incarnation expects something else than messages of others.
+    /// Whether the incarnation has timers, background work or stashed messages.
     var isBusy: Bool { !timers.isEmpty || !work.isEmpty || stash != nil }
 
     /// Ends the timers, background work and monitors of the incarnation.

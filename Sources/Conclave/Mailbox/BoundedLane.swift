@@ -8,9 +8,12 @@ internal import Synchronization
 /// after adding, so each sender's order is kept.
 @usableFromInline
 final class BoundedLane: @unchecked Sendable {
-    // SAFETY: `queue` is only accessed under `lock`. `capacity` and `overflow` are constant.
+    // SAFETY: `queue` and `wasMessageTaken` are only accessed under `lock`. The rest is constant or atomic.
     private let lock = SpinLock()
     private var queue: BoundedQueue
+    private var wasMessageTaken = false
+    /// The actor's own asks whose results it has not received. Relaxed: only the actor's code changes and reads it.
+    let pendingAsks = Atomic<Int>(0)
     let overflow: Mailbox.Overflow
     let capacity: Int
 
@@ -106,6 +109,7 @@ final class BoundedLane: @unchecked Sendable {
             return (nil, true)
         }
         let (node, served) = queue.take()
+        if header != nil, node?.pointee.kind == .message { wasMessageTaken = true }
         let more = queue.count > 0
         lock.unlock()
         served?.resume()
@@ -137,6 +141,12 @@ final class BoundedLane: @unchecked Sendable {
     }
 
     // MARK: For observers
+
+    /// Whether a handler has received a message from here.
+    var hasDelivered: Bool { lock.withLock { wasMessageTaken } }
+
+    /// Whether nothing waits here and the actor expects no reply.
+    var isQuiet: Bool { counts.waiting == 0 && pendingAsks.load(ordering: .relaxed) == 0 }
 
     /// Messages and signals that wait, and the number of messages so far that found the mailbox full.
     var counts: (waiting: Int, overflows: Int) {

@@ -76,6 +76,11 @@ extension ActorCell {
 
     @usableFromInline @inline(never)
     func sendBounded(_ message: NodePointer) {
+        if let reason = sendUnlessEnded(message) { refuse(message, .ended(reason)) }
+    }
+
+    /// Adds a message to a bounded mailbox. Returns the reason if the actor has ended. The caller keeps the node then.
+    func sendUnlessEnded(_ message: NodePointer) -> ExitReason? {
         switch bounded.add(message, for: header) {
         case .accepted: break
         case .displaced(let oldest): refuse(oldest, sender: nil, .mailboxFull(.dropOldest))
@@ -83,8 +88,9 @@ extension ActorCell {
         case .overflowed:
             header.post(.mailboxOverflowed)
             refuse(message, .mailboxFull(.fail))
-        case .ended(let reason): refuse(message, .ended(reason))
+        case .ended(let reason): return reason
         }
+        return nil
     }
 
     /// Returns false if there is no room. The caller keeps the message then.

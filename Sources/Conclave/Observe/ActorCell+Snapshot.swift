@@ -55,7 +55,7 @@ extension ActorCell {
             state: state,
             current: current,
             mailboxDepth: depth,
-            mailboxCapacity: lane?.capacity,
+            mailboxCapacity: lane?.capacity == .max ? nil : lane?.capacity,
             overflowCount: lane?.counts.overflows ?? 0,
             details: details
         )

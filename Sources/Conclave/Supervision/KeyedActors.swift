@@ -9,37 +9,35 @@
 /// let users = try await rooms.ask("swift") { .count($0) }
 /// ```
 ///
-/// All messages must come this way. Those that are sent to an actor's own reference are lost if it is being stopped.
+/// If an actor ends for any reason, a new one receives the messages in its mailbox, in order. They become dead
+/// letters if it ended before its first message, because the next one would probably do the same. Stashed messages
+/// always become dead letters.
+///
+/// Send all messages with their key. An actor's own reference is valid only until the actor ends.
 public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behavior {
     /// The messages of this actor. Use the methods of its reference instead.
     public typealias Message = KeyedMessage<Key, Child.Message>
 
-    private struct Entry {
-        let actor: ActorRef<Child.Message>
-        /// Nanoseconds on the system's clock.
-        var lastMessage: UInt64
-        /// Messages that wait because the actor was told to stop. Nil: it was not.
-        var held: [Child.Message]?
-    }
-
     private struct IdleCheck {
         let key: Key
-        let actor: ActorRef<Child.Message>
-        let due: UInt64
+        /// See `KeyedChild.number`.
+        let child: Int
+        let due: ActorClock.Instant
     }
 
     private let idleTime: Duration
     private let options: SpawnOptions
     private let make: @Sendable (Key) throws -> Child
-    private var entries: [Key: Entry] = [:]
-    /// One for each actor that was not told to stop, sorted by time.
+    private var children: [Key: KeyedChild<Child.Message>] = [:]
+    private var starts = 0
+    /// One for each actor, sorted by time. Invariant: a timer runs unless this is empty.
     private var checks: Ring<IdleCheck> = Ring()
 
     /// Makes the actor that starts and stops the others.
     ///
     /// - Parameters:
     ///   - idleTime: an actor without messages for this long is stopped, at the latest after twice this time. One that
-    ///     has timers, background work or stashed messages continues.
+    ///     has timers, background work, unanswered asks of its own or stashed messages continues.
     ///   - options: used for every actor. One that fails more often than its budget allows ends, and the next message
     ///     starts a new one.
     ///   - make: makes the behaviour for a key, once for each incarnation. It may load state that `stopping` has saved.
@@ -48,8 +46,11 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
         options: SpawnOptions = .transient,
         _ make: @escaping @Sendable (Key) throws -> Child
     ) {
-        precondition(idleTime > .zero, "actors must be idle for some time before they are stopped")
+        precondition(idleTime.nanoseconds > 0, "actors must be idle for some time before they are stopped")
         self.idleTime = idleTime
+        var options = options
+        // Only a bounded mailbox can be closed in one step: see `KeyedChild`.
+        if case .unbounded = options.mailbox { options.mailbox = .bounded(.max, overflow: .dropNewest) }
         self.options = options
         self.make = make
     }
@@ -65,23 +66,29 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
         switch (consume message).take() {
         case .deliver(let key, let message): deliver(consume message, to: key, context)
         case .checkIdle: stopIdle(context)
-        case .isBusy(let key, let actor):
-            guard entries[key]?.actor == actor else { return }
-            let held = entries[key]?.held.take() ?? []
-            planCheck(key, actor, context)
-            for message in held { deliver(message, to: key, context) }
-        case .ended(let key, let actor):
-            guard entries[key]?.actor == actor else { return }
-            for message in entries.removeValue(forKey: key)?.held ?? [] { deliver(message, to: key, context) }
-        case .keys(let reply): reply(Array(entries.keys))
+        case .ended(let key, let reason):
+            guard let child = children.removeValue(forKey: key) else { preconditionFailure("\(key) ended twice") }
+            while let message = child.takeUnreceived() {
+                if child.hasReceived {
+                    deliver(consume message, to: key, context)
+                } else {
+                    context.refuse(consume message, to: "\(key)", reason)
+                }
+            }
+        case .keys(let reply): reply(childrenInOrder.map(\.key))
         }
     }
 
     /// Turns the messages that wait into dead letters.
     public mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) {
-        for entry in entries.values {
-            for message in entry.held ?? [] { entry.actor.send(Transferred(message).value) }
+        for (key, child) in childrenInOrder {
+            while let message = child.takeUnreceived() { context.refuse(consume message, to: "\(key)", reason) }
         }
+    }
+
+    /// The order of a dictionary differs between two runs of a simulation.
+    private var childrenInOrder: [(key: Key, value: KeyedChild<Child.Message>)] {
+        children.sorted { $0.value.number < $1.value.number }
     }
 
     private mutating func deliver(
@@ -89,24 +96,19 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
         to key: Key,
         _ context: borrowing Context<Message>
     ) {
-        if let place = entries.index(forKey: key) {
-            if entries.values[place].held == nil {
-                entries.values[place].lastMessage = context.now.nanoseconds
-                entries.values[place].actor.send(Transferred(message).value)
-            } else {
-                entries.values[place].held?.append(message)
-            }
-            return
+        let now = context.now
+        if let child = children[key] { return child.send(consume message, at: now) }
+        let actor: ActorRef<Child.Message>
+        do { actor = try start(key, context) } catch {
+            return context.refuse(consume message, to: "\(key)", .failed(error))
         }
-        do {
-            let actor = try start(key, context)
-            entries[key] = Entry(actor: actor, lastMessage: context.now.nanoseconds)
-            context.monitor(actor) { _ in Message(request: .ended(key, actor)) }
-            planCheck(key, actor, context)
-            actor.send(Transferred(message).value)
-        } catch {
-            context.refuse(consume message, to: "\(key)", .failed(error))
-        }
+        starts += 1
+        let child = KeyedChild(actor, number: starts, at: now)
+        children[key] = child
+        context.monitor(actor) { Message(request: .ended(key, $0)) }
+        if checks.isEmpty { context.after(idleTime, send: Message(request: .checkIdle)) }
+        checks.append(IdleCheck(key: key, child: starts, due: now.advanced(by: idleTime)))
+        child.send(consume message, at: now)
     }
 
     private func start(_ key: Key, _ context: borrowing Context<Message>) throws -> ActorRef<Child.Message> {
@@ -119,38 +121,20 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
         }
     }
 
-    // MARK: Idle actors
-
-    private mutating func planCheck(_ key: Key, _ actor: ActorRef<Child.Message>, _ context: borrowing Context<Message>)
-    {
-        if checks.isEmpty { context.after(idleTime, send: Message(request: .checkIdle)) }
-        checks.append(IdleCheck(key: key, actor: actor, due: context.now.advanced(by: idleTime).nanoseconds))
-    }
-
     private mutating func stopIdle(_ context: borrowing Context<Message>) {
         let now = context.now
-        while let check = checks.first, check.due <= now.nanoseconds {
+        while let check = checks.first, check.due <= now {
             _ = checks.popFirst()
-            guard let entry = entries[check.key], entry.actor == check.actor else { continue }
-            if now.nanoseconds - entry.lastMessage < idleTime.nanoseconds {
-                checks.append(
-                    IdleCheck(key: check.key, actor: check.actor, due: now.advanced(by: idleTime).nanoseconds)
-                )
-            } else {
-                entries[check.key]?.held = []
-                let (myself, key, actor) = (context.myself, check.key, check.actor)
-                actor.cell.deliver(
-                    IdleEnd(actor.cell) { myself.send(Message(request: .isBusy(key, actor))) }
-                )
-            }
+            guard let child = children[check.key], child.number == check.child else { continue }
+            if child.lastMessage.duration(to: now) >= idleTime { child.stopUnlessBusy() }
+            checks.append(IdleCheck(key: check.key, child: check.child, due: now.advanced(by: idleTime)))
         }
-        guard let next = checks.first else { return }
-        context.after(.nanoseconds(Int64(clamping: next.due - now.nanoseconds)), send: Message(request: .checkIdle))
+        if let next = checks.first { context.after(now.duration(to: next.due), send: Message(request: .checkIdle)) }
     }
 }
 
 extension Context {
-    /// Makes a dead letter of a message to a child that cannot be started, and fails the ask in it.
+    /// Makes a dead letter of a message that no child can receive, and fails the ask in it.
     fileprivate func refuse<Other>(_ message: consuming Other, to child: String, _ reason: ExitReason) {
         cell.system.publishDeadLetter(
             DeadLetter(messageType: Other.self, recipient: "\(cell.path)/\(child)", sender: nil, reason: .ended(reason))
@@ -158,69 +142,4 @@ extension Context {
         var left: Other? = consume message
         ThreadState.current.withAskFailure(.stopped(by: reason)) { _ = left.take() }
     }
-}
-
-/// Ends an actor when it has received everything before this signal, unless it is busy.
-private final class IdleEnd: Signal {
-    private let cell: ActorCell
-    private let noteBusy: () -> Void
-
-    init(_ cell: ActorCell, noteBusy: @escaping () -> Void) {
-        self.cell = cell
-        self.noteBusy = noteBusy
-    }
-
-    override func makeMessage(at destination: UnsafeMutableRawPointer) -> Bool {
-        if cell.relations?.isBusy == true { noteBusy() } else { cell.orderEnd(isFinal: true) }
-        return false
-    }
-}
-
-/// A message to `KeyedActors`.
-public struct KeyedMessage<Key: Hashable & Sendable, ChildMessage> {
-    enum Request {
-        case deliver(Key, ChildMessage)
-        case checkIdle
-        /// The actor was told to stop, but has something to do.
-        case isBusy(Key, ActorRef<ChildMessage>)
-        case ended(Key, ActorRef<ChildMessage>)
-        case keys(Reply<[Key]>)
-    }
-    let request: Request
-
-    /// Returns the request as the only copy, so that an ask fails as soon as its message is destroyed.
-    consuming func take() -> Request { request }
-
-    /// A message to the actor with this key. For use in `Context.ask`.
-    public static func to(_ key: Key, _ message: ChildMessage) -> Self { Self(request: .deliver(key, message)) }
-
-    /// Replies with the keys of the actors that run, in no order.
-    public static func keys(_ reply: Reply<[Key]>) -> Self { Self(request: .keys(reply)) }
-}
-
-extension KeyedMessage: Sendable where ChildMessage: Sendable {}
-extension KeyedMessage.Request: Sendable where ChildMessage: Sendable {}
-
-extension ActorRef {
-    /// Sends a message to the actor with this key, and starts the actor if necessary. Returns at once.
-    public func send<Key, ChildMessage>(_ message: consuming sending ChildMessage, to key: Key)
-    where Message == KeyedMessage<Key, ChildMessage> {
-        send(KeyedMessage(request: .deliver(key, message)))
-    }
-
-    /// Asks the actor with this key, and starts the actor if necessary.
-    ///
-    /// The other parameters and the errors are those of `ask`. If the actor cannot be started, the error has the reason.
-    nonisolated(nonsending) public func ask<Key, ChildMessage, Value>(
-        _ key: Key,
-        timeout: Duration = .seconds(5),
-        _ request: (Reply<Value>) -> sending ChildMessage
-    ) async throws -> sending Value where Message == KeyedMessage<Key, ChildMessage> {
-        try await ask(timeout: timeout) { KeyedMessage(request: .deliver(key, request($0))) }
-    }
-
-    /// The keys of the actors that run, in no order.
-    /// - Throws: `AskError`.
-    public func keys<Key, ChildMessage>(timeout: Duration = .seconds(5)) async throws -> [Key]
-    where Message == KeyedMessage<Key, ChildMessage> { try await ask(timeout: timeout) { .keys($0) } }
 }

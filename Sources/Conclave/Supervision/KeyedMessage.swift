@@ -1,0 +1,46 @@
+/// A message to `KeyedActors`.
+public struct KeyedMessage<Key: Hashable & Sendable, ChildMessage> {
+    enum Request {
+        case deliver(Key, ChildMessage)
+        case checkIdle
+        case ended(Key, ExitReason)
+        case keys(Reply<[Key]>)
+    }
+    let request: Request
+
+    /// Returns the request as the only copy, so that an ask fails as soon as its message is destroyed.
+    consuming func take() -> Request { request }
+
+    /// A message to the actor with this key. For use in `Context.ask`.
+    public static func to(_ key: Key, _ message: ChildMessage) -> Self { Self(request: .deliver(key, message)) }
+
+    /// Replies with the keys of the actors that run, in the order of their start.
+    public static func keys(_ reply: Reply<[Key]>) -> Self { Self(request: .keys(reply)) }
+}
+
+extension KeyedMessage: Sendable where ChildMessage: Sendable {}
+extension KeyedMessage.Request: Sendable where ChildMessage: Sendable {}
+
+extension ActorRef {
+    /// Sends a message to the actor with this key, and starts the actor if necessary. Returns at once.
+    public func send<Key, ChildMessage>(_ message: consuming sending ChildMessage, to key: Key)
+    where Message == KeyedMessage<Key, ChildMessage> {
+        send(KeyedMessage(request: .deliver(key, message)))
+    }
+
+    /// Asks the actor with this key, and starts the actor if necessary.
+    ///
+    /// The other parameters and the errors are those of `ask`. After a failed start, the error has the reason.
+    nonisolated(nonsending) public func ask<Key, ChildMessage, Value>(
+        _ key: Key,
+        timeout: Duration = .seconds(5),
+        _ request: (Reply<Value>) -> sending ChildMessage
+    ) async throws -> sending Value where Message == KeyedMessage<Key, ChildMessage> {
+        try await ask(timeout: timeout) { KeyedMessage(request: .deliver(key, request($0))) }
+    }
+
+    /// The keys of the actors that run, in the order of their start.
+    /// - Throws: `AskError`.
+    public func keys<Key, ChildMessage>(timeout: Duration = .seconds(5)) async throws -> [Key]
+    where Message == KeyedMessage<Key, ChildMessage> { try await ask(timeout: timeout) { .keys($0) } }
+}
