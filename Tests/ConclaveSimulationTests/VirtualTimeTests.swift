@@ -80,4 +80,20 @@ import Testing
             try simulation.run { try await worker.ask { .result($0) } }
         }
     }
+
+    @Test("a probe waits in virtual time, and loses no message that races with a timeout")
+    func probe() throws {
+        for seed: UInt64 in 1...20 {
+            let simulation = Simulation(seed: seed)
+            let probe = try Probe<Int>(in: simulation.machine("one") { _ in }.system)
+            let received = try simulation.run {
+                try await probe.expectNothing(for: .seconds(600))
+                async let first = try? probe.next(within: .seconds(1))
+                await simulation.sleep(for: .seconds(1))
+                probe.ref.send(7)
+                return await [first, try? probe.next()]
+            }
+            #expect(received.compactMap { $0 } == [7], "seed \(seed)")
+        }
+    }
 }

@@ -2,7 +2,7 @@ import Conclave
 import Testing
 
 @Suite(.timeLimit(.minutes(1))) struct ClockTests {
-    @Test("moments can be compared, moved and subtracted, and stop at the ends of the clock")
+    @Test("instants can be compared, moved and subtracted without overflow")
     func arithmetic() async {
         let system = ActorSystem("clock")
         let now = system.clock.now
@@ -15,7 +15,7 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("a task that sleeps on the system's clock wakes in time, when cancelled, and at the shutdown")
+    @Test("a sleep never returns early: it throws when cancelled and at the shutdown")
     func sleep() async throws {
         let system = ActorSystem("sleep")
         let clock = system.clock
@@ -28,7 +28,7 @@ import Testing
         let left = Task { try await clock.sleep(for: .seconds(3_600)) }
         while system.liveTimerCount == 0 { await Task.yield() }
         await system.shutdown()
-        try await left.value
+        await #expect(throws: CancellationError.self) { try await left.value }
     }
 
     @Test("a stop ends the sleep of an asynchronous handler")

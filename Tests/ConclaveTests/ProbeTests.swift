@@ -34,4 +34,16 @@ import Testing
         #expect(try await probe.next() == 7)
         await system.shutdown()
     }
+
+    @Test("a probe finds a message that was sent before the call, without waiting time")
+    func sentBefore() async throws {
+        let system = ActorSystem("before")
+        let probe = try Probe<Int>(in: system)
+        for number in 0..<100 {
+            probe.ref.send(number)
+            #expect(try await probe.next(within: .zero) == number)
+        }
+        await system.shutdown()
+        await #expect(throws: ProbeError.self) { try await probe.next(within: .seconds(3_600)) }
+    }
 }

@@ -10,32 +10,44 @@
 public struct Probe<Message>: Sendable {
     /// Give this to the actors under test.
     public let ref: ActorRef<Message>
-    private let record: ActorRef<ProbeRecord<Message>.Message>
+    private let record: ProbeRecord<Message>
 
-    /// Starts a probe.
+    /// Starts a probe. It keeps each message until `next` takes it.
     /// - Throws: `SpawnError`.
     public init(_ name: String? = nil, in system: ActorSystem) throws {
-        let record = try system.spawn { ProbeRecord<Message>() }
+        let record = ProbeRecord<Message>()
         self.record = record
-        ref = try system.spawn(name) { ProbeInput(record: record) }
+        ref = try system.spawn(name) { ProbeBehavior(record: record) }
     }
 
-    /// Returns the first message that was not taken yet. Waits for one if there is none.
+    /// Takes the oldest message, or waits for one. Finds each message that was sent before the call, however short
+    /// `time` is. A call that throws takes no message.
     /// - Throws: `ProbeError.noMessage` after `time`, or `CancellationError`.
-    nonisolated(nonsending) public func next(within time: Duration = .seconds(5)) async throws -> sending Message {
-        do {
-            return try await record.ask(timeout: time) { .next($0) }.value
-        } catch AskError.timeout {
-            throw ProbeError.noMessage(within: time)
-        }
+    public func next(within time: Duration = .seconds(5)) async throws -> sending Message {
+        guard let message = try await first(within: time, takes: true) else { throw ProbeError.noMessage(within: time) }
+        return message.value
     }
 
     /// Waits for `time`, and expects that no message is left or arrives. Takes no message.
     /// - Throws: `ProbeError.message` at once if there is one, or `CancellationError`.
-    nonisolated(nonsending) public func expectNothing(for time: Duration) async throws {
-        do {
-            throw ProbeError.message(try await record.ask(timeout: time) { .first($0) })
-        } catch AskError.timeout {}
+    public func expectNothing(for time: Duration) async throws {
+        if let message = try await first(within: time, takes: false) { throw ProbeError.message("\(message.value)") }
+    }
+
+    private func first(within time: Duration, takes: Bool) async throws -> Transferred<Message>? {
+        let clock = ref.cell.system.clock
+        let deadline = clock.now.advanced(by: time)
+        while clock.now < deadline, !ref.cell.isKnownToHaveEnded {
+            let sleeper = Sleeper()
+            if let message = record.first(takes: takes, orWake: sleeper) { return message }
+            try await clock.sleep(sleeper, until: deadline)
+        }
+        // A message that was sent in time may still be in the mailbox.
+        let sleeper = Sleeper()
+        ref.cell.deliver(MailboxMark(sleeper))
+        await sleeper.wait()
+        try Task.checkCancellation()
+        return record.first(takes: takes, orWake: nil)
     }
 }
 
@@ -57,39 +69,47 @@ extension ProbeError: CustomStringConvertible {
     }
 }
 
-private struct ProbeInput<Received>: Behavior {
-    let record: ActorRef<ProbeRecord<Received>.Message>
+private struct ProbeBehavior<Message>: Behavior {
+    let record: ProbeRecord<Message>
 
-    mutating func receive(_ message: consuming Received, _ context: borrowing Context<Received>) {
-        record.send(.received(Transferred(message)))
+    mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
+        record.append(Transferred(message))
     }
 }
 
-private struct ProbeRecord<Received>: Behavior {
-    enum Message: Sendable {
-        case received(Transferred<Received>)
-        case next(Reply<Transferred<Received>>)
-        /// Replies with a description of the first message.
-        case first(Reply<String>)
+/// The waiting task takes its message itself, so a timeout cannot lose one.
+private final class ProbeRecord<Message>: Sendable {
+    private struct State {
+        var messages: Ring<Transferred<Message>> = Ring()
+        var sleepers: [Sleeper] = []
     }
-    private var messages: Ring<Transferred<Received>> = Ring()
-    private var takers: Ring<Reply<Transferred<Received>>> = Ring()
-    private var observers: [Reply<String>] = []
+    private let state = Guarded(State())
 
-    mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
-        switch consume message {
-        case .received(let received): messages.append(received)
-        case .next(let reply): takers.append(reply)
-        case .first(let reply): observers.append(reply)
+    func append(_ message: Transferred<Message>) {
+        let sleepers = state.withLock { state in
+            state.messages.append(message)
+            defer { state.sleepers = [] }
+            return state.sleepers
         }
-        while let first = messages.first {
-            for reply in observers { reply("\(first.value)") }
-            observers = []
-            guard let reply = takers.popFirst() else { return }
-            if reply.isAwaited {
-                _ = messages.popFirst()
-                reply(first)
-            }
+        for sleeper in sleepers { sleeper.fire() }
+    }
+
+    /// Returns the oldest message. Without one, the next message wakes `sleeper`.
+    func first(takes: Bool, orWake sleeper: Sleeper?) -> Transferred<Message>? {
+        state.withLock { state in
+            if state.messages.isEmpty, let sleeper { state.sleepers.append(sleeper) }
+            return takes ? state.messages.popFirst() : state.messages.first
         }
     }
+}
+
+/// Wakes a task when everything before it in a mailbox has been received or discarded.
+private final class MailboxMark: Signal {
+    private let sleeper: Sleeper
+
+    init(_ sleeper: Sleeper) { self.sleeper = sleeper }
+
+    deinit { sleeper.fire() }
+
+    override func makeMessage(at destination: UnsafeMutableRawPointer) -> Bool { false }
 }

@@ -34,10 +34,15 @@ public struct ActorClock: Clock {
     /// One nanosecond.
     public var minimumResolution: Duration { .nanoseconds(1) }
 
-    /// Waits until `deadline`, without holding a thread. Returns early if the system is shut down.
-    /// - Throws: `CancellationError` as soon as the calling task is cancelled.
+    /// Waits until `deadline`, without holding a thread.
+    /// - Throws: `CancellationError` as soon as the calling task is cancelled, or if the system shuts down meanwhile.
     public func sleep(until deadline: Instant, tolerance: Duration? = nil) async throws {
-        let sleeper = Sleeper()
+        try await sleep(Sleeper(), until: deadline)
+        if now < deadline { throw CancellationError() }
+    }
+
+    /// Returns early if `sleeper` is fired, as all timers are at the shutdown.
+    func sleep(_ sleeper: Sleeper, until deadline: Instant) async throws {
         // First, so that it is in the heap when it is removed.
         timers.add(sleeper, deadline: deadline.nanoseconds)
         await sleeper.wait()
@@ -47,7 +52,7 @@ public struct ActorClock: Clock {
 }
 
 /// Resumes a task at a deadline or when the task is cancelled.
-private final class Sleeper: TimerEntry, @unchecked Sendable {
+final class Sleeper: TimerEntry, @unchecked Sendable {
     // SAFETY: constant and locked.
     private struct State {
         var continuation: CheckedContinuation<Void, Never>?
