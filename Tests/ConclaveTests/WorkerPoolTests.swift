@@ -268,7 +268,7 @@ private func text(_ result: Result<Int, any Error>) -> String {
     }
 
     @Test(
-        "jobs that await run at the same time, one for each worker, and finish after a stop",
+        "jobs that await run side by side, and have their results even after a stop",
         arguments: [false, true]
     )
     func asynchronous(stops: Bool) async throws {
@@ -286,12 +286,33 @@ private func text(_ result: Result<Int, any Error>) -> String {
         #expect(Set(await begun.first(4)) == [-1, 1, 2, 3])
         if stops { pool.stop() }
         gate.open()
-        if stops {
-            _ = try await pool.terminated()
-        } else {
-            for (number, job) in jobs.enumerated() { #expect(try await job.value == 2 * (number + 1)) }
-        }
+        for (number, job) in jobs.enumerated() { #expect(try await job.value == 2 * (number + 1)) }
         #expect(Set(ended.entries) == [1, 2, 3])
+        await system.shutdown()
+    }
+
+    @Test("jobs are cancelled when the pool's time to stop is over")
+    func overdueJobs() async throws {
+        let system = ActorSystem("pool", failureOutput: .none)
+        let journal = Journal<String>()
+        let options = PoolOptions(shutdown: .timeout(.milliseconds(1)))
+        let pool = try WorkerPool(workers: 1, in: system, options: options) { (_: Int) in
+            journal.note("begun")
+            do { try await Task.sleep(for: .seconds(3_600)) } catch { journal.note("cancelled") }
+        }
+        let job = Task { try await pool.submit(1, timeout: .seconds(3_600)) }
+        _ = await journal.first(1)
+        pool.stop()
+        #expect(await journal.first(2) == ["begun", "cancelled"])
+        _ = await job.result
+        await system.shutdown()
+    }
+
+    @Test("a closure that does not await makes synchronous workers")
+    func synchronousClosure() async throws {
+        let system = ActorSystem("pool", borrowsTaskThreads: false)
+        let pool = try WorkerPool(workers: 1, in: system) { (_: Int) in withUnsafeCurrentTask { $0 == nil } }
+        #expect(try await pool.submit(1))
         await system.shutdown()
     }
 

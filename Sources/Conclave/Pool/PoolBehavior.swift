@@ -3,6 +3,13 @@ struct PooledJob<Job: Sendable, Output: Sendable>: Sendable {
     let job: Job
     let reply: Reply<Output>
     var failures = 0
+    /// A new one for each try.
+    var outcome = JobOutcome<Output>()
+}
+
+/// The result of a job, for a pool that is stopping and receives no more messages.
+final class JobOutcome<Output: Sendable>: Sendable {
+    let result = Guarded<Result<Output, any Error>?>(nil)
 }
 
 enum PoolMessage<Job: Sendable, Output: Sendable>: Sendable {
@@ -16,8 +23,8 @@ enum PoolMessage<Job: Sendable, Output: Sendable>: Sendable {
     case drain
 }
 
-enum PoolWorkerMessage<Job: Sendable>: Sendable {
-    case perform(Job, assignment: UInt64)
+enum PoolWorkerMessage<Job: Sendable, Output: Sendable>: Sendable {
+    case perform(Job, assignment: UInt64, JobOutcome<Output>)
     /// Sent to a restarted worker. The job of this assignment is lost unless the worker has finished it before this
     /// message.
     case report(assignment: UInt64)
@@ -27,7 +34,7 @@ enum PoolWorkerMessage<Job: Sendable>: Sendable {
 typealias WorkerStart<Job: Sendable, Output: Sendable> =
     @Sendable (
         _ number: Int, SpawnOptions, borrowing Context<PoolMessage<Job, Output>>
-    ) throws -> ActorRef<PoolWorkerMessage<Job>>
+    ) throws -> ActorRef<PoolWorkerMessage<Job, Output>>
 
 struct PoolBehavior<Job: Sendable, Output: Sendable>: Behavior {
     typealias Message = PoolMessage<Job, Output>
@@ -36,7 +43,7 @@ struct PoolBehavior<Job: Sendable, Output: Sendable>: Behavior {
     private let startWorker: WorkerStart<Job, Output>
     private let workerCount: Int
     private var queue: PoolQueue<PooledJob<Job, Output>>
-    private var workers: [ActorRef<PoolWorkerMessage<Job>>] = []
+    private var workers: [ActorRef<PoolWorkerMessage<Job, Output>>] = []
 
     init(workers: Int, options: PoolOptions, startWorker: @escaping WorkerStart<Job, Output>) {
         self.options = options
@@ -46,7 +53,13 @@ struct PoolBehavior<Job: Sendable, Output: Sendable>: Behavior {
     }
 
     mutating func started(_ context: borrowing Context<Message>) throws {
-        let workerOptions = SpawnOptions(restart: .permanent, onStop: .finishHandler, runsOn: options.runsOn)
+        context.call { $0.children.stopTogether = true }
+        let workerOptions = SpawnOptions(
+            restart: .permanent,
+            shutdown: options.shutdown,
+            onStop: .finishHandler,
+            runsOn: options.runsOn
+        )
         for number in 0..<workerCount { workers.append(try startWorker(number, workerOptions, context)) }
     }
 
@@ -82,6 +95,16 @@ struct PoolBehavior<Job: Sendable, Output: Sendable>: Behavior {
         if queue.isDrained { context.stop() }
     }
 
+    /// Replies for the jobs that the workers finished while they stopped.
+    mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) {
+        for worker in workers.indices {
+            guard let assignment = queue.assignment(of: worker), let job = queue.finish(worker, assignment),
+                let result = job.outcome.result.withLock({ $0 })
+            else { continue }
+            job.reply(with: result.mapError(PoolError.workerFailed))
+        }
+    }
+
     private mutating func giveWork(to worker: Int) {
         if let job = queue.pull(worker, isWanted: \.reply.isAwaited) { send(job, to: worker) }
     }
@@ -89,19 +112,20 @@ struct PoolBehavior<Job: Sendable, Output: Sendable>: Behavior {
     /// The queue has just assigned the job to this worker.
     private func send(_ job: PooledJob<Job, Output>, to worker: Int) {
         guard let assignment = queue.assignment(of: worker) else { preconditionFailure("worker \(worker) has no job") }
-        workers[worker].send(.perform(job.job, assignment: assignment))
+        workers[worker].send(.perform(job.job, assignment: assignment, job.outcome))
     }
 
     private mutating func failed(_ job: PooledJob<Job, Output>, _ error: PoolError) {
         guard job.failures < options.retries, job.reply.isAwaited else { return job.reply(throwing: error) }
         var job = job
         job.failures += 1
+        job.outcome = JobOutcome()
         if let worker = queue.retry(job) { send(job, to: worker) }
     }
 }
 
 struct PoolWorkerBehavior<Worker: PoolWorker>: Behavior {
-    typealias Message = PoolWorkerMessage<Worker.Job>
+    typealias Message = PoolWorkerMessage<Worker.Job, Worker.Output>
 
     let number: Int
     let pool: ActorRef<PoolMessage<Worker.Job, Worker.Output>>
@@ -111,9 +135,10 @@ struct PoolWorkerBehavior<Worker: PoolWorker>: Behavior {
 
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
         switch consume message {
-        case .perform(let job, let assignment):
+        case .perform(let job, let assignment, let outcome):
             let result: Result<Worker.Output, any Error>
             do { result = .success(try worker.perform(job)) } catch { result = .failure(error) }
+            outcome.result.withLock { $0 = result }
             pool.send(.done(worker: number, assignment: assignment, result))
         case .report(let assignment): pool.send(.passed(worker: number, assignment: assignment))
         }
@@ -121,7 +146,7 @@ struct PoolWorkerBehavior<Worker: PoolWorker>: Behavior {
 }
 
 struct AsyncPoolWorkerBehavior<Worker: AsyncPoolWorker>: AsyncBehavior {
-    typealias Message = PoolWorkerMessage<Worker.Job>
+    typealias Message = PoolWorkerMessage<Worker.Job, Worker.Output>
 
     let number: Int
     let pool: ActorRef<PoolMessage<Worker.Job, Worker.Output>>
@@ -131,9 +156,10 @@ struct AsyncPoolWorkerBehavior<Worker: AsyncPoolWorker>: AsyncBehavior {
 
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) async {
         switch consume message {
-        case .perform(let job, let assignment):
+        case .perform(let job, let assignment, let outcome):
             let result: Result<Worker.Output, any Error>
             do { result = .success(try await worker.perform(job)) } catch { result = .failure(error) }
+            outcome.result.withLock { $0 = result }
             pool.send(.done(worker: number, assignment: assignment, result))
         case .report(let assignment): pool.send(.passed(worker: number, assignment: assignment))
         }

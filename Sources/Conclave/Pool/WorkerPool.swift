@@ -119,7 +119,7 @@ public struct WorkerPool<Job: Sendable, Output: Sendable>: Sendable {
         _ = try await ref.terminated()
     }
 
-    /// Ends the pool after the current jobs. Waiting jobs fail with `AskError.stopped`.
+    /// Ends the pool after the current jobs: see `PoolOptions.shutdown`. Waiting jobs fail with `AskError.stopped`.
     public func stop() { ref.stop() }
 
     /// Waits until the pool has ended and returns the reason.
@@ -151,13 +151,16 @@ public struct PoolOptions: Sendable {
     public var runsOn: ActorThreads
     /// How often workers that ended may be restarted. Jobs that throw do not count.
     public var intensity: RestartIntensity
+    /// How long running jobs may take after the pool or its system is told to stop. Then their tasks are cancelled.
+    public var shutdown: Shutdown
 
     /// All options have defaults.
     public init(
         queueLimit: Int = 1024,
         retries: Int = 0,
         runsOn: ActorThreads = .workers,
-        intensity: RestartIntensity = RestartIntensity(100, per: .seconds(1))
+        intensity: RestartIntensity = RestartIntensity(100, per: .seconds(1)),
+        shutdown: Shutdown = .default
     ) {
         precondition(queueLimit >= 0, "the queue limit of a pool cannot be negative")
         precondition(retries >= 0, "the number of retries cannot be negative")
@@ -165,6 +168,7 @@ public struct PoolOptions: Sendable {
         self.retries = retries
         self.runsOn = runsOn
         self.intensity = intensity
+        self.shutdown = shutdown
     }
 }
 
