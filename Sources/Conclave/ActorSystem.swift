@@ -35,6 +35,8 @@ public final class ActorSystem: @unchecked Sendable {
     let cellCount = ShardedCount()
     /// Publishes what happens in the system. Its sequences end with the shutdown.
     public let events = Topic<SystemEvent>()
+    /// Lines of other modules for `onLog`.
+    package let logLines = Topic<LogLine>()
     let counters = EventCounters()
     let failureOutput: FailureOutput
     /// The names of the system's actors, and its groups.

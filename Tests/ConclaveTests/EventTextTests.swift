@@ -28,4 +28,19 @@ import Testing
         #expect(await letters.first(1) == ["/gone did not receive a message of type Message: ended(shutdown)"])
         await system.shutdown()
     }
+
+    @Test("onLog receives the events from its level up")
+    func log() async throws {
+        let world = SteppedWorld()
+        let (usual, all) = (Journal<String>(), Journal<LogLine.Level>())
+        world.system.onLog { usual.note("\($0.level): \($0.text)") }
+        world.system.onLog(from: .debug) { all.note($0.level) }
+        let actor = try world.system.spawn("a", options: .transient) { Puppet() }
+        actor.act { _ in throw Planned() }
+        actor.act { $0.stop() }
+        world.settle()
+        #expect(usual.entries == ["error: /a failed: Planned()", "info: /a was restarted for the 1st time"])
+        #expect(all.entries == [.error, .info, .debug])
+        await world.shutdown()
+    }
 }

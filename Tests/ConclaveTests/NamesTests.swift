@@ -7,7 +7,7 @@ import Synchronization
 import Testing
 
 @Suite struct NamesTests {
-    @Test("no public name of the library is also in Foundation, Dispatch or Synchronization")
+    @Test("no public name is also in Foundation, Dispatch or Synchronization")
     func unambiguous() {
         let types: [Any.Type] = [
             ActorClock.self, ActorInfo.self, ActorRef<Int>.self, ActorSnapshot.self, ActorSystem.self,
@@ -20,7 +20,7 @@ import Testing
             RegistryError.self, Reply<Int>.self, RestartBackoff.self, RestartIntensity.self, RestartType.self,
             SendError.self, Shutdown.self, SpawnError.self, SpawnOptions.self, StashFull.self, SupervisionError.self,
             SupervisionStrategy.self, Supervisor.self, SystemEvent.self, SystemSnapshot.self, Topic<Int>.self,
-            TrapIsolation.self, WorkerPool<Int, Int>.self,
+            LogLine.self, TrapIsolation.self, WorkerPool<Int, Int>.self,
         ]
         #expect(Set(types.map { "\($0)" }).count == types.count)
     }

@@ -13,7 +13,7 @@ internal import Dispatch
 /// then the number of lines left out. A failed start is not printed if `spawn` throws its error.
 public enum FailureOutput: Sendable {
     case standardError
-    /// Nowhere. `ActorSystem.events` has the same information.
+    /// Nowhere. `ActorSystem.onLog` and `ActorSystem.events` have the same information.
     case none
 }
 

@@ -1,0 +1,59 @@
+/// A line for the log of the host program: see `ActorSystem.onLog`.
+public struct LogLine: Hashable, Sendable {
+    /// How important a line is. The raw values are those of swift-log's levels.
+    public enum Level: String, Comparable, Sendable {
+        /// May happen for each message or actor: dead letters, full mailboxes, ends of actors, connections.
+        case debug
+        /// Restarts, elections and changes of membership.
+        case info
+        /// The system continues, but an operator should check it.
+        case warning
+        /// An actor or a node has failed.
+        case error
+
+        /// Whether `a` is less important.
+        public static func < (a: Level, b: Level) -> Bool { a.rank < b.rank }
+
+        private var rank: Int {
+            switch self {
+            case .debug: 0
+            case .info: 1
+            case .warning: 2
+            case .error: 3
+            }
+        }
+    }
+
+    /// How important the line is.
+    public let level: Level
+    /// A sentence for people to read. The wording may change in any version.
+    public let text: String
+
+    package init(_ level: Level, _ text: String) {
+        self.level = level
+        self.text = text
+    }
+}
+
+extension ActorSystem {
+    /// Calls `handler` with a line for each later event of this system's actors and of its Raft node.
+    ///
+    /// - Parameters:
+    ///   - level: less important lines are skipped.
+    ///   - handler: runs on the thread where the event happens, possibly on several at once. It must not block.
+    public func onLog(from level: LogLine.Level = .info, _ handler: @escaping @Sendable (LogLine) -> Void) {
+        onEvent { if $0.level >= level { handler(LogLine($0.level, "\($0)")) } }
+        logLines.observe { if $0.level >= level { handler($0) } }
+    }
+}
+
+extension SystemEvent {
+    fileprivate var level: LogLine.Level {
+        switch self {
+        case .deadLetter, .actorStopped, .mailboxOverflowed: .debug
+        case .actorRestarted, .restartDelayed: .info
+        case .workerBlocked, .restartsNearlyUsedUp: .warning
+        case .actorFailed, .restartsUsedUp, .restartIntensityExceeded, .handlerOverdue: .error
+        }
+    }
+}
