@@ -120,10 +120,13 @@ import Testing
         let task = await scene.ask { .keep($0) }
         scene.world.settle()
         scene.server.act { _ in throw Planned() }
-        #expect(await scene.results(task) == both("restarted"))
+        #expect(await scene.results(task) == both("restarted(failed(Planned()))"))
         // This is the message that the handler fails over.
         let again = await scene.ask { .fail($0) }
-        #expect(await scene.results(again) == ["inside: restarted"] + both("restarted"))
+        #expect(
+            await scene.results(again) == ["inside: restarted(failed(Planned()))"]
+                + both("restarted(failed(Planned()))")
+        )
         #expect(scene.world.system.liveTimerCount == 0)
         await scene.world.shutdown()
     }

@@ -66,7 +66,7 @@ import Testing
         let temporary = try system.spawn { Puppet() }
         let permanent = try system.spawn(options: .permanent) { Puppet() }
         #expect(await askFailure { try await temporary.ask { .fail($0) } } == "stopped(failed(Planned()))")
-        #expect(await askFailure { try await permanent.ask { .fail($0) } } == "restarted")
+        #expect(await askFailure { try await permanent.ask { .fail($0) } } == "restarted(failed(Planned()))")
         await system.shutdown()
     }
 
@@ -81,7 +81,7 @@ import Testing
         #expect(journal.entries == [])
         server.act { _ in throw Planned() }
         world.settle()
-        #expect(journal.entries == ["restarted"])
+        #expect(journal.entries == ["restarted(failed(Planned()))"])
         await world.shutdown()
     }
 

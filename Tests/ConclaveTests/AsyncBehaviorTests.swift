@@ -191,7 +191,7 @@ private func inSystem(
             actor.act { _ in await gate.wait() }
             async let failed = askFailure { try await actor.ask { .fail($0) } }
             gate.open()
-            #expect(await failed == "restarted")
+            #expect(await failed == "restarted(failed(Planned()))")
             #expect(try await actor.ask { .count($0) } == 1)
             #expect(ends.value == 1)
         }

@@ -7,29 +7,32 @@ import Testing
         let system = ActorSystem("work")
         let journal = Journal<String>()
         let gate = AsyncGate()
-        let actor = try system.spawn { Puppet(journal) }
-        actor.act { context in
-            context.run {
-                await gate.wait(); return 7
-            } then: {
-                .note(describe($0))
+        do {
+            let actor = try system.spawn { Puppet(journal) }
+            actor.act { context in
+                context.run {
+                    await gate.wait()
+                    return 7
+                } then: {
+                    .note(describe($0))
+                }
+                context.run { () -> Int in
+                    throw Planned()
+                } then: {
+                    .note(describe($0))
+                }
             }
-            context.run { () -> Int in
-                throw Planned()
-            } then: {
-                .note(describe($0))
-            }
+            actor.send(.note("goes on"))
+            #expect(Set(await journal.first(2)) == ["goes on", "Planned"])
+            gate.open()
+            #expect(await journal.first(3).last == "7")
         }
-        actor.send(.note("goes on"))
-        #expect(Set(await journal.first(2)) == ["goes on", "Planned"])
-        gate.open()
-        #expect(await journal.first(3).last == "7")
         await system.shutdown()
         // A task is released soon after it has sent its result.
         try await waitUntil { system.liveCellCount == 0 }
     }
 
-    @Test("background work is cancelled with its incarnation or by its actor, and its result is not received")
+    @Test("background work is cancelled by its actor or its end, and has no result then")
     func cancelled() async throws {
         let system = ActorSystem("cancelled", failureOutput: .none)
         let (journal, ends) = (Journal<String>(), Journal<String>())

@@ -33,7 +33,8 @@ import Testing
             ]
         }
         let expected = [
-            "unanswered", "restarted", "stopped(failed(Planned()))", "noProcess", "timeout", "CancellationError",
+            "unanswered", "restarted(failed(Planned()))", "stopped(failed(Planned()))", "noProcess", "timeout",
+            "CancellationError",
         ]
         #expect(failures == expected)
         #expect(system.liveTimerCount == 0)

@@ -15,7 +15,8 @@ import Testing
         }
         _ = await journal.first(1)
         system.stop(actor)
-        gate.open()  // the actor handles the order to end first
+        _ = await system.snapshot(patience: .seconds(30))  // the actor answers after it has handled the order
+        gate.open()
         _ = try await actor.terminated()
         #expect(journal.entries == ["begun", mayFinish ? "finished" : "cancelled"])
         await system.shutdown()
@@ -33,11 +34,10 @@ import Testing
             do { try await clock.sleep(for: .seconds(3_600)) } catch { journal.note("\(type(of: error))") }
         }
         _ = await journal.first(1)
+        let reasons = Journal<String>()
+        system.onEvent { if case .actorStopped(_, let reason) = $0 { reasons.note("\(reason)") } }
         system.stop(actor)
-        guard case .killed = try await actor.terminated() else {
-            Issue.record("the actor was not killed")
-            return
-        }
+        #expect(await reasons.first(1) == ["killed"])
         #expect(await journal.first(2).last == "CancellationError")
         await system.shutdown()
     }

@@ -62,7 +62,7 @@ import Testing
                         switch Int.random(in: 0..<100, using: &random) {
                         case 0:
                             let failure = await askFailure { try await actor.ask { .fail($0) } }
-                            if failure != "restarted" { wrong.up() }
+                            if failure != "restarted(failed(Planned()))" { wrong.up() }
                         case 1:
                             let failure = await askFailure { try await actor.ask { .drop($0) } }
                             if failure != "unanswered" { wrong.up() }

@@ -227,7 +227,7 @@ import Testing
         let permanent = try system.spawn(options: .permanent) { Puppet() }
         for actor in [temporary, permanent] { #expect(try await Self.prove(actor)) }
         #expect(await askFailure { try await permanent.ask { .drop($0) } } == "unanswered")
-        #expect(await askFailure { try await permanent.ask { .fail($0) } } == "restarted")
+        #expect(await askFailure { try await permanent.ask { .fail($0) } } == "restarted(failed(Planned()))")
         #expect(await askFailure { try await permanent.ask(timeout: .milliseconds(1)) { .keep($0) } } == "timeout")
         #expect(await askFailure { try await temporary.ask { .fail($0) } } == "stopped(failed(Planned()))")
         #expect(await askFailure { try await temporary.ask { .count($0) } } == "stopped(failed(Planned()))")

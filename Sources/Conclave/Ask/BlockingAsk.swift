@@ -3,7 +3,7 @@ internal import Dispatch
 extension ActorRef {
     /// Like `ask`, for threads that run neither actors nor tasks. Blocks the calling thread.
     ///
-    /// - Precondition: no actor runs on the calling thread. Actors use `Context.ask`.
+    /// - Precondition: no actor runs on the calling thread, and the system is not simulated. Actors use `Context.ask`.
     /// - Throws: what the actor replied with `reply(throwing:)`, or `AskError`.
     @available(*, noasync, message: "use ask, which does not block the thread")
     public func askBlocking<Value>(
@@ -13,6 +13,7 @@ extension ActorRef {
         if let caller = ThreadState.current.pointee.current?.pointee.cell {
             preconditionFailure("\(caller.path) must use context.ask: askBlocking would block its thread")
         }
+        precondition(cell.system.onOutsider == nil, "askBlocking would block the simulation. Use ask.")
         let ask = BlockingAsk(asking: cell)
         ask.begin(timeout) { makeNode(request(Reply(ask))) }
         return Transferred(NodePool.take(Value.self, try ask.wait())).value

@@ -3,7 +3,7 @@
 /// It is **not re-entrant**: while a handler awaits, this actor's messages wait. Stops, kills, monitors and the ends of
 /// children are handled meanwhile. Handlers and their child tasks run on the system's workers, one at a time.
 ///
-/// - A stop cancels the handler's task and waits until it returns or the actor is killed.
+/// - A stop cancels the handler's task and waits until it returns or the actor is killed. See also `OnStop`.
 /// - A kill cancels the task and does not wait. A handler that ignores it continues without effect: what it sends
 ///   becomes dead letters, and its context starts nothing.
 /// - A handler that throws because it was cancelled does not turn a stop into a failure.

@@ -1,5 +1,3 @@
-internal import Synchronization
-
 extension Context {
     /// Starts asynchronous work beside this actor. Its result comes back as a message made by `message`.
     ///
@@ -28,7 +26,7 @@ extension Context {
     }
 
     /// Cancels the task of `work`. Its result is not received, even if it is already in the mailbox.
-    public func cancel(_ work: BackgroundWork) { call { _ in work.job.cancel() } }
+    public func cancel(_ work: BackgroundWork) { call { if work.job.target === $0 { work.job.cancel() } } }
 }
 
 /// Work that `Context.run` started, for `Context.cancel`.

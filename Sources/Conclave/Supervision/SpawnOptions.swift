@@ -33,7 +33,8 @@ public enum OnRestart: Hashable, Sendable {
 public enum OnStop: Hashable, Sendable {
     /// Its task is cancelled.
     case cancelHandler
-    /// It may finish. When the time in `shutdown` is over, its task is cancelled and the actor is killed.
+    /// It may finish. When the time in `shutdown` is over, its task is cancelled and the actor is killed. That
+    /// time applies if the parent or the system stops the actor. `ActorRef.stop` sets no limit.
     case finishHandler
 }
 

@@ -21,7 +21,7 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("if a child of a supervisor cannot start, the starter gets the error and no actor is left")
+    @Test("spawnSupervisor throws the error of a child and leaves no actor")
     func failure() async throws {
         let system = ActorSystem("failure", failureOutput: .none)
         #expect(throws: Planned.self) {
