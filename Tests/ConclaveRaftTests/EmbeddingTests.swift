@@ -151,7 +151,7 @@ private final class Embedded {
         let client = try RaftClient(nodes, in: systems[1])
         #expect(try await client.submit([5], timeout: .seconds(20)) == 1)
         await systems[0].shutdown()
-        #expect(await nodes[0].terminated().isNormal)
+        #expect(try await nodes[0].terminated().isNormal)
         #expect(try await client.submit([5], timeout: .seconds(20)) == 2)
         systems[0] = ActorSystem("tcp-again", workers: 2)
         let again = try RaftClient([try start(ids[0], in: systems[0])], in: systems[0])

@@ -94,7 +94,7 @@ import Testing
                 transport: .tcp(port, peers: [:]),
                 in: machine.system
             )
-            try simulation.run(deadline: .seconds(60)) { _ = await node.terminated() }
+            try simulation.run(deadline: .seconds(60)) { _ = try await node.terminated() }
         }
     }
 }

@@ -46,6 +46,11 @@ public struct RaftNodeOptions: Sendable {
     public var snapshotAfterBytes = 128 << 20
     /// A snapshot is taken when the log has grown by this many entries, or by `snapshotAfterBytes`.
     public var snapshotAfterEntries = 500_000
+    /// The most entries before a snapshot that stay in the log; 0 or more. A follower that needs older entries receives
+    /// the whole snapshot.
+    public var logTailEntries = LogTail().entries
+    /// The most bytes of the entries in `logTailEntries`; 0 or more.
+    public var logTailBytes = LogTail().bytes
     /// The memory limit of the node in bytes, at least 64 MiB. Nil, the default, means no limit.
     ///
     /// Half of it is for the state, as reported by `StateMachine.memoryBytes`. When this half is used up, commands that
@@ -69,7 +74,7 @@ public struct RaftNodeOptions: Sendable {
         members = []
     }
 
-    fileprivate var consensus: ConsensusOptions {
+    package var consensus: ConsensusOptions {
         precondition(
             members.isEmpty || members.contains(id),
             "\(id) is not among the members \(members.sorted())"
@@ -77,6 +82,7 @@ public struct RaftNodeOptions: Sendable {
         precondition((1...50).contains(leaseReadDriftPercent ?? 1), "clocks drift by 1 to 50 percent")
         precondition(requestTimeout > .zero, "a request that may take \(requestTimeout) would never be answered")
         precondition(snapshotAfterBytes >= 1 && snapshotAfterEntries >= 1, "a snapshot after nothing would never end")
+        precondition(logTailEntries >= 0 && logTailBytes >= 0, "the tail of a log cannot be negative")
         var consensus = ConsensusOptions()
         consensus.memoryLimit = memoryLimitBytes.map { MemoryLimit(totalBytes: $0) }
         consensus.timing.leaseDriftPercent = leaseReadDriftPercent
@@ -87,6 +93,7 @@ public struct RaftNodeOptions: Sendable {
         consensus.requestTimeout = requestTimeout
         consensus.snapshotPolicy.logBytes = snapshotAfterBytes
         consensus.snapshotPolicy.entries = snapshotAfterEntries
+        consensus.logTail = LogTail(entries: logTailEntries, bytes: logTailBytes)
         return consensus
     }
 }
@@ -165,7 +172,7 @@ public struct RaftNode<Machine: StateMachine>: Sendable {
     /// Problems that were found in the log at the start, for people: an incomplete last batch after a crash, or damaged
     /// entries. Empty for an intact log.
     public let recoveryNotes: [String]
-    /// The node's events.
+    /// The node's events. Its sequences end when the node stops. `ActorSystem.onLog` also has those of the start.
     public let events: Topic<RaftNodeEvent>
     private let end: Task<ExitReason, Never>
 
@@ -191,7 +198,8 @@ public struct RaftNode<Machine: StateMachine>: Sendable {
         let (log, recovered) = try storage.open(options.id, of: cluster)
         recoveryNotes = recovered.notes
         let watcher = try transport.socketEvents(in: system)
-        let (events, failure) = (Topic<RaftNodeEvent>(), NodeFailure())
+        let (publisher, failure) = (NodePublisher(options.id, in: system), NodeFailure())
+        for note in recoveryNotes { publisher.log(.warning, note) }
         let way = transport.open(
             Handshake(
                 cluster: cluster.number,
@@ -200,8 +208,9 @@ public struct RaftNode<Machine: StateMachine>: Sendable {
                 timing: consensus.leaseTiming
             ),
             patience: consensus.linkPatience,
-            watcher: watcher
-        ) { events.publish($0) }
+            watcher: watcher,
+            publisher
+        )
         var configuration = RaftServerConfiguration(
             id: options.id,
             founders: transport.founders(options.members),
@@ -211,8 +220,8 @@ public struct RaftNode<Machine: StateMachine>: Sendable {
         configuration.options = consensus
         configuration.isNewCluster = options.isNewCluster
         configuration.own = transport.record(of: options.id, incarnation: recovered.identity.incarnation)
-        configuration.onEvent = { if let event = RaftNodeEvent($0) { events.publish(event) } }
-        configuration.onStanding = { events.publish(.standingChanged($0)) }
+        configuration.onEvent = { publisher.note($0) }
+        configuration.onStanding = { publisher.publish(.standingChanged($0)) }
         do {
             try configuration.checkFounding(recovered)
             server = try RaftServer(
@@ -222,15 +231,19 @@ public struct RaftNode<Machine: StateMachine>: Sendable {
                 recovered: recovered,
                 transport: way,
                 in: system,
-                onFailure: { failure.note($0) }
+                onFailure: { reason in
+                    failure.note(reason)
+                    publisher.log(.error, "the node has stopped and must be restarted: \(reason)")
+                }
             )
         } catch {
             throw RaftNodeError(starting: error)
         }
-        self.events = events
+        events = publisher.events
         let server = server
         end = Task {
             let reason = await server.terminated()
+            publisher.events.finish()
             // The node stopped before this task could watch it, because of a failure or a shutdown.
             if let failure = failure.reason { return failure }
             if case .noProcess = reason { return .shutdown }
@@ -244,7 +257,12 @@ public struct RaftNode<Machine: StateMachine>: Sendable {
     /// Waits until the node has stopped.
     /// - Returns: `normal` or `shutdown` after a shutdown of the system; `failed` with a reason if the node must be
     ///   started again.
-    public func terminated() async -> ExitReason { await end.value }
+    /// - Throws: `CancellationError` as soon as the calling task is cancelled. The node is not affected.
+    public func terminated() async throws(CancellationError) -> ExitReason {
+        for await _ in events.events(limit: 1) {}
+        if Task.isCancelled { throw CancellationError() }
+        return await end.value
+    }
 }
 
 private final class NodeFailure: Sendable {
@@ -280,23 +298,18 @@ extension RaftTransport {
         _ handshake: Handshake,
         patience: Duration,
         watcher: (any SocketEvents)?,
-        _ publish: @escaping @Sendable (RaftNodeEvent) -> Void
+        _ publisher: NodePublisher
     ) -> any Transport {
         switch kind {
-        case .network(let network): return network.transport(of: handshake, onRefusal: { publish(.refused(by: $0)) })
+        case .network(let network):
+            return network.transport(of: handshake, onRefusal: { publisher.publish(.refused(by: $0)) })
         case .tcp(let port, _):
             guard let watcher else { preconditionFailure("TCP without a watcher") }
             // There are no peers yet: consensus adds them when it starts.
             var configuration = TCPTransport.Configuration(handshake: handshake, peers: [:])
             configuration.acceptsStrangers = true
             configuration.patience = patience
-            configuration.onEvent = { event in
-                if let peer = event.refusedForIncarnation { publish(.refused(by: peer)) }
-                if let peer = event.differsInTiming { publish(.timingDiffers(from: peer)) }
-                if case .linked(let peer, hasConflictingTiming: true) = event {
-                    publish(.timingConflicts(with: peer))
-                }
-            }
+            configuration.onEvent = { publisher.note($0) }
             return TCPTransport(listeningOn: port.socket, configuration, events: watcher)
         }
     }

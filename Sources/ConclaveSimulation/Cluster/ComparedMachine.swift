@@ -57,5 +57,6 @@ struct ComparedMachine<Machine: StateMachine>: StateMachine {
     static func decode(response: [UInt8]) throws -> Machine.Response { try Machine.decode(response: response) }
     static func encode(query: Machine.Query) -> [UInt8]? { Machine.encode(query: query) }
     static func decode(query: [UInt8]) throws -> Machine.Query { try Machine.decode(query: query) }
+    static func canApply(_ command: ArraySlice<UInt8>) -> Bool { Machine.canApply(command) }
     static func freesSpace(_ command: [UInt8]) -> Bool { Machine.freesSpace(command) }
 }

@@ -26,14 +26,22 @@ public final class SimulatedCluster<Machine: StateMachine>: Sendable {
     /// - Parameters:
     ///   - simulation: the simulation to run in.
     ///   - count: the number of nodes, 1 to 9.
+    ///   - options: changes the options of all nodes. Unlike a real node, they start with a snapshot every 100 entries
+    ///     and a request timeout of 2 s. `cluster`, `id`, `members` and `isNewCluster` must stay as they are.
     ///   - machine: creates a state machine without any data, at each start of a node.
     /// - Throws: what starting the nodes throws.
     public convenience init(
         _ simulation: Simulation,
         nodes count: Int,
+        options: (inout RaftNodeOptions) -> Void = { _ in },
         machine: @escaping @Sendable (NodeID) -> Machine
     ) throws {
-        try self.init(simulation, nodes: count, machine: machine) { $0.snapshotPolicy.entries = 100 }
+        var node = RaftNodeOptions(joining: "simulated", id: NodeID(1))
+        node.snapshotAfterEntries = 100
+        node.requestTimeout = .seconds(2)
+        options(&node)
+        let consensus = node.consensus
+        try self.init(simulation, nodes: count, machine: machine) { $0 = consensus }
     }
 
     package init(
@@ -44,7 +52,9 @@ public final class SimulatedCluster<Machine: StateMachine>: Sendable {
     ) throws {
         precondition((1...9).contains(count), "a cluster has 1 to 9 nodes, not \(count)")
         nodes = (1...count).map { NodeID(UInt64($0)) }
-        site = ClusterSite(simulation)
+        var options = ConsensusOptions()
+        configure(&options)
+        site = ClusterSite(simulation, linkPatience: options.linkPatience)
         let watch = site.watch
         var servers: [NodeID: SimulatedServer<Replica>] = [:]
         for id in nodes {
@@ -77,7 +87,7 @@ extension SimulatedCluster {
 
     /// Applies a command through one of the nodes. Call this in the body of `Simulation.run`.
     ///
-    /// Waits at most 10 s of virtual time for a leader. The command is then sent once and times out after 2 s.
+    /// Waits at most 10 s of virtual time for a leader. The command is then sent once, with the `requestTimeout`.
     ///
     /// - Throws: `NotDone`, at once if the node is down; `OutcomeUnknown`.
     public func submit(_ command: [UInt8], to node: NodeID) async throws -> Machine.Response {
@@ -127,6 +137,15 @@ extension SimulatedCluster {
         case .failure(.notDone(.answerTooLarge)): throw NotDone(.answerTooLarge)
         case .failure(.unknown), .failure(.session): throw OutcomeUnknown()
         }
+    }
+}
+
+extension SimulatedCluster where Machine: CodableStateMachine {
+    /// Encodes a command and applies it through one of the nodes.
+    ///
+    /// - Throws: `NotDone` or `OutcomeUnknown`, as for bytes; the error of encoding or decoding the command.
+    public func submit(_ command: Machine.Command, to node: NodeID) async throws -> Machine.Response {
+        try await submit(Machine.encode(command: command), to: node)
     }
 }
 

@@ -1,0 +1,75 @@
+import Conclave
+import RaftCore
+import Synchronization
+
+/// Publishes what happens in a node: as events, and as lines for `ActorSystem.onLog`.
+final class NodePublisher: Sendable {
+    let events = Topic<RaftNodeEvent>()
+    private let id: NodeID
+    private let lines: Topic<LogLine>
+    private let hasAwaitedFounders = Atomic(false)
+
+    init(_ id: NodeID, in system: ActorSystem) {
+        self.id = id
+        lines = system.logLines
+    }
+
+    func log(_ level: LogLine.Level, _ text: String) { lines.publish(LogLine(level, "\(id): \(text)")) }
+
+    func publish(_ event: RaftNodeEvent) {
+        log(event.level, "\(event)")
+        events.publish(event)
+    }
+
+    func note(_ event: RaftEvent) {
+        if let event = RaftNodeEvent(event) { return publish(event) }
+        if event == .diskStalled {
+            log(.warning, "a write has taken longer than an election timeout. Check for a failing or overloaded disk")
+        }
+        // Only once, because the core repeats it. Relaxed: the flag orders nothing.
+        if event == .foundersAwaited, !hasAwaitedFounders.exchange(true, ordering: .relaxed) {
+            log(.info, "the node has no data and waits for all founders. If the cluster is new, start the others")
+        }
+    }
+
+    func note(_ event: NetworkEvent) {
+        if let peer = event.refusedForIncarnation { publish(.refused(by: peer)) }
+        if let peer = event.differsInTiming { publish(.timingDiffers(from: peer)) }
+        switch event {
+        case .linked(let peer, let hasConflictingTiming):
+            log(.debug, "the link to \(peer) is up")
+            if hasConflictingTiming { publish(.timingConflicts(with: peer)) }
+        case .linkFailed(let peer, let failure, _): log(.debug, "the link to \(peer) failed: \(failure)")
+        case .peerConnectionEnded(_, let failure): log(.debug, "a connection to this node ended: \(failure)")
+        case .framesDropped(let peer, let total): log(.debug, "\(total) frames to \(peer) were discarded")
+        case .listener(let event): log(.warning, "the listener for other nodes reports: \(event)")
+        }
+    }
+}
+
+extension RaftNodeEvent: CustomStringConvertible {
+    /// A sentence for people to read.
+    public var description: String {
+        switch self {
+        case .roleChanged(let role, let term): "the node is \(role) in term \(term.rawValue)"
+        case .leaderChanged(let leader?, let term): "the leader in term \(term.rawValue) is \(leader)"
+        case .leaderChanged(nil, let term): "no leader is known in term \(term.rawValue)"
+        case .entriesLost: "the storage has lost acknowledged entries. The other nodes repair it"
+        case .repaired: "the log is repaired"
+        case .snapshotDamaged(let reason): "the snapshot is unreadable, and the node takes a new one: \(reason)"
+        case .standingChanged(let standing): "the node's standing is \(standing)"
+        case .refused(let peer):
+            "\(peer) knows this id with another storage. If that storage is lost, remove the node and add it again"
+        case .timingDiffers(let peer): "\(peer) has other times or leases and is refused. Use the same options on both"
+        case .timingConflicts(let peer): "the times of \(peer) cause needless elections. Use the same times on both"
+        }
+    }
+
+    fileprivate var level: LogLine.Level {
+        switch self {
+        case .roleChanged, .leaderChanged, .repaired, .standingChanged: .info
+        case .entriesLost, .snapshotDamaged, .timingConflicts: .warning
+        case .refused, .timingDiffers: .error
+        }
+    }
+}

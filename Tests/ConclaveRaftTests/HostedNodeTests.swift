@@ -1,0 +1,95 @@
+import ConclaveRaft
+import Foundation
+import RaftCore
+import Synchronization
+import Testing
+
+@Suite(.timeLimit(.minutes(1))) struct HostedNodeTests {
+    private struct Sum: CodableStateMachine {
+        enum Command: Codable { case add(Double), broken(Unreadable) }
+        var sum = 0.0
+
+        mutating func apply(_ command: Command) -> Double {
+            if case .add(let number) = command { sum += number }
+            return sum
+        }
+        func answer(_ factor: Double) -> Double { sum * factor }
+    }
+
+    private struct Unreadable: Codable, Error {
+        init() {}
+        init(from decoder: any Decoder) throws { throw Unreadable() }
+    }
+
+    private func start(in system: ActorSystem, _ storage: RaftStorage = .memory()) throws -> RaftNode<Sum> {
+        var options = RaftNodeOptions(cluster: "sum", id: NodeID(1), members: [NodeID(1)])
+        options.isNewCluster = true
+        return try RaftNode(options, machine: Sum(), storage: storage, transport: .inMemory(RaftNetwork()), in: system)
+    }
+
+    @Test("a Codable machine encodes its state, responses and queries, and refuses garbage")
+    func coding() throws {
+        var bytes: [UInt8] = []
+        try Sum(sum: .infinity).writeSnapshot { bytes += $0 }
+        var restored = Sum()
+        try restored.restoreSnapshot { take in for byte in bytes { try withUnsafeBytes(of: byte, take) } }
+        #expect(restored.sum == .infinity)
+        #expect(try Sum.decode(response: Sum.encode(.nan)).isNaN)
+        #expect(try Sum.decode(query: #require(Sum.encode(query: 2))) == 2)
+        #expect(try Sum.canApply(Sum.encode(command: .add(1))[...]))
+        #expect(!Sum.canApply([0xFF]))
+    }
+
+    @Test("a command that cannot be decoded is not submitted")
+    func unreadable() async throws {
+        let system = ActorSystem("unreadable")
+        let client = try RaftClient([start(in: system)], in: system)
+        await #expect(throws: Unreadable.self) { try await client.submit(.broken(Unreadable())) }
+        #expect(try await client.submit(.add(2), timeout: .seconds(30)) == 2)
+        await system.shutdown()
+    }
+
+    @Test("a cancelled task stops waiting for a node's end")
+    func cancelled() async throws {
+        let system = ActorSystem("cancelled")
+        let node = try start(in: system)
+        let (cancelled, patient) = (Task { try await node.terminated() }, Task { try await node.terminated() })
+        cancelled.cancel()
+        await #expect(throws: CancellationError.self) { try await cancelled.value }
+        await system.shutdown()
+        #expect(try await patient.value.isNormal)
+    }
+
+    @Test("the options for the log tail reach the server")
+    func logTail() {
+        var options = RaftNodeOptions(joining: "sum", id: NodeID(1))
+        (options.logTailEntries, options.logTailBytes) = (3, 4)
+        #expect(options.consensus.logTail == LogTail(entries: 3, bytes: 4))
+    }
+
+    @Test("onLog receives a node's events and the problems in its storage")
+    func log() async throws {
+        let directory = FileManager.default.temporaryDirectory.appending(path: "sum-\(UUID())")
+        defer { try? FileManager.default.removeItem(at: directory) }
+        let lines = Mutex<[LogLine]>([])
+        let (first, second) = (ActorSystem("first"), ActorSystem("second"))
+        for system in [first, second] { system.onLog { line in lines.withLock { $0.append(line) } } }
+        let client = try RaftClient([start(in: first, .directory(directory.path))], in: first)
+        _ = try await client.submit(.add(1), timeout: .seconds(30))
+        await first.shutdown()
+        #expect(lines.withLock { $0 }.contains { $0.text.hasPrefix("n1: the node is leader in term") })
+
+        // Damages the last batch, as a crash during a write does.
+        let names = try FileManager.default.contentsOfDirectory(atPath: directory.path)
+        let segment = try #require(names.filter { $0.hasPrefix("segment-") }.min())
+        let file = try FileHandle(forUpdating: directory.appending(path: segment))
+        let bytes = try #require(try file.read(upToCount: 1 << 17))
+        let last = try #require(bytes.lastIndex { $0 != 0 })
+        try file.seek(toOffset: UInt64(last))
+        try file.write(contentsOf: [~bytes[last]])
+        try file.close()
+        let note = try #require(try start(in: second, .directory(directory.path)).recoveryNotes.first)
+        #expect(lines.withLock { $0 }.contains(LogLine(.warning, "n1: \(note)")))
+        await second.shutdown()
+    }
+}
