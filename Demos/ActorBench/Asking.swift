@@ -1,4 +1,4 @@
-// Questions to an actor from code outside of actors, one at a time.
+// Questions to an actor, one at a time.
 
 import Conclave
 import Dispatch
@@ -25,6 +25,22 @@ extension Benchmark {
             .swiftActor { await actorAsk($0) },
         ],
         remark: "the others have no executor to lend; swift-actor runs as in ask-task"
+    )
+
+    static let askFromActor = Benchmark(
+        name: "ask-actor",
+        title: "the same from another actor, which receives each answer as a message",
+        operations: 500_000,
+        contenders: [.conclave { try await conclaveAskFromActor($0) }],
+        remark: "ping-pong compares round trips between actors"
+    )
+
+    static let askFromThread = Benchmark(
+        name: "ask-thread",
+        title: "the same from a thread that blocks until it has the answer",
+        operations: 50_000,
+        contenders: [.conclave { try await conclaveAskFromThread($0) }],
+        remark: "a thread cannot wait for Swift's actors"
     )
 }
 
@@ -75,6 +91,46 @@ private func conclaveAskFromExecutor(_ count: Int) async throws -> Double {
         let server = try system.spawn { Server() }
         return try await withTaskExecutorPreference(system.taskExecutor) {
             try await askInTurn(count) { try await ask(server, count) }
+        }
+    }
+}
+
+private struct Asker: Behavior {
+    typealias Message = Result<Int, any Error>
+    let server: ActorRef<Server.Message>
+    let count: Int
+    let done: Latch
+
+    mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
+        guard case .success(let value) = message else { preconditionFailure("an ask failed") }
+        if value == count { return done.arrive() }
+        context.ask(server, { .increment(value, $0) }) { $0 }
+    }
+}
+
+private func conclaveAskFromActor(_ count: Int) async throws -> Double {
+    try await withSystem { system in
+        let (server, done) = (try system.spawn { Server() }, Latch(1))
+        let asker = try system.spawn { Asker(server: server, count: count, done: done) }
+        return await rate(count) {
+            asker.send(.success(0))
+            await done.wait()
+        }
+    }
+}
+
+private func conclaveAskFromThread(_ count: Int) async throws -> Double {
+    try await withSystem { system in
+        let (server, done) = (try system.spawn { Server() }, Latch(1))
+        return await rate(count) {
+            DispatchQueue(label: "asker").async {
+                for question in 0..<count {
+                    let answer = try? server.askBlocking { .increment(question, $0) }
+                    precondition(answer == question + 1, "an answer is wrong")
+                }
+                done.arrive()
+            }
+            await done.wait()
         }
     }
 }

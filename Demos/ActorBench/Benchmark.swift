@@ -37,8 +37,7 @@ struct Benchmark: Sendable {
 
     static let all: [Benchmark] = [
         pingPong, pingPong100, oneToOne, eightToOne, ring, spawnStop, idleMemory, big, skynet, askFromTask,
-        askFromExecutor,
-        agentSend, parallelSum, instrumented,
+        askFromExecutor, askFromActor, askFromThread, agentSend, parallelSum, instrumented,
     ]
 }
 
