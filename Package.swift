@@ -18,6 +18,7 @@ let package = Package(
         .executable(name: "demo-chat-server", targets: ["ChatServer"]),
         .executable(name: "demo-replicated-agent", targets: ["ReplicatedAgent"]),
         .executable(name: "demo-simulated-bank", targets: ["SimulatedBank"]),
+        .executable(name: "demo-job-service", targets: ["JobService"]),
         .executable(name: "tour", targets: ["ConcurrencyTour"]),
     ],
     dependencies: [],
@@ -76,6 +77,11 @@ let package = Package(
             dependencies: ["Conclave", "ConclaveSimulation", "DemoSupport"],
             path: "Demos/SimulatedBank"
         ),
+        .executableTarget(
+            name: "JobService",
+            dependencies: ["Conclave", "ConclaveSimulation", "DemoSupport"],
+            path: "Demos/JobService"
+        ),
 
         .executableTarget(
             name: "ConcurrencyTour",
@@ -120,6 +126,7 @@ let package = Package(
             name: "DemoTests",
             dependencies: [
                 "Bank", "Agents", "WorkQueue", "ParallelSum", "ChatServer", "ReplicatedAgent", "SimulatedBank",
+                "JobService",
             ]
         ),
     ],

@@ -73,10 +73,20 @@ import Testing
         #expect(run.text.contains("✓ and so do 1,000 others"))
     }
 
+    @Test("JobService: limits rates, finishes jobs at the shutdown, and loses no job")
+    func jobService() throws {
+        let run = try Run("demo-job-service", "--customers", "100", "--seeds", "10")
+        #expect(run.status == 0, "\(run.text)")
+        #expect(run.text.contains("✓ the fourth job in a minute was refused"))
+        #expect(run.text.contains("✓ the job finished, and its caller has the result"))
+        #expect(run.text.contains("✓ no job was lost or finished twice: 10 seeds"))
+    }
+
     @Test("every demo has --help, and says how it is used after a wrong argument")
     func usage() throws {
         for demo in [
             "bank", "agents", "work-queue", "parallel-sum", "chat-server", "replicated-agent", "simulated-bank",
+            "job-service",
         ] {
             let help = try Run("demo-\(demo)", "--help")
             #expect(help.status == 0)
