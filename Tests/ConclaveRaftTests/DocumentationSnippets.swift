@@ -1,9 +1,7 @@
 // The examples of ConclaveRaft.docc, compiled and run. DocumentationTests compares them with the articles.
 
-import Conclave
 import ConclaveRaft
 import Foundation
-import RaftCore
 import Testing
 
 private struct Win: Codable { let player: String, points: Int }

@@ -23,8 +23,8 @@ import Testing
 
     @Test("all examples in the Raft articles are compiled, with the same lines in order")
     func examplesAreCompiled() throws {
-        let file = Self.root.appending(path: "Tests/ConclaveRaftTests/DocumentationSnippets.swift")
-        let snippets = lines(try String(contentsOf: file, encoding: .utf8))
+        let snippets = try ["ConclaveRaftTests/DocumentationSnippets", "ConclaveSimulationTests/LockServiceSnippets"]
+            .flatMap { lines(try String(contentsOf: Self.root.appending(path: "Tests/\($0).swift"), encoding: .utf8)) }
         var count = 0
         for article in try Self.articles() {
             for fenced in article.text.components(separatedBy: "```swift\n").dropFirst() {

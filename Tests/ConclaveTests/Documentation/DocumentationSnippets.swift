@@ -412,19 +412,20 @@ enum FromSwiftActors {
     }
 
     struct Clerk: Behavior {
-        enum Message { case look, seen(Int) }
+        enum Message { case look, seen(Int?) }
         let ledger: Ledger
         let report: @Sendable (Int) -> Void
 
         mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
             switch consume message {
             case .look:
-                let (ledger, myself) = (ledger, context.myself)
-                Task {
-                    try? await ledger.look()
-                    myself.send(.seen(await ledger.seen))
+                context.run { [ledger] in
+                    try await ledger.look()
+                    return await ledger.seen
+                } then: {
+                    .seen(try? $0.get())
                 }
-            case .seen(let total): report(total)
+            case .seen(let total): report(total ?? 0)
             }
         }
     }

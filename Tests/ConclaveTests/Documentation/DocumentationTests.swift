@@ -25,11 +25,10 @@ import Testing
 
     @Test("each example in the articles is compiled, line by line and in order")
     func examplesAreCompiled() throws {
-        let folders = ["Tests/ConclaveTests/Documentation", "Tests/ConclaveSimulationTests"]
-        let snippets = try folders.map { folder in
-            try Self.text(Self.root.appending(path: folder).appending(path: "DocumentationSnippets.swift"))
-                .meaningfulLines
-        }
+        let snippets = try [
+            "ConclaveTests/Documentation/DocumentationSnippets", "ConclaveTests/Documentation/HostingSnippets",
+            "ConclaveSimulationTests/DocumentationSnippets",
+        ].map { try Self.text(Self.root.appending(path: "Tests/\($0).swift")).meaningfulLines }
         var count = 0
         for article in try Self.articles() {
             for fenced in article.text.components(separatedBy: "```swift\n").dropFirst() {
@@ -67,6 +66,8 @@ import Testing
         try await ObservabilityArticle.run()
         try await TestingYourActors.run()
         try await FromSwiftActors.run()
+        try await HostingArticle.run()
+        try await ServiceExamples.run()
         #if os(Linux)
             await #expect(processExitsWith: .success) { try await SurvivingTraps.run() }
         #endif

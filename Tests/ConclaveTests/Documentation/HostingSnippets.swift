@@ -1,0 +1,115 @@
+// More examples of the articles: see DocumentationSnippets.swift.
+
+import Conclave
+import Testing
+
+enum HostingArticle {
+    /// Stands for the type of swift-log.
+    struct Logger {
+        enum Level: String { case debug, info, warning, error }
+        let label: String
+        func log(level: Level, _ message: String) {}
+    }
+
+    /// Stands for the protocol of swift-service-lifecycle.
+    protocol Service: Sendable { func run() async throws }
+
+    struct ActorService: Service {
+        let system: ActorSystem
+
+        func run() async throws {
+            try await cancelWhenGracefulShutdown { try await system.run(shutdownWithin: .seconds(30)) }
+        }
+    }
+
+    static func run() async throws {
+        let logger = Logger(label: "conclave")
+        let system = ActorSystem("shop", failureOutput: .none)
+        system.onLog { line in
+            logger.log(level: Logger.Level(rawValue: line.level.rawValue) ?? .info, "\(line.text)")
+        }
+        let forActors = SpawnOptions(shutdown: .timeout(.seconds(20)), onStop: .finishHandler)
+        let forPools = PoolOptions(shutdown: .timeout(.seconds(20)))
+        try system.spawn(options: forActors) { AsyncPuppet() }
+        _ = try WorkerPool(in: system, options: forPools) { (job: Int) in job }
+        try await ActorService(system: system).run()
+    }
+}
+
+/// Stands for the function of swift-service-lifecycle, in a program that is shutting down.
+private func cancelWhenGracefulShutdown(_ body: @escaping @Sendable () async throws -> Void) async throws {
+    let task = Task(operation: body)
+    task.cancel()
+    try await task.value
+}
+
+enum ServiceExamples {
+    typealias Account = GettingStarted.Account
+
+    struct Limiter: Behavior {
+        struct TooSoon: Error {}
+        var last: ActorClock.Instant?
+
+        mutating func receive(_ reply: consuming Reply<Void>, _ context: borrowing Context<Reply<Void>>) {
+            if let last, last.duration(to: context.now) < .seconds(3600) { return reply(throwing: TooSoon()) }
+            last = context.now
+            reply()
+        }
+    }
+
+    struct Quotes: Behavior {
+        enum Message { case price(Reply<Int>), fetched(Result<Int, any Error>, Reply<Int>) }
+        let fetch: @Sendable () async throws -> Int
+
+        mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
+            switch consume message {
+            case .price(let reply): context.run(fetch) { .fetched($0, reply) }
+            case .fetched(let result, let reply): reply(with: result)
+            }
+        }
+    }
+
+    private static func download(_ path: String) async throws -> Int { path.count }
+
+    private static func balance(of account: ActorRef<Account.Message>) throws -> Int {
+        let total = try account.askBlocking { .balance($0) }
+        return total
+    }
+
+    static func run() async throws {
+        let system = ActorSystem("examples")
+        let limiter = try system.spawn { Limiter() }
+        try await limiter.ask { $0 }
+        await #expect(throws: Limiter.TooSoon.self) { try await limiter.ask { $0 } }
+        #expect(try await system.spawn { Quotes { 7 } }.ask { .price($0) } == 7)
+        let sleeper = try system.spawn { AsyncPuppet() }
+        sleeper.act { context in
+            try await context.sleep(for: .milliseconds(1))
+        }
+        try await sleeper.settle()
+        let accounts = try system.spawn("accounts") {
+            KeyedActors(idleTime: .seconds(600)) { (owner: String) in Account() }
+        }
+        accounts.send(.deposit(10), to: "alice")
+        let balance = try await accounts.ask("alice") { .balance($0) }
+        #expect(balance == 10)
+        let downloads = try WorkerPool(workers: 16, in: system) { (path: String) in try await download(path) }
+        #expect(try await downloads.submit("/a") == 2)
+        let (_, books) = try system.spawnSupervisor("books", strategy: .oneForAll) { context in
+            let income = try context.spawn("income", options: .permanent) { Account() }
+            let costs = try context.spawn("costs", options: .permanent) { Account() }
+            return (income: income, costs: costs)
+        }
+        books.income.send(.deposit(10))
+        let totals = Journal<Int?>()
+        await onOwnThread { totals.note(try? Self.balance(of: books.income)) }
+        #expect(totals.entries == [10])
+        let probe = try Probe<Int>(in: system)
+        let prices = Topic<Int>()
+        prices.subscribe(probe.ref) { $0 }
+        prices.publish(3)
+        #expect(try await probe.next() == 3)
+        try await probe.expectNothing(for: .milliseconds(1))
+        await system.shutdown()
+    }
+}
