@@ -60,7 +60,7 @@ public enum ProbeError: Error, Hashable {
 }
 
 extension ProbeError: CustomStringConvertible {
-    /// For people to read.
+    /// A human-readable description.
     public var description: String {
         switch self {
         case .noMessage(let time): "the probe received no message within \(time)"
