@@ -34,7 +34,6 @@ final class ActorCell: @unchecked Sendable {
     let restart: RestartType
     let isSignificant: Bool
     let onRestart: OnRestart
-    let onStop: OnStop
     /// This object stands for abandoned code and owns the memory that the code uses. The actor itself is `successor`.
     @usableFromInline let isAbandoned: Bool
     /// The parent's child table holds this actor's name.
@@ -63,7 +62,7 @@ final class ActorCell: @unchecked Sendable {
     @exclusivity(unchecked) var relations: CellRelations?
     /// The address of `relations.children`, so that snapshots and other threads can use it without retaining it.
     let childTableAddress = Atomic<UInt>(0)
-    /// The name and the shutdown, if either was given.
+    /// The name and the options for stopping, if any was given.
     private let particulars: Particulars?
     /// Counts the starts, including failed ones. Answers to the asks of an earlier incarnation are not received.
     @exclusivity(unchecked) private(set) var incarnation: UInt32 = 0
@@ -92,9 +91,8 @@ final class ActorCell: @unchecked Sendable {
         isSignificant = options.isSignificant
         onRestart = options.onRestart
         askRecord = Atomic(options.runsOn == .ownThread ? .refused : .new)
-        onStop = options.onStop
-        let shutdown = options.shutdown
-        particulars = name == nil && shutdown == nil ? nil : Particulars(name: name, shutdown: shutdown)
+        let hasDefaults = name == nil && options.shutdown == nil && options.onStop == .cancelHandler
+        particulars = hasDefaults ? nil : Particulars(name: name, shutdown: options.shutdown, onStop: options.onStop)
         let layout = CellHeader.layout(with: runtime)
         let memory = NodePool.allocateMemory(layout.byteCount, alignment: layout.alignment, thread)
         let header = memory.bindMemory(to: CellHeader.self, capacity: 1)
@@ -163,6 +161,8 @@ final class ActorCell: @unchecked Sendable {
 
     /// Unique among the parent's children. Nil if not given.
     var name: String? { particulars?.name }
+
+    var onStop: OnStop { particulars?.onStop ?? .cancelHandler }
 
     /// How the parent stops this actor.
     var shutdown: Shutdown {

@@ -115,9 +115,11 @@ final class CellRelations {
 final class Particulars: Sendable {
     let name: String?
     let shutdown: Shutdown?
+    let onStop: OnStop
 
-    init(name: String?, shutdown: Shutdown?) {
+    init(name: String?, shutdown: Shutdown?, onStop: OnStop) {
         self.name = name
         self.shutdown = shutdown
+        self.onStop = onStop
     }
 }
