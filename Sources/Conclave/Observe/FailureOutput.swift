@@ -13,7 +13,7 @@ internal import Dispatch
 /// then the number of lines left out. A failed start is not printed if `spawn` throws its error.
 public enum FailureOutput: Sendable {
     case standardError
-    /// Prints nothing, leaving the same information available in `ActorSystem.events`.
+    /// Prints nothing, leaving the same information available in `ActorSystem.onLog` and `ActorSystem.events`.
     case none
 }
 

@@ -34,6 +34,7 @@ public enum OnStop: Hashable, Sendable {
     /// Its task is cancelled.
     case cancelHandler
     /// It may run until the `shutdown` timeout, when its task is cancelled and the actor is killed.
+    /// `ActorRef.stop` has no timeout: only a stop by the parent or the system does.
     case finishHandler
 }
 
