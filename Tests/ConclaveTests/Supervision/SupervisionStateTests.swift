@@ -64,11 +64,11 @@ import Testing
     @Test("a group restart includes a child whose normal exit is reported late")
     func lateExit() {
         var state = SupervisionState(SupervisionRules(strategy: .oneForAll, intensity: .default, autoShutdown: .never))
-        let ended = SupervisionState.Child(number: 2, restart: .transient, hasEnded: true)
-        let all = [SupervisionState.Child(number: 1, restart: .permanent), ended]
-        #expect(state.childEnded(1, now: 0) { all } == .start(1, notBefore: 0))
+        let ended = SupervisionState.Child(number: ChildNumber(2), restart: .transient, hasEnded: true)
+        let all = [SupervisionState.Child(number: ChildNumber(1), restart: .permanent), ended]
+        #expect(state.childEnded(ChildNumber(1), now: 0) { all } == .start(ChildNumber(1), notBefore: 0))
         #expect(state.childGone(ended, byItself: true, now: 0) { all } == nil)
-        #expect(state.childStarted(1, now: 0) { all } == .start(2, notBefore: 0))
+        #expect(state.childStarted(ChildNumber(1), now: 0) { all } == .start(ChildNumber(2), notBefore: 0))
     }
 
     @Test("oneForOne restarts only the child that ended")
