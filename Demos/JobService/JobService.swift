@@ -14,7 +14,7 @@ struct JobService: Sendable {
     private let pool: WorkerPool<Job, String>
     let customers: ActorRef<KeyedMessage<String, Customer.Message>>
 
-    /// - Parameter perform: runs a job, at most four at a time. A job that throws is tried twice more.
+    /// - Parameter perform: runs a job. Up to four run at once. A job that throws is retried up to twice.
     init(in system: ActorSystem, perform: @escaping @Sendable (Job) async throws -> String) throws {
         let options = PoolOptions(retries: 2)
         pool = try WorkerPool(workers: 4, in: system, name: "pool", options: options, perform: perform)

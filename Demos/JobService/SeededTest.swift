@@ -4,7 +4,7 @@ import Conclave
 import ConclaveSimulation
 import Synchronization
 
-/// Stands for the remote system that jobs call.
+/// Stands in for the remote system that jobs call.
 private final class Backend: Sendable {
     struct Unavailable: Error {}
     let finished = Mutex<[Int]>([])

@@ -10,6 +10,7 @@
 /// builds must decode what earlier ones encoded: add cases and optional properties, and rename nothing.
 ///
 /// A snapshot is encoded in memory as a whole. For a large state, implement `writeSnapshot` and `restoreSnapshot`.
+/// Implement `contentHash` to compare replicas in simulations, and `memoryBytes` to apply the memory limit.
 public protocol CodableStateMachine: StateMachine, Codable where Response: Codable, Query: Codable {
     /// A request that may change the state.
     associatedtype Command: Codable, Sendable
@@ -69,14 +70,14 @@ extension CodableStateMachine {
 extension RaftClient where Machine: CodableStateMachine {
     /// Encodes a command, applies it exactly once and returns its response.
     ///
-    /// - Throws: `NotDone`, `OutcomeUnknown` or `AnswerLost`, as for bytes. If the command cannot be encoded and
-    ///   decoded again, throws that error and submits nothing.
+    /// - Throws: `NotDone`, `OutcomeUnknown` or `AnswerLost`, like the overload that takes bytes. If the command
+    ///   cannot be encoded and decoded, throws that error and submits nothing.
     public func submit(_ command: Machine.Command, timeout: Duration = .seconds(5)) async throws -> Machine.Response {
         try await submit(Machine.encode(command: command), timeout: timeout)
     }
 }
 
-/// JSON with sorted keys that can hold every floating-point number.
+/// JSON coding with sorted keys and support for infinity and NaN.
 private enum JSON {
     static func encode(_ value: some Encodable) throws -> Data {
         let encoder = JSONEncoder()

@@ -60,8 +60,10 @@ public protocol StateMachine: Sendable {
     /// command is proposed, never while one is applied. By default 0: the limit then does not apply to the state.
     var memoryBytes: Int { get }
 
-    /// Whether `apply` can read a command. Called before the leader accepts a command from another server, because an
-    /// unreadable one would stop every server. By default true.
+    /// Whether `apply` can read a command; by default true.
+    ///
+    /// Each server calls this before it stores a command, because an unreadable one would stop them all. It must be
+    /// true for every command that an earlier build has accepted.
     static func canApply(_ command: ArraySlice<UInt8>) -> Bool
 
     /// Whether a command only frees space, and so is accepted when disk or memory is nearly full; false by default.

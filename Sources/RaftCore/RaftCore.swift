@@ -277,6 +277,7 @@ extension RaftCore {
             handedToDisk = log.lastIndex
         }
         if taken.hardState != nil || !taken.entriesToAppend.isEmpty || taken.snapshotToInstall != nil {
+            precondition(handedToDisk == log.lastIndex, "a ticket would cover entries that are held back")
             taken.ticket = nextTicket()
         }
         taken.committed = takeCommitted()

@@ -7,8 +7,8 @@ package struct RaftTiming: Hashable, Sendable {
     /// The lower bound is also how long a server that has heard from a leader refuses to elect another (dissertation
     /// §4.2.3), and how long a leader stays leader without a quorum (dissertation §6.2).
     package var electionTicks: Range<Int>
-    /// A follower whose connection to the leader closed asks for pre-votes after a random time from this range. It can
-    /// be short, because voters that still hear the leader refuse.
+    /// A follower whose connection to the leader closed asks for pre-votes after a time from this range, lower ids
+    /// first. It can be short, because voters that still hear the leader refuse.
     package var disconnectGraceTicks: Range<Int>
     /// The first `quickCampaigns` failed campaigns are repeated after a random time from this range, later ones after
     /// one from `electionTicks`. Longer than a round trip and a disk write.

@@ -284,7 +284,7 @@ extension WriteAheadLog {
 
     /// Returns when the batch of `startSync` is on stable storage.
     ///
-    /// - Throws: `LogError.failed`. The log is unusable from then on.
+    /// - Throws: as `sync` does.
     package func finishSync() throws(LogError) {
         do { try files.finishWrite() } catch { throw stop(after: error) }
         hardStateIsPending = false

@@ -1,6 +1,6 @@
 package import RaftCore
 
-/// Changes from outside what a core receives, becomes and finds on its disk, to plant a bug. Works for bare cores
+/// Plants a bug by altering a core's incoming messages, its state or its stored data. Works for bare cores
 /// (`World`) and for the servers of a simulated cluster.
 package struct FaultInjection: Sendable {
     /// Replaces a message before its receiver handles it. Nil discards it.
@@ -17,7 +17,7 @@ package struct FaultInjection: Sendable {
     package var restored: @Sendable (RestoredState) -> RestoredState = { $0 }
     /// Other servers accept a server that lost its data. Servers only.
     package var admitsWipedServers = false
-    /// Whether the command at this place has no effect on a server. Servers only.
+    /// Whether a server skips the command at this position. Servers only.
     package var forgetsEffect: @Sendable (NodeID, _ place: Int) -> Bool = { _, _ in false }
     /// Changes the first configuration that a server is started with.
     package var firstConfiguration: @Sendable (NodeID, Configuration) -> Configuration = { $1 }

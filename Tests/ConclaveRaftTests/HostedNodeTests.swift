@@ -45,6 +45,7 @@ import Testing
         let system = ActorSystem("unreadable")
         let client = try RaftClient([start(in: system)], in: system)
         await #expect(throws: Unreadable.self) { try await client.submit(.broken(Unreadable())) }
+        await #expect(throws: NotDone(.unreadable)) { try await client.submit([0xFF]) }
         #expect(try await client.submit(.add(2), timeout: .seconds(30)) == 2)
         await system.shutdown()
     }

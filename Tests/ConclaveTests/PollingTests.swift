@@ -144,6 +144,27 @@ private func currentThread() -> UInt { UInt(bitPattern: pthread_self().hashValue
         await system.shutdown()
     }
 
+    @Test("an actor that is never idle delays events and other actors by a few batches")
+    func longBatches() async throws {
+        let system = ActorSystem("long", workers: 1, watchdog: .seconds(1000))
+        let events = PlannedEvents.make(for: system)
+        let (batches, seenAt, begun) = (Counter(), Journal<Int>(), Journal<Int>())
+        let busy = try system.spawn { Puppet(batchEnding: { _ in batches.up() }) }
+        let others = try (0..<10).map { _ in try system.spawn { Puppet() } }
+        let gate = DispatchSemaphore(value: 0)
+        busy.act { _ in
+            begun.note(1)
+            gate.wait()
+        }
+        _ = await begun.first(1)
+        for _ in 0..<20_000 { busy.act { _ in } }
+        for other in others { other.act { _ in seenAt.note(batches.value) } }
+        events.add { seenAt.note(batches.value) }
+        gate.signal()
+        #expect(await seenAt.first(11).count { $0 <= 3 } == 11)
+        await system.shutdown()
+    }
+
     @Test("a busy worker that looks for events leaves the wait for them to an idle one")
     func lookDuringTakeover() async throws {
         let system = ActorSystem("look", workers: 2, watchdog: nil)

@@ -22,6 +22,28 @@ import Testing
         await system.shutdown()
     }
 
+    @Test("a handler that may finish can still ask its children")
+    func children() async throws {
+        let system = ActorSystem("children")
+        let (journal, gate) = (Journal<String>(), AsyncGate())
+        let actor = try system.spawn(options: SpawnOptions(shutdown: .infinite, onStop: .finishHandler)) {
+            AsyncPuppet()
+        }
+        actor.act { context in
+            let child = try context.spawn { Puppet() }
+            journal.note("begun")
+            await gate.wait()
+            journal.note(await askFailure { try await child.ask { .count($0) } })
+        }
+        _ = await journal.first(1)
+        system.stop(actor)
+        _ = await system.snapshot(patience: .seconds(30))
+        gate.open()
+        _ = try await actor.terminated()
+        #expect(journal.entries == ["begun", "answered: 1"])
+        await system.shutdown()
+    }
+
     @Test("a handler that may finish is cancelled when the time to stop is over")
     func tooLong() async throws {
         let system = ActorSystem("too-long", failureOutput: .none)

@@ -308,6 +308,25 @@ private func text(_ result: Result<Int, any Error>) -> String {
         await system.shutdown()
     }
 
+    @Test("a stopping pool returns a job's result while another job still runs")
+    func resultWhileStopping() async throws {
+        let system = ActorSystem("pool")
+        let (begun, gates) = (Journal<Int>(), [AsyncGate(), AsyncGate()])
+        let pool = try WorkerPool(workers: 2, in: system, options: PoolOptions(shutdown: .infinite)) { (job: Int) in
+            begun.note(job)
+            await gates[job].wait()
+            return job
+        }
+        let jobs = gates.indices.map { job in Task { try await pool.submit(job, timeout: .seconds(30)) } }
+        _ = await begun.first(2)
+        pool.stop()
+        for job in gates.indices {
+            gates[job].open()
+            #expect(try await jobs[job].value == job)
+        }
+        await system.shutdown()
+    }
+
     @Test("a closure that does not await makes synchronous workers")
     func synchronousClosure() async throws {
         let system = ActorSystem("pool", borrowsTaskThreads: false)

@@ -46,6 +46,22 @@ import Testing
         #expect(throws: LogError.self) { try log.sync() }
     }
 
+    @Test("a batch that lacked space in the background is written again by sync")
+    func noSpace() throws {
+        let disk = MemoryDisk()
+        let (log, _) = try open(disk, options: small(zeroAheadBytes: 0))
+        log.use(DeferredWriter(disk))
+        try log.append(entries: [entry(1)])
+        try #require(try log.startSync())
+        disk.setFaults { operation, _, _ in operation == .write ? .noSpace : nil }
+        #expect(throws: LogError.self) { try log.finishSync() }
+        disk.setFaults(nil)
+        #expect(try !log.startSync())
+        try log.sync()
+        disk.crash { _ in false }
+        #expect(try recover(disk).entries == [entry(1)])
+    }
+
     #if os(Linux)
         private static func withRealLog<Result>(
             _ body: (PosixDisk, WriteAheadLog, DirectWriter?) throws -> Result

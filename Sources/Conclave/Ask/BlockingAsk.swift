@@ -4,7 +4,7 @@ extension ActorRef {
     /// Like `ask`, but blocks the calling thread, which must not be running an actor or a task.
     ///
     /// - Precondition: no actor runs on the calling thread, and the system is not simulated. Actors use `Context.ask`.
-    /// - Throws: what the actor replied with `reply(throwing:)`, or `AskError`.
+    /// - Throws: the error that the actor passed to `reply(throwing:)`, or `AskError`.
     @available(*, noasync, message: "use ask, which does not block the thread")
     public func askBlocking<Value>(
         timeout: Duration = .seconds(5),

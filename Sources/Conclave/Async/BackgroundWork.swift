@@ -1,9 +1,9 @@
 extension Context {
-    /// Starts asynchronous work beside this actor. Its result comes back as a message made by `message`.
+    /// Starts asynchronous work in the background. Its result comes back as a message made by `message`.
     ///
     ///     context.run { try await client.fetch(url) } then: { .fetched($0) }
     ///
-    /// Never blocks: this actor continues with its mailbox. The work runs on the threads of Swift's tasks. When the
+    /// Never blocks: this actor continues with its mailbox. The work runs on Swift's global executor. When the
     /// incarnation ends, the work is cancelled and its result is not received.
     ///
     /// In a simulation, the work is simulated too. It may use actors and `ActorSystem.clock`. Anything that waits for
@@ -12,7 +12,7 @@ extension Context {
     /// - Parameters:
     ///   - work: what to do.
     ///   - message: makes this actor's message from the result. Called when the message is received.
-    /// - Returns: a value for `cancel`.
+    /// - Returns: a handle to pass to `cancel`.
     @discardableResult
     public func run<Value: Sendable>(
         _ work: @escaping @Sendable () async throws -> Value,
@@ -29,7 +29,7 @@ extension Context {
     public func cancel(_ work: BackgroundWork) { call { if work.job.target === $0 { work.job.cancel() } } }
 }
 
-/// Work that `Context.run` started, for `Context.cancel`.
+/// A handle to work started by `Context.run`. Pass it to `Context.cancel`.
 public struct BackgroundWork: @unchecked Sendable {
     // SAFETY: only the context of the actor that started the work acts on it.
     let job: AnyMessageWork
@@ -58,7 +58,7 @@ class AnyMessageWork: @unchecked Sendable {
 }
 
 private final class MessageWork<Value: Sendable, Message>: AnyMessageWork, @unchecked Sendable {
-    // SAFETY: only called by the owning actor. Changes only in `deinit`.
+    // SAFETY: only called by the owning actor.
     private var makeMessage: ((Result<Value, any Error>) -> Message)?
 
     init(target: ActorCell, makeMessage: @escaping (Result<Value, any Error>) -> Message) {
@@ -68,6 +68,12 @@ private final class MessageWork<Value: Sendable, Message>: AnyMessageWork, @unch
 
     /// The closure may own other work.
     deinit { ThreadState.current.release(makeMessage as Any) { makeMessage = nil } }
+
+    /// The closure may own a reply token, whose asker must not wait for the task.
+    override func cancel() {
+        super.cancel()
+        makeMessage = nil
+    }
 
     func start(_ work: @escaping @Sendable () async throws -> Value) {
         place = target.require().work.join(self)
@@ -103,6 +109,6 @@ private final class WorkSignal<Value: Sendable, Message>: Signal {
 }
 
 extension ActorSystem {
-    /// A simulation must run all tasks itself. In production, work must not keep a worker from its actors.
+    /// A simulation must run all tasks itself. In production, work must not occupy the actors' worker threads.
     fileprivate var executorOfWork: (any TaskExecutor)? { onOutsider == nil ? nil : scheduler }
 }

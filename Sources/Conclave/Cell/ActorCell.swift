@@ -513,9 +513,11 @@ final class ActorCell: @unchecked Sendable {
     /// Stops the children one by one, youngest first, or all at once if `stopTogether` is set.
     private func stopNextChildren() {
         guard let children = relations?.children, let last = children.last else { return }
-        children.stoppingChild = last
         var isKilled = false
         if case .killed = life.endReason { isKilled = true }
+        // A handler that may finish may need them. `isLastChildGone` tries again.
+        if onStop == .finishHandler, header.pointee.isAwaiting, !isKilled { return }
+        children.stoppingChild = last
         for child in children.stopTogether ? children.all.reversed() : [last] {
             child.orderEnd(isFinal: true, kills: isKilled)
         }

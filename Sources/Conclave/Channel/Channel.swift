@@ -144,6 +144,7 @@ extension Channel {
     }
 
     private func receiveAtOnce() -> State.ReceiveAction {
+        if ThreadState.current.isDiscarding { return .finished }
         lock.lock()
         let action = state.receive()
         lock.unlock()

@@ -38,7 +38,11 @@ extension DispatchScheduler {
                 }
             }
             if let header = item.header {
-                if RunnableCell(header).runBatch() { worker.queue(bits: item.bits) }
+                if RunnableCell(header).runBatch() {
+                    // The batch was long, so 61 of them would delay sockets and timers too much.
+                    if hasPoller.load(ordering: .relaxed) { admitWaiting(worker) }
+                    worker.queue(bits: item.bits)
+                }
             } else {
                 run(item.job, thread)
             }
@@ -48,6 +52,18 @@ extension DispatchScheduler {
                 if waitParked(seat) { continue } else { return }
             }
         }
+    }
+
+    /// Moves work from the shared queue and the poller to the end of this worker's queue.
+    private func admitWaiting(_ worker: WorkerPointer) {
+        var count: UInt32 = 0
+        while count < Self.sharedQueueInterval, worker.pointee.runQueue.hasRoom, let item = takeShared() {
+            worker.push(item)
+            count += 1
+        }
+        // A worker that parked meanwhile may have missed an item on its way.
+        if count > 0 { notifyOfWork() }
+        lookForEvents(worker)
     }
 
     private func run(_ job: UnownedJob, _ thread: ThreadPointer) {
@@ -62,7 +78,7 @@ extension DispatchScheduler {
     /// Returns the next item without searching other workers' queues.
     private func take(_ worker: WorkerPointer, _ batch: UInt32, _ nextSlotRuns: inout Int) -> WorkItem? {
         if batch % Self.sharedQueueInterval == 0 {
-            if hasPoller.load(ordering: .relaxed) { lookForEvents(worker) }
+            if hasPoller.load(ordering: .relaxed) { admitWaiting(worker) }
             if let item = takeShared() { return item }
         }
         if nextSlotRuns < Self.nextSlotLimit {
@@ -159,7 +175,7 @@ extension DispatchScheduler {
     private func checkIn(_ seat: Seat) -> Bool {
         lock.lock()
         seat.worker.pointee.needsCheckIn.store(false, ordering: .relaxed)
-        // The watchdog is on already, as `resumeStuck` says, unless the code was abandoned.
+        // The watchdog is already running unless the code was abandoned. See `resumeStuck`.
         let mustWatch = seat.occupancy == .stuck && beginRunning(seat)
         seat.isAbandoned = false
         let isSurplus = awake.load(ordering: .relaxed) > workerCount

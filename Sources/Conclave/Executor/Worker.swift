@@ -144,6 +144,9 @@ struct RunQueue: ~Copyable {
 
     var isEmpty: Bool { head.load(ordering: .acquiring) == tail.load(ordering: .acquiring) }
 
+    /// For the owner only. Relaxed: other threads can only make more room.
+    var hasRoom: Bool { tail.load(ordering: .relaxed) &- head.load(ordering: .relaxed) < Self.capacity }
+
     /// Adds an item. Returns false if the ring is full. Called by the owner only.
     func push(_ item: WorkItem) -> Bool {
         let end = tail.load(ordering: .relaxed)

@@ -2,7 +2,7 @@
 public struct LogLine: Hashable, Sendable {
     /// How important a line is. The raw values are those of swift-log's levels.
     public enum Level: String, Comparable, Sendable {
-        /// May happen for each message or actor: dead letters, full mailboxes, ends of actors, connections.
+        /// May happen for each message or actor: dead letters, full mailboxes, actor exits, connections.
         case debug
         /// Restarts, elections and changes of membership.
         case info
@@ -36,7 +36,7 @@ public struct LogLine: Hashable, Sendable {
 }
 
 extension ActorSystem {
-    /// Calls `handler` with a line for each later event of this system's actors and of its Raft node.
+    /// Calls `handler` with a line for each future event from this system's actors and its Raft node.
     ///
     /// - Parameters:
     ///   - level: less important lines are skipped.

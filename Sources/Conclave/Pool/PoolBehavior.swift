@@ -2,14 +2,23 @@
 struct PooledJob<Job: Sendable, Output: Sendable>: Sendable {
     let job: Job
     let reply: Reply<Output>
-    var failures = 0
-    /// A new one for each try.
-    var outcome = JobOutcome<Output>()
-}
+    var retriesLeft = 0
 
-/// The result of a job, for a pool that is stopping and receives no more messages.
-final class JobOutcome<Output: Sendable>: Sendable {
-    let result = Guarded<Result<Output, any Error>?>(nil)
+    /// Reports a result to the pool, and to the submitter unless the job is retried.
+    ///
+    /// The worker replies itself, because a pool that is stopping receives no messages.
+    func finish(
+        _ result: Result<Output, any Error>,
+        worker: Int,
+        assignment: UInt64,
+        _ pool: ActorRef<PoolMessage<Job, Output>>
+    ) {
+        var retried: (any Error)?
+        if case .failure(let error) = result, retriesLeft > 0 { retried = error }
+        // First, so that the submitter's next job finds this worker idle.
+        pool.send(.done(worker: worker, assignment: assignment, retryAfter: retried))
+        if retried == nil { reply(with: result.mapError(PoolError.workerFailed)) }
+    }
 }
 
 enum PoolMessage<Job: Sendable, Output: Sendable>: Sendable {
@@ -17,14 +26,14 @@ enum PoolMessage<Job: Sendable, Output: Sendable>: Sendable {
     /// A worker has started or restarted.
     case started(worker: Int)
     /// A worker has finished its job, or the job threw. The worker wants another.
-    case done(worker: Int, assignment: UInt64, Result<Output, any Error>)
+    case done(worker: Int, assignment: UInt64, retryAfter: (any Error)?)
     /// The answer to `PoolWorkerMessage.report`.
     case passed(worker: Int, assignment: UInt64)
     case drain
 }
 
 enum PoolWorkerMessage<Job: Sendable, Output: Sendable>: Sendable {
-    case perform(Job, assignment: UInt64, JobOutcome<Output>)
+    case perform(PooledJob<Job, Output>, assignment: UInt64)
     /// Sent to a restarted worker. The job of this assignment is lost unless the worker has finished it before this
     /// message.
     case report(assignment: UInt64)
@@ -65,7 +74,8 @@ struct PoolBehavior<Job: Sendable, Output: Sendable>: Behavior {
 
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
         switch consume message {
-        case .submit(let job):
+        case .submit(var job):
+            job.retriesLeft = options.retries
             switch queue.submit(job) {
             case .run(let worker): send(job, to: worker)
             case .queued: break
@@ -79,12 +89,9 @@ struct PoolBehavior<Job: Sendable, Output: Sendable>: Behavior {
             } else {
                 giveWork(to: worker)
             }
-        case .done(let worker, let assignment, let result):
+        case .done(let worker, let assignment, let error):
             guard let job = queue.finish(worker, assignment) else { break }
-            switch result {
-            case .success(let output): job.reply(output)
-            case .failure(let error): failed(job, .workerFailed(error))
-            }
+            if let error { failed(job, .workerFailed(error)) }
             giveWork(to: worker)
         case .passed(let worker, let assignment):
             guard let job = queue.finish(worker, assignment) else { break }
@@ -95,13 +102,13 @@ struct PoolBehavior<Job: Sendable, Output: Sendable>: Behavior {
         if queue.isDrained { context.stop() }
     }
 
-    /// Replies for the jobs that the workers finished while they stopped.
+    /// Fails the unfinished jobs. An abandoned worker may still hold their reply tokens.
     mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) {
         for worker in workers.indices {
             guard let assignment = queue.assignment(of: worker), let job = queue.finish(worker, assignment),
-                let result = job.outcome.result.withLock({ $0 })
+                job.reply.isAwaited
             else { continue }
-            job.reply(with: result.mapError(PoolError.workerFailed))
+            job.reply(throwing: AskError.stopped(by: reason))
         }
     }
 
@@ -112,14 +119,13 @@ struct PoolBehavior<Job: Sendable, Output: Sendable>: Behavior {
     /// The queue has just assigned the job to this worker.
     private func send(_ job: PooledJob<Job, Output>, to worker: Int) {
         guard let assignment = queue.assignment(of: worker) else { preconditionFailure("worker \(worker) has no job") }
-        workers[worker].send(.perform(job.job, assignment: assignment, job.outcome))
+        workers[worker].send(.perform(job, assignment: assignment))
     }
 
     private mutating func failed(_ job: PooledJob<Job, Output>, _ error: PoolError) {
-        guard job.failures < options.retries, job.reply.isAwaited else { return job.reply(throwing: error) }
+        guard job.retriesLeft > 0, job.reply.isAwaited else { return job.reply(throwing: error) }
         var job = job
-        job.failures += 1
-        job.outcome = JobOutcome()
+        job.retriesLeft -= 1
         if let worker = queue.retry(job) { send(job, to: worker) }
     }
 }
@@ -135,11 +141,10 @@ struct PoolWorkerBehavior<Worker: PoolWorker>: Behavior {
 
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
         switch consume message {
-        case .perform(let job, let assignment, let outcome):
+        case .perform(let job, let assignment):
             let result: Result<Worker.Output, any Error>
-            do { result = .success(try worker.perform(job)) } catch { result = .failure(error) }
-            outcome.result.withLock { $0 = result }
-            pool.send(.done(worker: number, assignment: assignment, result))
+            do { result = .success(try worker.perform(job.job)) } catch { result = .failure(error) }
+            job.finish(result, worker: number, assignment: assignment, pool)
         case .report(let assignment): pool.send(.passed(worker: number, assignment: assignment))
         }
     }
@@ -156,11 +161,10 @@ struct AsyncPoolWorkerBehavior<Worker: AsyncPoolWorker>: AsyncBehavior {
 
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) async {
         switch consume message {
-        case .perform(let job, let assignment, let outcome):
+        case .perform(let job, let assignment):
             let result: Result<Worker.Output, any Error>
-            do { result = .success(try await worker.perform(job)) } catch { result = .failure(error) }
-            outcome.result.withLock { $0 = result }
-            pool.send(.done(worker: number, assignment: assignment, result))
+            do { result = .success(try await worker.perform(job.job)) } catch { result = .failure(error) }
+            job.finish(result, worker: number, assignment: assignment, pool)
         case .report(let assignment): pool.send(.passed(worker: number, assignment: assignment))
         }
     }

@@ -45,7 +45,7 @@ public struct WorkerPool<Job: Sendable, Output: Sendable>: Sendable {
         }
     }
 
-    /// Starts a pool whose workers are made by `make` and await.
+    /// Starts a pool of asynchronous workers made by `make`.
     /// - Throws: `SpawnError`, or the error of `make`. Then no actor is left behind.
     public init<Worker: AsyncPoolWorker>(
         workers: Int = ActorSystem.processorCount,
@@ -105,7 +105,7 @@ public struct WorkerPool<Job: Sendable, Output: Sendable>: Sendable {
     ///
     /// - Parameters:
     ///   - job: the job.
-    ///   - timeout: for waiting and running together. A job that still waits when it expires is never started.
+    ///   - timeout: covers both queueing and running. A job that times out in the queue never starts.
     /// - Throws: `PoolError`; `AskError`, such as `noProcess`; `CancellationError` if the task is cancelled.
     public func submit(_ job: Job, timeout: Duration = .seconds(5)) async throws -> Output {
         try await ref.ask(timeout: timeout) { .submit(PooledJob(job: job, reply: $0)) }
@@ -145,7 +145,7 @@ extension Context {
 public struct PoolOptions: Sendable {
     /// The maximum number of waiting jobs. Further ones fail with `PoolError.queueFull`.
     public var queueLimit: Int
-    /// How often a job is retried after it threw or its worker ended. Use this only for jobs that may run twice.
+    /// How many times a job is retried after it threw or its worker ended. Use this only for jobs that may run twice.
     public var retries: Int
     /// Where the workers run. Use `.ownThread` for jobs that block.
     public var runsOn: ActorThreads
@@ -174,9 +174,9 @@ public struct PoolOptions: Sendable {
 
 /// Why a job has no result.
 public enum PoolError: Error {
-    /// The maximum number of jobs already waits.
+    /// The queue has reached `PoolOptions.queueLimit`.
     case queueFull
-    /// The job threw this error, in its last try if it was retried.
+    /// The job threw this error, on its last attempt if it was retried.
     case workerFailed(any Error)
     /// The worker ended during the job.
     case workerEnded

@@ -29,6 +29,7 @@ public final class Registry: @unchecked Sendable {
     ///
     /// - Throws: `RegistryError.nameTaken` if another actor has the name, `ended` if the actor has ended.
     public func register<Message>(_ name: String, _ actor: ActorRef<Message>) throws(RegistryError) {
+        if ThreadState.current.isDiscarding { throw .ended }
         try add(name, actor.cell, isVisible: true)
     }
 

@@ -1,6 +1,6 @@
 /// Actors of one kind, one for each key, such as a customer, a room or a device.
 ///
-/// The first message to a key starts its actor. An actor without messages for a while is stopped and uses no memory
+/// The first message to a key starts its actor. An actor that stays idle is stopped and uses no memory
 /// until the next message starts it again. No message is lost in between.
 ///
 /// ```swift
@@ -14,6 +14,10 @@
 /// always become dead letters.
 ///
 /// Send all messages with their key. An actor's own reference is valid only until the actor ends.
+///
+/// While one actor starts, messages to all keys wait. Load slow state in a message that `started` sends to its own
+/// actor. A `receiveTimeout` does not keep an idle actor alive. A full mailbox never suspends the sender:
+/// `suspendSender` acts like `dropNewest`.
 public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behavior {
     /// The messages of this actor. Use the methods of its reference instead.
     public typealias Message = KeyedMessage<Key, Child.Message>
@@ -36,9 +40,9 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
     /// Makes the actor that starts and stops the others.
     ///
     /// - Parameters:
-    ///   - idleTime: an actor without messages for this long is stopped, at the latest after twice this time. One that
-    ///     has timers, background work, unanswered asks of its own or stashed messages continues.
-    ///   - options: used for every actor. One that fails more often than its budget allows ends, and the next message
+    ///   - idleTime: how long an actor may go without messages. It is stopped within twice this time, unless it has
+    ///     timers, background work, outstanding asks or stashed messages.
+    ///   - options: used for every actor. An actor ends if it exceeds its restart budget, and the next message
     ///     starts a new one.
     ///   - make: makes the behaviour for a key, once for each incarnation. It may load state that `stopping` has saved.
     public init(
@@ -58,7 +62,7 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
     /// It may take as long to stop as its actors need.
     public static var isSupervisor: Bool { true }
 
-    /// Sets the rules. Starts no actor.
+    /// Sets up supervision. Actors start on demand.
     public mutating func started(_ context: borrowing Context<Message>) throws { context.superviseDynamically() }
 
     /// Passes messages on, and starts and stops actors.
@@ -79,7 +83,7 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
         }
     }
 
-    /// Turns the messages that wait into dead letters.
+    /// Turns undelivered messages into dead letters.
     public mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) {
         for (key, child) in childrenInOrder {
             while let message = child.takeUnreceived() { context.refuse(consume message, to: "\(key)", reason) }
@@ -134,7 +138,7 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
 }
 
 extension Context {
-    /// Makes a dead letter of a message that no child can receive, and fails the ask in it.
+    /// Turns an undeliverable message into a dead letter, and fails any ask that it carries.
     fileprivate func refuse<Other>(_ message: consuming Other, to child: String, _ reason: ExitReason) {
         cell.system.publishDeadLetter(
             DeadLetter(messageType: Other.self, recipient: "\(cell.path)/\(child)", sender: nil, reason: .ended(reason))

@@ -1,6 +1,6 @@
 internal import Synchronization
 
-/// An actor of `KeyedActors`, and the messages that it did not receive before it ended. Used by the parent.
+/// A child of `KeyedActors`, and the messages that it did not receive before it ended. Used by the parent.
 ///
 /// An actor closes its bounded mailbox before it notifies its watches, and makes dead letters after that. So each
 /// message is received, or taken out of the mailbox by the watch, or refused by the closed mailbox.
@@ -10,7 +10,7 @@ final class KeyedChild<Message> {
         let messages = Guarded<Ring<Transferred<Message>>>(Ring())
     }
 
-    /// Counts the parent's starts.
+    /// This child's position in start order.
     let number: Int
     private(set) var lastMessage: ActorClock.Instant
     private let actor: ActorRef<Message>
@@ -53,7 +53,7 @@ final class KeyedChild<Message> {
     }
 
     func stopUnlessBusy() {
-        // Relaxed: a hint, so that signals do not gather behind a long handler. The actor decides.
+        // Relaxed: a hint, so that signals do not pile up behind a long handler. The actor decides.
         if actor.cell.tail.load(ordering: .relaxed) == CellHeader.idle { actor.cell.deliver(IdleEnd(actor.cell)) }
     }
 }

@@ -14,7 +14,7 @@ public struct KeyedMessage<Key: Hashable & Sendable, ChildMessage> {
     /// A message to the actor with this key. For use in `Context.ask`.
     public static func to(_ key: Key, _ message: ChildMessage) -> Self { Self(request: .deliver(key, message)) }
 
-    /// Replies with the keys of the actors that run, in the order of their start.
+    /// Replies with the keys of the running actors, in start order.
     public static func keys(_ reply: Reply<[Key]>) -> Self { Self(request: .keys(reply)) }
 }
 
@@ -30,7 +30,7 @@ extension ActorRef {
 
     /// Asks the actor with this key, and starts the actor if necessary.
     ///
-    /// The other parameters and the errors are those of `ask`. After a failed start, the error has the reason.
+    /// The other parameters and the errors are those of `ask`. If the actor fails to start, the error says why.
     nonisolated(nonsending) public func ask<Key, ChildMessage, Value>(
         _ key: Key,
         timeout: Duration = .seconds(5),
@@ -39,7 +39,7 @@ extension ActorRef {
         try await ask(timeout: timeout) { KeyedMessage(request: .deliver(key, request($0))) }
     }
 
-    /// The keys of the actors that run, in the order of their start.
+    /// The keys of the running actors, in start order.
     /// - Throws: `AskError`.
     public func keys<Key, ChildMessage>(timeout: Duration = .seconds(5)) async throws -> [Key]
     where Message == KeyedMessage<Key, ChildMessage> { try await ask(timeout: timeout) { .keys($0) } }

@@ -28,7 +28,7 @@ public struct Probe<Message>: Sendable {
         return message.value
     }
 
-    /// Waits for `time`, and expects that no message is left or arrives. Takes no message.
+    /// Checks that no message is queued and none arrives within `time`. Does not consume messages.
     /// - Throws: `ProbeError.message` at once if there is one, or `CancellationError`.
     public func expectNothing(for time: Duration) async throws {
         if let message = try await first(within: time, takes: false) { throw ProbeError.message("\(message.value)") }
@@ -51,11 +51,11 @@ public struct Probe<Message>: Sendable {
     }
 }
 
-/// What a probe did not expect.
+/// A failed probe expectation.
 public enum ProbeError: Error, Hashable {
-    /// No message came in this time.
+    /// No message arrived before the timeout.
     case noMessage(within: Duration)
-    /// This message came.
+    /// An unexpected message arrived.
     case message(String)
 }
 
@@ -94,7 +94,7 @@ private final class ProbeRecord<Message>: Sendable {
         for sleeper in sleepers { sleeper.fire() }
     }
 
-    /// Returns the oldest message. Without one, the next message wakes `sleeper`.
+    /// Returns the oldest message. If there is none, the next message wakes `sleeper`.
     func first(takes: Bool, orWake sleeper: Sleeper?) -> Transferred<Message>? {
         state.withLock { state in
             if state.messages.isEmpty, let sleeper { state.sleepers.append(sleeper) }

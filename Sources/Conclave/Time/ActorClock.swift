@@ -6,7 +6,7 @@ public struct ActorClock: Clock {
 
     /// A point in time that is comparable only with others from the same system.
     public struct Instant: InstantProtocol {
-        /// Since an unspecified moment.
+        /// Measured from an arbitrary origin.
         package let nanoseconds: UInt64
 
         /// Adds `duration`, clamping the result to the clock's range.
@@ -41,7 +41,7 @@ public struct ActorClock: Clock {
         if now < deadline { throw CancellationError() }
     }
 
-    /// Returns early if `sleeper` is fired, as all timers are at the shutdown.
+    /// Returns early if `sleeper` is fired, as all timers are at shutdown.
     func sleep(_ sleeper: Sleeper, until deadline: Instant) async throws {
         // Added before the wait, so that `cancel` finds it in the heap.
         timers.add(sleeper, deadline: deadline.nanoseconds)

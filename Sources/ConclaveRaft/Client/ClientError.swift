@@ -8,6 +8,8 @@ public struct NotDone: Error, Hashable, Sendable {
         case overloaded
         /// The command is too large for a log entry; do not retry.
         case tooLarge
+        /// `StateMachine.canApply` rejects the command; do not retry.
+        case unreadable
         /// The nodes' disks are full, and the command does not free space.
         case diskFull
         /// The nodes have reached their memory limit, and the command does not free memory.
@@ -39,6 +41,7 @@ extension NotDone: CustomStringConvertible {
         case .noLeader: "not done: no leader was found in time"
         case .overloaded: "not done: the cluster is overloaded"
         case .tooLarge: "not done: the command is too large for the log"
+        case .unreadable: "not done: the state machine cannot read the command"
         case .diskFull: "not done: the disk is full; delete data or make room on it"
         case .outOfMemory: "not done: the memory limit is reached; delete data or raise the limit"
         case .answerTooLarge: "not done: a node with a full disk cannot give an answer of more than 16 MB"

@@ -33,7 +33,8 @@ public final class RaftClient<Machine: StateMachine>: Sendable {
     ///   early enough; `OutcomeUnknown` if it may have been applied; `AnswerLost` if it was applied but its response is
     ///   lost.
     public func submit(_ command: [UInt8], timeout: Duration = .seconds(5)) async throws -> Machine.Response {
-        try await request { .command($0, command, timeout: timeout, $1) }
+        guard Machine.canApply(command[...]) else { throw NotDone(.unreadable) }
+        return try await request { .command($0, command, timeout: timeout, $1) }
     }
 
     /// Runs a linearizable query, which sees every command that completed before the query started.

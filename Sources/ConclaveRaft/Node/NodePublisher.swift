@@ -59,9 +59,9 @@ extension RaftNodeEvent: CustomStringConvertible {
         case .snapshotDamaged(let reason): "the snapshot is unreadable, and the node takes a new one: \(reason)"
         case .standingChanged(let standing): "the node's standing is \(standing)"
         case .refused(let peer):
-            "\(peer) knows this id with another storage. If that storage is lost, remove the node and add it again"
-        case .timingDiffers(let peer): "\(peer) has other times or leases and is refused. Use the same options on both"
-        case .timingConflicts(let peer): "the times of \(peer) cause needless elections. Use the same times on both"
+            "\(peer) knows this id from different storage. If that is lost, remove the node and add it again"
+        case .timingDiffers(let peer): "\(peer) is refused: its timing or lease options differ from this node's"
+        case .timingConflicts(let peer): "the timing of \(peer) causes needless elections. Use the same on all nodes"
         }
     }
 

@@ -156,8 +156,8 @@ struct LogWriter: Behavior {
 
     private mutating func finishSync(_ context: borrowing Context<LogWriterMessage>) throws {
         background?.rearm()
-        try log.finishSync()
-        try acknowledge(context)
+        // If the disk is full, `batchEnded` tries again.
+        if try unlessDiskIsFull({ () throws(LogError) in try log.finishSync() }) { try acknowledge(context) }
         context.unstash()
     }
 

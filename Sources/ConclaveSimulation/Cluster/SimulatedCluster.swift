@@ -91,7 +91,8 @@ extension SimulatedCluster {
     ///
     /// - Throws: `NotDone`, at once if the node is down; `OutcomeUnknown`.
     public func submit(_ command: [UInt8], to node: NodeID) async throws -> Machine.Response {
-        try await withLeader(node) { server in
+        guard Machine.canApply(command[...]) else { throw NotDone(.unreadable) }
+        return try await withLeader(node) { server in
             await withCheckedContinuation { continuation in
                 server.propose(command, CommandCompletion<Replica> { continuation.resume(returning: $0) })
             }

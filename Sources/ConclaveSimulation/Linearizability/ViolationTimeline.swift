@@ -4,7 +4,7 @@ extension LinearizabilityViolation {
 
     /// An HTML page without external files. Each row is a client, and each operation a bar from its invocation to its
     /// return. The bar that cannot be explained is red. The others show their place in an order that explains them.
-    /// Times are drawn by rank, so that short bars are readable.
+    /// Timestamps are evenly spaced, not drawn to scale, so that short bars are readable.
     public var timelineHTML: String {
         let first = max(0, operations.count - Self.timelineLimit)
         let layout = TimelineLayout(operations, first: first, culprit: culprit)
@@ -54,10 +54,10 @@ extension LinearizabilityViolation {
     private func summary(leftOut: Int) -> String {
         let culprit = operations[culprit]
         var text =
-            "<p>Of the key <b>\(Self.escaped(key))</b>, no order of its first \(operations.count) operations explains "
+            "<p>For the key <b>\(Self.escaped(key))</b>, no order of its first \(operations.count) operations explains "
         text += "the <b class=\"red\">red</b> one: client \(culprit.client), "
         text += "<code>\(Self.escaped("\(culprit.call)"))</code>. "
-        text += "Without its return there is such an order: the numbers give it. "
+        text += "The numbers show an order that explains everything before it returned. "
         text += "It places \(order.count) operations and ends in "
         text += "<code>\(Self.escaped(String("\(state)".prefix(400))))</code>.</p>"
         if leftOut > 0 { text += "<p>\(leftOut) earlier operations are not drawn.</p>" }

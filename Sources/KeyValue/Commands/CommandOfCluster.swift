@@ -13,7 +13,7 @@ extension Command {
     }
 
     /// `RAFT.NODE [LIST]`, `RAFT.NODE ADD id host:port [LEARNER]`, `RAFT.NODE REMOVE id`, `RAFT.NODE PROMOTE id`,
-    /// `RAFT.NODE DEMOTE id`, or `RAFT.NODE CHANGE` followed by one or more of these, which are made in one change.
+    /// `RAFT.NODE DEMOTE id`, or `RAFT.NODE CHANGE` followed by one or more of these, applied as a single change.
     static func parseNode(_ request: RESPRequest) throws(ReplyError) -> Command {
         guard request.count > 1 else { return .cluster(.members) }
         let subcommand = request[1]

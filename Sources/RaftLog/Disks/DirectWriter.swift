@@ -52,8 +52,7 @@
         package func finish() throws(DiskError) {
             guard let expected = lengthBytes.take() else { preconditionFailure("no write was started") }
             let result = conclave_aio_wait(context)
-            // The result does not tell whether the write or the sync failed, so this assumes the worse (rule P32).
-            if result != expected { throw disk.failure(.sync, direct?.name, result < 0 ? Int32(-result) : EIO) }
+            if result != expected { throw disk.failure(.write, direct?.name, result < 0 ? Int32(-result) : EIO) }
         }
 
         package func closeFile() {

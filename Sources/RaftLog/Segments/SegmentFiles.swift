@@ -28,6 +28,8 @@ struct SegmentFiles {
     var background: (any BackgroundWriter)?
     /// The batch that `background` is writing from `buffer`.
     private(set) var inFlight: EncodedBatch?
+    /// The last write in the background lacked space. The next attempt does not use the background.
+    private var lackedSpace = false
 
     /// The unit in which file systems allocate space.
     private static let blockBytes = 4096
@@ -111,7 +113,7 @@ extension SegmentFiles {
         payloadBytes: Int
     ) -> Bool {
         let length = FrameHeader.lengthBytes(.append, entryCount: entries.count, payloadBytes: payloadBytes)
-        guard let background, let padded = paddedLength(length), !needsZeros(length),
+        guard let background, !lackedSpace, let padded = paddedLength(length), !needsZeros(length),
             active.end % alignment(length, background) == 0
         else { return false }
         let encoded = encode(.append, after: base, hardState, .start, entries, lengthBytes: padded)
@@ -125,7 +127,11 @@ extension SegmentFiles {
     /// Returns when the batch of `startWrite` is durable.
     mutating func finishWrite() throws(LogError) {
         guard let background, let encoded = inFlight.take() else { preconditionFailure("no batch is in flight") }
-        do { try background.finish() } catch { throw .failed(error) }
+        do { try background.finish() } catch {
+            // A direct write leaves nothing in the page cache, so writing the whole batch again is safe.
+            lackedSpace = error.cause == .noSpace
+            throw lackedSpace ? .diskFull(error) : .failed(error)
+        }
         noteDurable(encoded)
     }
 
@@ -173,6 +179,7 @@ extension SegmentFiles {
 
     private mutating func noteDurable(_ encoded: EncodedBatch) {
         let batch = encoded.batch
+        lackedSpace = false
         active.end += encoded.lengthBytes
         active.zeroedEnd = max(active.zeroedEnd, active.end)
         totalBytes += encoded.lengthBytes
