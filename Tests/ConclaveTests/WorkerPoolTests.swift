@@ -319,15 +319,18 @@ private func text(_ result: Result<Int, any Error>) -> String {
     @Test("nothing of a pool is left after the shutdown")
     func noLeak() async throws {
         let system = ActorSystem("pool")
-        func run() async throws {
+        func run() async throws -> [Task<Void, Never>] {
             let pool = try WorkerPool(workers: 3, in: system) { Hand() }
-            for number in 0..<100 {
-                Task { try? await pool.submit(number % 10 == 0 ? .fail : .answer(number)) }
+            let jobs = (0..<100).map { number in
+                Task { _ = try? await pool.submit(number % 10 == 0 ? .fail : .answer(number)) }
             }
             _ = try await pool.submit(.answer(1))
+            return jobs
         }
-        try await run()
+        let jobs = try await run()
         await system.shutdown()
+        // A task that submits late has a timer until its ask has failed.
+        for job in jobs { await job.value }
         #expect(system.threadCount == 0)
         #expect(system.liveTimerCount == 0)
     }
