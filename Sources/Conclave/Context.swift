@@ -119,7 +119,9 @@ public struct Context<Message>: ~Copyable {
 
     /// Cancels a timer and discards its message, even if it is already in the mailbox.
     public func cancel(_ timer: ActorTimer) {
-        call { _ in
+        call { cell in
+            // Abandoned code must not touch the timers of its actor, which runs on another thread by now.
+            guard timer.timer.target === cell else { return }
             timer.timer.cancel()
             timer.timer.leave()
         }

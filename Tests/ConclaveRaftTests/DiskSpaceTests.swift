@@ -117,6 +117,7 @@ struct DiskSpaceTests {
     @Test("a server with a full disk answers reads and deletions under a new leader")
     func fullFollowerAndNewLeader() async throws {
         let cluster = try TestCluster(3)
+        let session = await cluster.registerSession()
         let leader = await cluster.leader()
         let full = try #require(cluster.ids.first { $0 != leader })
         fill(cluster.disks[full])
@@ -135,7 +136,6 @@ struct DiskSpaceTests {
         #expect(await cluster.insist { await cluster.read(1, on: full) } == .success(count))
         #expect(await cluster.propose(2, on: full) == .failure(.diskFull))
         #expect(await cluster.insist { await cluster.propose(255, on: full) } == .success(1))
-        let session = await cluster.registerSession()
         let label = SessionCommand(session: session, sequence: 1, firstUnanswered: 1)
         #expect(await cluster.insist { await cluster.propose(label, 255, on: full) } == .success(2))
         #expect(await cluster.insist { await cluster.propose(label, 255, on: full) } == .success(2))

@@ -1,4 +1,5 @@
 import RaftCore
+import TestSupport
 import Testing
 
 @testable import ConclaveSimulation
@@ -38,7 +39,7 @@ import Testing
         options.faultPhase = .seconds(12)
         options.livenessBound = .seconds(2)
         options.plan = try FaultPlan(text: "1000 ms  isolate 3\n1400 ms  fail-read 3")
-        for seed in 0..<6 as Range<UInt64> {
+        for seed in testSeeds(count: testSize(quick: 1, full: 6)) {
             #expect(try RaftSimulation.run(seed: seed, options).answered > 0)
         }
     }

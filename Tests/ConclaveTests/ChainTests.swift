@@ -1,3 +1,4 @@
+import TestSupport
 import Testing
 
 @testable import Conclave
@@ -5,7 +6,7 @@ import Testing
 /// Long chains of objects that own each other must be released without recursion. Each test runs in a separate process,
 /// because a stack overflow ends it.
 @Suite(.timeLimit(.minutes(3))) struct ChainTests {
-    private static var length: Int { 100_000 }
+    private static var length: Int { testSize(quick: 20_000, full: 100_000) }
 
     /// Asks another `Asker` before it replies.
     private struct Asker: Behavior {
@@ -54,14 +55,14 @@ import Testing
         #expect(system.liveTimerCount == 0)
     }
 
-    @Test("a chain of 100,000 pending asks survives the shutdown of its system")
+    @Test("a chain of many pending asks survives the shutdown of its system")
     func asksAtShutdown() async {
         await #expect(processExitsWith: .success) {
             try await Self.endPendingAsks { system, _ in await system.shutdown() }
         }
     }
 
-    @Test("a chain of 100,000 pending asks survives the end of its actors, in either order")
+    @Test("a chain of many pending asks survives the end of its actors, in either order")
     func asksAtEnd() async {
         await #expect(processExitsWith: .success) {
             for order in [[0, 1], [1, 0]] {
@@ -100,7 +101,7 @@ import Testing
         }
     }
 
-    @Test("100,000 timers and monitors that own each other are released")
+    @Test("many timers and monitors that own each other are released")
     func timersAndMonitors() async {
         await #expect(processExitsWith: .success) {
             let system = ActorSystem("timers")
@@ -114,7 +115,7 @@ import Testing
 
     private struct Link: Sendable { let channel: Channel<Link>? }
 
-    @Test("100,000 channels that own each other are released")
+    @Test("many channels that own each other are released")
     func channels() async {
         await #expect(processExitsWith: .success) {
             var last: Channel<Link>?
@@ -127,7 +128,7 @@ import Testing
         }
     }
 
-    @Test("100,000 topics that publish to each other are released")
+    @Test("many topics that publish to each other are released")
     func topics() async {
         await #expect(processExitsWith: .success) {
             let system = ActorSystem("topics")
@@ -148,7 +149,7 @@ import Testing
 
     private struct Page: Sendable { let next: Agent<Page>? }
 
-    @Test("50,000 agents whose states own each other are released")
+    @Test("many agents whose states own each other are released")
     func agents() async {
         await #expect(processExitsWith: .success) {
             let system = ActorSystem("agents")
@@ -161,7 +162,7 @@ import Testing
 
     private struct Blame: Error { let culprit: ActorRef<Puppet.Message>? }
 
-    @Test("50,000 actors whose errors own each other are released")
+    @Test("many actors whose errors own each other are released")
     func errors() async {
         await #expect(processExitsWith: .success) {
             let system = ActorSystem("errors", failureOutput: .none)
@@ -177,7 +178,7 @@ import Testing
         }
     }
 
-    @Test("a snapshot of 100,000 nested actors is released")
+    @Test("a snapshot of many nested actors is released")
     func snapshots() async {
         await #expect(processExitsWith: .success) {
             var tree = ActorSnapshot.nothing

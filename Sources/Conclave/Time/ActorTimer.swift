@@ -10,7 +10,7 @@ public struct ActorTimer: @unchecked Sendable {
 class AnyMessageTimer: @unchecked Sendable {
     // SAFETY: the flags are atomic. `entry` is written before the first start. After that it belongs to the owning
     // actor, like `place`.
-    fileprivate let target: ActorCell
+    let target: ActorCell
     /// Nanoseconds between two messages; nil for a single message.
     fileprivate let interval: UInt64?
     fileprivate var entry: TimerEntry?

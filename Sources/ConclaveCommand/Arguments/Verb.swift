@@ -78,7 +78,7 @@ enum Verb: String, CaseIterable {
     private static let electionTimeout = OptionSpec(
         name: "--election-timeout",
         placeholder: "MS",
-        help: "replace a leader after MS milliseconds without a message, 2 to 100 heartbeats (default: 3 heartbeats)"
+        help: "replace a leader that is silent for MS ms, 2 to 100 heartbeats (default: 3 heartbeats)"
     )
 
     private static let clusterOptions = [

@@ -150,6 +150,21 @@ import Testing
         await system.shutdown()
     }
 
+    /// Abandoned code has the context of a different actor. Its cancellation once raced with the next incarnation.
+    @Test("only a timer's own actor can cancel it")
+    func foreignTimer() async throws {
+        let system = ActorSystem("timers")
+        let (owner, other) = (try system.spawn { Puppet() }, try system.spawn { Puppet() })
+        owner.act { context in
+            let timer = context.after(.seconds(600), send: .note(""))
+            other.act { $0.cancel(timer) }
+        }
+        try await owner.settle()
+        try await other.settle()
+        #expect(system.liveTimerCount > 0)
+        await system.shutdown()
+    }
+
     @Test("a kill that is queued behind a restart ends a start that hangs")
     func killBehindRestart() async throws {
         let system = ActorSystem("queued", workers: 1, failureOutput: .none)
