@@ -65,8 +65,8 @@ import Testing
 
     /// Seeds that caught bugs. The search starts there, or at 1.
     static let catchingSeeds: [PlantedBug: UInt64] = [
-        .keepsConfigurationAcrossSnapshot: 5, .commitsBeyondProof: 3, .forgetsVote: 12, .trustsLateCompletions: 14,
-        .ignoresEarlierTerms: 6, .countsItselfWhenRemoved: 20, .ignoresLostEntries: 2, .believesInFewerVoters: 3,
+        .keepsConfigurationAcrossSnapshot: 5, .commitsBeyondProof: 3, .forgetsVote: 106, .trustsLateCompletions: 57,
+        .ignoresEarlierTerms: 7, .countsItselfWhenRemoved: 36, .ignoresLostEntries: 6, .believesInFewerVoters: 3,
         .ignoresOutgoingVoters: 54,
     ]
 

@@ -67,6 +67,8 @@ struct LogWriter: Behavior {
     private var ticket: PersistTicket?
     private var messages: [RaftMessage] = []
     private var writes = 0
+    /// Messages from during the last sync that are still to be handled. They all belong in the next batch.
+    private var backlog = 0
     /// Writes that wait for space, in order. Invariant: the first one has a leader's snapshot.
     private var postponed: [LogWrite] = []
     private var isLookingForSpace = false
@@ -108,6 +110,7 @@ struct LogWriter: Behavior {
 
     mutating func receive(_ message: consuming LogWriterMessage, _ context: borrowing Context<LogWriterMessage>) throws
     {
+        if backlog > 0 { backlog -= 1 }
         switch consume message {
         case .synced: try finishSync(context)
         // No limit: these messages would otherwise wait in the mailbox.
@@ -143,7 +146,7 @@ struct LogWriter: Behavior {
     }
 
     mutating func batchEnded(_ context: borrowing Context<LogWriterMessage>) throws {
-        if log.isSyncing { return }
+        if log.isSyncing || backlog > 0 { return }
         if !postponed.isEmpty { try usingDisk { try appendPostponed() } }
         if postponed.isEmpty, ticket != nil, try log.startSync() { return }
         guard postponed.isEmpty, try sync() else {
@@ -158,6 +161,7 @@ struct LogWriter: Behavior {
         background?.rearm()
         // If the disk is full, `batchEnded` tries again.
         if try unlessDiskIsFull({ () throws(LogError) in try log.finishSync() }) { try acknowledge(context) }
+        backlog = context.stashCount
         context.unstash()
     }
 
