@@ -81,9 +81,11 @@ struct Part: Sendable {
     /// product for it.
     private static func program() throws -> URL {
         let testBundle = Bundle.allBundles.map(\.bundleURL).first { $0.pathExtension == "xctest" }
-        guard let folder = (testBundle ?? Bundle.main.executableURL)?.deletingLastPathComponent() else {
+        guard let own = testBundle ?? Bundle.main.executableURL else {
             throw PartError(description: "the folder of this program is unknown")
         }
+        if own.pathExtension != "xctest" { return own }
+        let folder = own.deletingLastPathComponent()
         let programs = ["tour", "ConcurrencyTour"].map { folder.appending(path: $0) }
         guard let program = programs.first(where: { FileManager.default.isExecutableFile(atPath: $0.path) }) else {
             throw PartError(description: "the program tour is not in \(folder.path); build it first")

@@ -21,9 +21,9 @@ extension Question {
                 let startCost = (cpuSeconds() - start) / Double(many)
                 return [startCost * 1e6, try await players.play(Game(players: 2), for: window).microseconds]
             }
-            // One round: two threads keep a core for a time slice, so a game of 10,000 can take many seconds.
+            // One round: a game of 10,000 must be long enough for many turns each.
             let crowds = try await medians(of: kinds, rounds: 1) { players in
-                let crowd = try await players.play(Game(players: many), for: window)
+                let crowd = try await players.play(Game(players: many), for: window * 10)
                 return [crowd.microseconds, crowd.percentServed]
             }
             let results = zip(pairs, crowds).map { $0 + $1 }
@@ -57,6 +57,9 @@ extension Question {
 private final class Game: Sendable {
     let turns: [Turns]
     private let isOver = Atomic<Bool>(false)
+    /// In nanoseconds of uptime.
+    private let deadline = Atomic<UInt64>(.max)
+    private let cpuAtEnd = Mutex<Double?>(nil)
 
     final class Turns: Sendable { let count = Atomic<Int>(0) }
 
@@ -64,19 +67,37 @@ private final class Game: Sendable {
 
     /// Counts a turn. Returns false if the game is over. Relaxed: the numbers order nothing.
     func turn(_ player: Int) -> Bool {
-        turns[player].count.add(1, ordering: .relaxed)
-        return !isOver.load(ordering: .relaxed)
+        if isOver.load(ordering: .relaxed) { return false }
+        // The players end the game, because thousands of threads can starve the measuring one for a minute.
+        if turns[player].count.add(1, ordering: .relaxed).newValue.isMultiple(of: 16),
+            DispatchTime.now().uptimeNanoseconds > deadline.load(ordering: .relaxed)
+        {
+            _ = end()
+        }
+        return true
     }
 
-    /// Lets the players play for a while.
-    func measure(for time: Duration) async throws -> Outcome {
+    /// Returns the process's CPU seconds at the first call.
+    private func end() -> Double {
+        cpuAtEnd.withLock { first in
+            let cpu = first ?? cpuSeconds()
+            first = cpu
+            isOver.store(true, ordering: .relaxed)
+            return cpu
+        }
+    }
+
+    /// Lets the players play for a while. No turn may come before `serve`: its CPU time would not count.
+    func measure(for time: Duration, serve: () -> Void) async throws -> Outcome {
         let start = cpuSeconds()
-        try await onOwnThread { Thread.sleep(forTimeInterval: time / .seconds(1)) }
-        let cpu = cpuSeconds() - start
+        deadline.store(DispatchTime.now().uptimeNanoseconds + UInt64(time / .nanoseconds(1)), ordering: .relaxed)
+        serve()
+        try await onOwnThread { [self] in
+            while !isOver.load(ordering: .relaxed) { Thread.sleep(forTimeInterval: time / .seconds(4)) }
+        }
+        let cpu = end() - start
         let counts = turns.map { $0.count.load(ordering: .relaxed) }
-        isOver.store(true, ordering: .relaxed)
         let total = counts.reduce(0, +)
-        guard total > 0 else { throw WrongResult(description: "no player of \(counts.count) had a turn") }
         let served = counts.count { 2 * $0 * counts.count >= total }
         return Outcome(
             microseconds: cpu / Double(total) * 1e6,
@@ -109,8 +130,15 @@ private enum ThreadPlayers: Players {
 
     static func play(_ game: Game, for time: Duration) async throws -> Game.Outcome {
         let balls = game.turns.map { _ in DispatchSemaphore(value: 0) }
+        // Wakes all pairs at once. Otherwise the first ones would compete with the thread that starts the others.
+        let whistle = DispatchGroup()
+        whistle.enter()
         let threads = try balls.indices.map { player in
             try NativeThread {
+                if player.isMultiple(of: 2) {
+                    whistle.wait()
+                    balls[player].signal()
+                }
                 var goesOn = true
                 while goesOn {
                     balls[player].wait()
@@ -119,8 +147,7 @@ private enum ThreadPlayers: Players {
                 }
             }
         }
-        for player in stride(from: 0, to: balls.count, by: 2) { balls[player].signal() }
-        let outcome = try await game.measure(for: time)
+        let outcome = try await game.measure(for: time) { whistle.leave() }
         try await onOwnThread { for thread in threads { thread.join() } }
         return outcome
     }
@@ -146,8 +173,9 @@ private enum TaskPlayers: Players {
                     }
                 }
             }
-            for player in stride(from: 0, to: balls.count, by: 2) { balls[player].signal() }
-            let outcome = try await game.measure(for: time)
+            let outcome = try await game.measure(for: time) {
+                for player in stride(from: 0, to: balls.count, by: 2) { balls[player].signal() }
+            }
             try await group.waitForAll()
             return outcome
         }
@@ -202,10 +230,11 @@ private enum ActorPlayers: Players {
         let players = try game.turns.indices.map { number in
             try system.spawn { ActorPlayer(game: game, number: number) }
         }
-        for player in stride(from: 0, to: players.count, by: 2) {
-            players[player].send(.ball(from: players[player ^ 1]))
+        let outcome = try await game.measure(for: time) {
+            for player in stride(from: 0, to: players.count, by: 2) {
+                players[player].send(.ball(from: players[player ^ 1]))
+            }
         }
-        let outcome = try await game.measure(for: time)
         await system.shutdown()
         return outcome
     }
