@@ -25,7 +25,9 @@ struct SocketAddressTests {
     func notLoopback(host: String) {
         let error = #expect(throws: SocketAddressError.self) { try SocketAddress(host: host, port: 7001) }
         #expect(error == .notLoopback(host))
-        #expect(error?.description.contains("everything binds to loopback because there is no authentication yet") == true)
+        #expect(
+            error?.description.contains("everything binds to loopback because there is no authentication yet") == true
+        )
     }
 
     @Test("other addresses are read if they are allowed, but names are not looked up")

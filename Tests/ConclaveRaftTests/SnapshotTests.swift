@@ -274,6 +274,13 @@ struct SnapshotTests {
         applier.send(.awaitRestore)
         apply(6, CommandCompletion<CountingMachine> { result in outcome.withLock { $0 = result } })
         applier.send(.awaitRestore)
+        // A query times out even while the disk installs a snapshot.
+        let expired = await withCheckedContinuation { continuation in
+            let query = QueryCompletion<CountingMachine>(1) { continuation.resume(returning: $0) }
+            applier.send(.read([query], at: LogIndex(9), deadline: 1))
+            applier.send(.expireReads(now: 1))
+        }
+        #expect(expired == .failure(.noLeader))
         applier.send(.restore(first))
         applier.send(.restore(second.info))
         apply(10, nil)

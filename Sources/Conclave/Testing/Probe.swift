@@ -94,7 +94,7 @@ private final class ProbeRecord<Message>: Sendable {
         for sleeper in sleepers { sleeper.fire() }
     }
 
-    /// Returns the oldest message. If there is none, the next message wakes `sleeper`.
+    /// Returns the oldest message. If none waits, the next message wakes `sleeper`.
     func first(takes: Bool, orWake sleeper: Sleeper?) -> Transferred<Message>? {
         state.withLock { state in
             if state.messages.isEmpty, let sleeper { state.sleepers.append(sleeper) }

@@ -101,7 +101,8 @@ struct Applier<Machine: StateMachine>: Behavior {
             }
         case .restore(let info): try restore(info, context)
         // Queries must time out even if the disk never finishes installing the snapshot.
-        case .read(let completions, let index, let deadline): try handle(.read(completions, at: index, deadline: deadline))
+        case .read(let completions, let index, let deadline):
+            try handle(.read(completions, at: index, deadline: deadline))
         case .expireReads(let now): try handle(.expireReads(now: now))
         case let other: postponed.append(other)
         }
