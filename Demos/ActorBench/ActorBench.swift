@@ -17,7 +17,7 @@ struct ActorBench {
         }
     }
 
-    /// The implementations take turns, so that a slow moment of the machine hits all of them.
+    /// The implementations take turns, so that a temporary slowdown affects all of them.
     private static func measure(_ benchmark: Benchmark, _ options: Options) async throws -> [Measurement] {
         var measurements = benchmark.contenders
             .filter { options.implementation == nil || options.implementation == $0.name }

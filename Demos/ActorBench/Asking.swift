@@ -44,7 +44,7 @@ extension Benchmark {
     )
 }
 
-/// Runs a loop that asks one question after the other in a new task. Each implementation has its own loop, because a
+/// Runs a loop of sequential asks in a new task. Each implementation has its own loop, because a
 /// closure around each question would add a hop.
 private func askInTurn(_ count: Int, _ loop: @escaping @Sendable () async throws -> Int) async rethrows -> Double {
     try await rate(count) {
@@ -155,7 +155,7 @@ private func actorAsk(_ count: Int) async -> Double {
     }
 }
 
-/// Not inlined, because the optimizer would remove the hops to the actor and back from the loop.
+/// Not inlined, because the optimizer would move the actor hops out of the loop.
 @inline(never)
 private func ask(_ server: NativeServer, _ value: Int) async -> Int { await server.increment(value) }
 

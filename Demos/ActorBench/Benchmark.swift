@@ -44,7 +44,7 @@ struct Benchmark: Sendable {
 /// One implementation of a benchmark.
 struct Contender: Sendable {
     var name: String
-    /// The implementation does the benchmark's operations divided by this number.
+    /// Divides the benchmark's operation count for this implementation.
     var fraction: Int
     /// Does the given number of operations. Returns the result in the benchmark's unit.
     var run: @Sendable (_ operations: Int) async throws -> Double

@@ -52,7 +52,7 @@ struct BankDemo {
                 it with the same reference and mailbox, and the others continue.
                 """
         )
-        // Prints at its end what went wrong.
+        // The demo prints failures at the end.
         let system = ActorSystem("bank", failureOutput: .none)
         let events = system.events.events()
         let supervisor = try system.spawn(

@@ -1,4 +1,4 @@
-// The clients run in a second process, so that the memory of the first one is the server's alone.
+// The clients run in a second process, so that they do not count toward the server's memory.
 
 import Conclave
 import ConclaveNet
@@ -61,7 +61,7 @@ struct ClientProcess {
     static func run(_ count: Int, connectingTo port: UInt16) async throws {
         var process = ClientProcess()
         _ = Resources.raiseFileLimit()
-        // With pauses, because the kernel's queue for a listening socket is short.
+        // Connects in bursts, because the kernel's listen backlog is short.
         for number in 0..<count {
             let client = try process.system.connect(to: .loopback(port: port)) { [hear = process.hear] in
                 Client(connection: $0, hear: hear)

@@ -41,7 +41,7 @@ struct ChatServerDemo {
         let listening = try Socket.listen(on: .loopback(port: 0))
         guard let address = listening.localAddress else { fatalError("a listening socket has an address") }
         try system.spawn("listener", options: .permanent) {
-            // A client is disconnected when 2 MB wait for it to read.
+            // A client is disconnected when it falls 2 MB behind.
             Listener(on: listening, maximumConnections: count, outputLimitBytes: 2 << 20) { event in
                 print("   network: \(event)")
             } makeActor: {
@@ -55,7 +55,7 @@ struct ChatServerDemo {
         let clock = ContinuousClock()
         let start = clock.now
         let before = Resources.memoryBytes
-        // If the clients end too early, the loops below must not wait for them: then there are no more changes.
+        // Finishes the stream if the client process exits early, so that the loops below do not hang.
         let clients = try ChatClients(count, connectingTo: address.port) { room.changes.finish() }
         for _ in 0..<count { _ = await changes.next() }
         let memory = Resources.memoryBytes - before

@@ -1,4 +1,4 @@
-// The three jobs that every approach does, with results that show each lost or doubled update.
+// The three jobs that every approach does, with results that reveal any lost or repeated update.
 
 import SeededRandom
 
@@ -89,12 +89,12 @@ struct Transfers: Sendable {
         return (from, to, 1 + Int(bits >> 40 & 63))
     }
 
-    /// The numbers of the transfers of each worker.
+    /// Each worker's range of transfer numbers.
     func parts(_ workers: Int) -> [Range<Int>] {
         (0..<workers).map { count * $0 / workers..<count * ($0 + 1) / workers }
     }
 
-    /// Whether each account has the balance that all transfers together give. One lost update is enough for `false`.
+    /// Whether every account has the expected final balance. Detects even one lost update.
     func areCorrect(_ balances: [Int]) -> Bool {
         var expected = Array(repeating: Self.openingBalance, count: Self.accounts)
         for number in 0..<count {

@@ -13,7 +13,7 @@ public struct Demo {
     ///   - name: the program's name without `demo-`.
     ///   - about: what the demo shows. Printed first.
     ///   - options: options with a positive number, and their defaults: `["jobs": 10]` for `--jobs 10`.
-    ///   - hidden: options with which the program starts itself again. With one of them, `about` is not printed.
+    ///   - hidden: options that the program uses to relaunch itself. They suppress `about`.
     public init(_ name: String, about: String, options: [String: Int] = [:], hidden: [String: Int] = [:]) {
         numbers = options.merging(hidden) { shown, _ in shown }
         var isHidden = false

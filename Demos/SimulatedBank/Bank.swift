@@ -72,7 +72,7 @@ struct HastyTeller: Behavior {
     }
 }
 
-/// Sends one message, with which the account checks the balance and takes the money.
+/// Sends one message that both checks the balance and takes the money.
 struct CarefulTeller: Behavior {
     let accounts: [String: ActorRef<Account.Message>]
 

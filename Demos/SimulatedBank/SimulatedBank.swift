@@ -15,7 +15,7 @@ struct Day {
 
     /// The customers' orders, drawn from the seed.
     var orders: [Transfer] {
-        // A generator apart from the world's, so that the world stays the same when orders are removed.
+        // A separate generator, so that the world stays the same when orders are removed.
         var random = SimulationRandom(seed: ~seed)
         let orders = (0..<12).map { _ in
             let from = Int.random(in: 0..<Self.names.count, using: &random)

@@ -1,4 +1,4 @@
-// Compares workers that take the next job with jobs that are assigned in turns.
+// Compares a shared job queue with round-robin assignment.
 
 import Conclave
 import DemoSupport
@@ -11,12 +11,12 @@ struct Job: Sendable {
     let milliseconds: Int
 }
 
-/// How often job 13 was begun.
+/// Counts attempts at job 13.
 final class Attempts: Sendable {
     let count = Atomic<Int>(0)
 }
 
-/// Does a job by waiting. Fails at the first attempt at job 13.
+/// Sleeps to simulate work. Job 13 fails on its first attempt.
 struct Clerk: PoolWorker {
     struct Unlucky: Error {}
     let attempts: Attempts

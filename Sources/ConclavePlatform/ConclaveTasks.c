@@ -2,7 +2,7 @@
 
 #include <stdint.h>
 
-// Functions of the Swift runtime that compiled code calls, too. Both results have two words.
+// Swift runtime functions that compiled code also calls. Each returns two words.
 typedef struct {
     uintptr_t identity;
     uintptr_t description;

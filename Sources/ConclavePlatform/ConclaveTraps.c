@@ -53,7 +53,7 @@ static void restore_mask(int signal, const struct sigaction *before, const ucont
 static void pass_on(int signal, siginfo_t *info, void *context) {
     const struct sigaction *before = &previous[signal];
     int has_handler = before->sa_flags & SA_SIGINFO || (before->sa_handler != SIG_DFL && before->sa_handler != SIG_IGN);
-    // A process sent the signal. Only such a signal can be ignored, not one that the running code caused.
+    // A signal can be ignored only if a process sent it, not if the running code caused it.
     if (!has_handler && before->sa_handler == SIG_IGN && info->si_code <= 0) return;
     if (!has_handler || before->sa_flags & SA_RESETHAND) {
         struct sigaction fallback = {.sa_handler = SIG_DFL};
@@ -70,8 +70,8 @@ static void pass_on(int signal, siginfo_t *info, void *context) {
     }
 }
 
-// Async-signal-safe: reads words of this thread, writes words that no other thread writes, writes to a descriptor, and
-// sleeps.
+// Async-signal-safe: only reads this thread's state, writes memory that no other thread writes, writes to a descriptor,
+// and sleeps.
 static void on_trap(int signal, siginfo_t *info, void *context) {
     conclave_trap_domain *domain = thread_domain;
     void *state = conclave_thread_state();
@@ -89,7 +89,7 @@ static void on_trap(int signal, siginfo_t *info, void *context) {
     }
     entry *own = &domain->entries[number];
     own->trap = (conclave_trap){.thread_state = state, .actor = actor, .signal = signal};
-    // Releasing: the watcher sees the trap and everything that this thread wrote before it.
+    // Release: the watcher sees the trap and everything that this thread wrote before it.
     __atomic_store_n(&own->is_published, 1, __ATOMIC_RELEASE);
     conclave_eventfd_signal(domain->wakeup);
     sigset_t all;

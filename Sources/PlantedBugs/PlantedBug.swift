@@ -207,7 +207,7 @@ extension RaftCore {
         return append
     }
 
-    /// Commits what `count` voters have, including this leader, in any term.
+    /// Commits entries of any term once `count` voters have them. The leader counts too.
     fileprivate mutating func commitByCounting(_ count: Int, from first: LogIndex = .zero) {
         guard role == .leader, !configuration.isJoint, configuration.isVoter(id) else { return }
         var matches = peerStatus.filter { configuration.isVoter($0.id) }.map(\.match)

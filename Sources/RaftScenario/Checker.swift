@@ -11,8 +11,8 @@ package struct Violation: Error, CustomStringConvertible {
 /// Checks all servers of a world against each other. Records everything that any of them has committed.
 ///
 /// Simulated clusters have checkers of their own, in `ConclaveSimulation/Checkers`. Those see one running server at a
-/// time, this one sees all servers with their disks. The two share no code on purpose: a mistake in one of them then
-/// does not hide a bug from the other.
+/// time; this one sees all servers with their disks. The two share no code on purpose, so that one mistake cannot hide
+/// a bug from both.
 package struct Checker: Sendable {
     private struct Origin: Equatable {
         let entry: Entry
@@ -164,8 +164,8 @@ package struct Checker: Sendable {
         }
     }
 
-    /// Log matching (Raft §5.3). By induction it is enough that index and term determine the entry and the term of the
-    /// one before it.
+    /// Log matching (Raft §5.3). By induction, it suffices to check that an index and a term determine both the entry
+    /// and the previous entry's term.
     private mutating func checkLogMatching(_ entries: [Entry], _ core: RaftCore) throws(Violation) {
         for entry in entries {
             guard let previousTerm = core.term(at: entry.index - 1) else { continue }

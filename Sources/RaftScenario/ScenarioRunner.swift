@@ -26,7 +26,7 @@ struct ScenarioRunner {
         } catch let error as ScenarioError {
             throw error
         } catch {
-            // Some scenarios show a violation, so it is output and not an error.
+            // Some scenarios show a violation, so it is printed, not thrown.
             output = ["VIOLATION \(error)"]
         }
         guard words.isEmpty else { throw words.failure("\(words.takeRest()) is one word too many") }
@@ -260,7 +260,7 @@ struct ScenarioRunner {
         world.damage(id, from: index)
     }
 
-    /// `rewind 3 before 7`: the disk of a server that is down is as it was before entry 7, and nothing shows it.
+    /// `rewind 3 before 7`: rolls a stopped server's disk back to before entry 7. The server cannot detect it.
     private func rewind(_ words: inout ScenarioWords, _ world: inout World) throws {
         let id = try words.takeID()
         guard words.take("before") else { throw words.failure("before which index?") }

@@ -281,8 +281,8 @@ extension World {
         self[id].beginning = .unknown
     }
 
-    /// The disk of a server that is down is as it was before it got the entry at `index`, and nothing shows it: also
-    /// what the server knew of terms, votes and losses since then is gone.
+    /// Rolls a stopped server's disk back to before the entry at `index`. The server cannot detect this. It also
+    /// forgets any later terms, votes and data loss.
     package mutating func rewind(_ id: NodeID, before index: LogIndex) {
         precondition(self[id].core == nil, "\(id) is running")
         self[id].disk.entries.removeAll { $0.index >= index }
@@ -290,7 +290,7 @@ extension World {
         self[id].disk.hardState = HardState(term: last)
     }
 
-    /// Damages the entries from `index` on, on the disk of a stopped server. The server will detect it.
+    /// Corrupts a stopped server's entries, starting at `index`. The server will detect it.
     package mutating func damage(_ id: NodeID, from index: LogIndex) {
         precondition(self[id].core == nil, "\(id) is running")
         guard let last = self[id].disk.entries.last, index <= last.index, index > .zero else { return }
@@ -304,7 +304,7 @@ extension World {
 // MARK: - For scripts
 
 extension World {
-    /// Delivers messages and syncs disks until neither is left to do. Drops the messages for which `lose` returns true.
+    /// Delivers messages and syncs disks until nothing is pending. Drops the messages for which `lose` returns true.
     package mutating func settle(losing lose: (RaftMessage) -> Bool = { _ in false }) throws(Violation) {
         var busy = true
         var rounds = 0

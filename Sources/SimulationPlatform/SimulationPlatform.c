@@ -66,8 +66,8 @@ static void on_crash(int signal, siginfo_t *info, void *context) {
             say_slot(slot);
         }
     }
-    // Restores the previous handler. It is called when the faulty instruction runs again after the return. A signal
-    // that was sent must be sent again.
+    // Restores the previous handler. After we return, the faulting instruction runs again and triggers it. A signal
+    // sent by a process must be raised again.
     for (int i = 0; i < CRASH_SIGNALS; i++) {
         if (crash_signals[i] != signal) continue;
         __atomic_store_n(&is_installed[i], 0, __ATOMIC_RELAXED);

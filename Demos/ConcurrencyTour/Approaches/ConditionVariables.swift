@@ -61,7 +61,7 @@ final class BlockingQueue<Element: Sendable>: @unchecked Sendable {
     func take() -> Element {
         condition.lock()
         defer { condition.unlock() }
-        // A loop: another thread may be faster to take the element.
+        // Loops because another thread may take the element first.
         while first == elements.count { condition.wait() }
         defer {
             first += 1

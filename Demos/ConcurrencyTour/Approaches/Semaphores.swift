@@ -12,7 +12,7 @@ extension Approach {
             lock, but any thread can release it, which hides mistakes.
             """,
         sum: { job in
-            // The resources are the cores: there are more threads, but only one for each core runs.
+            // The resources are the cores: there are more threads, but only one runs per core.
             let cores = Semaphore(processorCount)
             return try onThreads(job.parts(8 * processorCount)) { part in
                 cores.take()
@@ -47,7 +47,7 @@ private final class Account: @unchecked Sendable {
     var balance = Transfers.openingBalance
 }
 
-/// A number of equal resources.
+/// Counts identical resources.
 // SAFETY: `free` is only accessed under the condition's lock.
 private final class Semaphore: @unchecked Sendable {
     private let condition = NSCondition()

@@ -1,4 +1,4 @@
-// Lamport's bakery algorithm: a lock that needs no special instruction of the processor, only loads and stores.
+// Lamport's bakery algorithm: a lock that needs no special CPU instructions, only loads and stores.
 // "A New Solution of Dijkstra's Concurrent Programming Problem", Communications of the ACM, 1974.
 
 import Foundation
@@ -17,15 +17,15 @@ final class BakeryLock: Sendable {
         self.memory = memory ?? ProcessorMemory(cells: 2 * threads)
     }
 
-    /// Runs `body` while no other thread is in such a section. Each thread has its own number, from 0.
+    /// Runs `body` while no other thread holds the lock. Each thread has its own number, from 0.
     func withLock<Value>(thread own: Int, _ body: () throws -> Value) rethrows -> Value {
         memory.store(1, in: isDrawing(own))
-        // Others see that we draw, or we see their tickets.
+        // Either other threads see us drawing, or we see their tickets.
         memory.fence()
         let number = 1 + threads.reduce(0) { max($0, memory.load(ticket($1))) }
         memory.store(number, in: ticket(own))
         memory.store(0, in: isDrawing(own))
-        // Others see our ticket, or we see that they draw.
+        // Either other threads see our ticket, or we see them drawing.
         memory.fence()
         for other in threads where other != own {
             wait { memory.load(isDrawing(other)) == 0 }
@@ -59,7 +59,7 @@ final class BakeryLock: Sendable {
 protocol SharedMemory: Sendable {
     func load(_ cell: Int) -> Int
     func store(_ value: Int, in cell: Int)
-    /// Shows all earlier stores of this thread to the others, before any later load. Without it, a load may overtake a
+    /// Makes this thread's earlier stores visible to others before any later load. Without it, a load may overtake a
     /// store to another cell.
     func fence()
 }

@@ -2,7 +2,7 @@
 
 import Foundation
 
-/// Bytes of this process: addresses that it has reserved, memory that it has touched and, on Linux, page tables.
+/// This process's memory in bytes: reserved address space, touched pages and, on Linux, page tables.
 func processMemory() -> [Int] {
     #if os(Linux)
         let pages = text("/proc/self/statm").split(separator: " ").prefix(2).compactMap { Int($0) }

@@ -14,7 +14,7 @@ final class TVar<Value: Sendable>: AnyTVar, @unchecked Sendable {
 
     init(_ value: Value) { versions = [(0, value)] }
 
-    /// The value at a time at which a running transaction began.
+    /// The value as of `time`, a running transaction's start.
     func value(at time: Int) -> Value {
         lock.lock()
         defer { lock.unlock() }
@@ -38,7 +38,7 @@ final class TVar<Value: Sendable>: AnyTVar, @unchecked Sendable {
 }
 
 /// A variable with any type of value.
-// SAFETY: `lastChange` is only accessed under the lock for commits of `TransactionalMemory`.
+// SAFETY: `lastChange` is only accessed under the commit lock of `TransactionalMemory`.
 class AnyTVar: @unchecked Sendable {
     /// The time of the commit that wrote the current value.
     fileprivate(set) final var lastChange = 0

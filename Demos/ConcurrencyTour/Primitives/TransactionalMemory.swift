@@ -17,7 +17,7 @@ final class TransactionalMemory: @unchecked Sendable {
     ///   this off to show that updates are lost without it.
     init(validates: Bool = true) { self.validates = validates }
 
-    /// Runs `body`, again after each conflict, until its changes are committed. If it throws, nothing changes.
+    /// Runs `body` and commits its changes, retrying after each conflict. If it throws, nothing changes.
     ///
     /// The compiler refuses some side effects: `body` cannot wait for asynchronous work or change a captured variable.
     func atomically<Value>(_ body: @Sendable (inout Transaction) throws -> Value) rethrows -> Value {
@@ -61,7 +61,7 @@ final class TransactionalMemory: @unchecked Sendable {
         commits.lock()
         defer { commits.unlock() }
         end(transaction)
-        // All values that it read are from one moment, so without changes there is no conflict.
+        // A read-only transaction sees a consistent snapshot, so it cannot conflict.
         if transaction.writes.isEmpty { return true }
         if validates && isOutdated(transaction) { return false }
         time += 1

@@ -42,7 +42,7 @@ extension Question {
 }
 
 extension Part {
-    /// Starts idle threads, tasks or actors. Returns by how many bytes the memory of the process has grown: reserved,
+    /// Starts idle threads, tasks or actors. Returns the process's memory growth in bytes: reserved,
     /// touched and, on Linux, page tables.
     static let idleMemory = Part(
         name: "idle-memory",
@@ -57,7 +57,7 @@ extension Part {
     )
 }
 
-/// Something that has run once and waits. It never ends: the process does.
+/// Runs once, then waits until the process exits.
 private enum Idler: String, CaseIterable {
     case thread, task, actor
 

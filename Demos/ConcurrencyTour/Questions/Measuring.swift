@@ -23,7 +23,7 @@ func percentile(_ percent: Int, of values: [Double]) -> Double {
     values.sorted()[max(0, (values.count * percent + 99) / 100 - 1)]
 }
 
-/// Seconds of CPU time that this process has used on all cores. Unlike the time on a clock, it does not grow while
+/// Seconds of CPU time that this process has used on all cores. Unlike wall-clock time, it does not grow while
 /// other programs run.
 func cpuSeconds() -> Double {
     var time = timespec()

@@ -38,7 +38,7 @@ extension Question {
 // SAFETY: `work` is only accessed under the condition's lock.
 private final class Inbox: @unchecked Sendable {
     let condition = NSCondition()
-    /// When each piece of work was there to do.
+    /// When each piece of work became available.
     var work: [ContinuousClock.Instant] = []
 }
 

@@ -21,7 +21,7 @@ extension Question {
                 let startCost = (cpuSeconds() - start) / Double(many)
                 return [startCost * 1e6, try await players.play(Game(players: 2), for: window).microseconds]
             }
-            // One round: a game of 10,000 must be long enough for many turns each.
+            // Only one round: giving 10,000 players many turns each takes a long time.
             let crowds = try await medians(of: kinds, rounds: 1) { players in
                 let crowd = try await players.play(Game(players: many), for: window * 10)
                 return [crowd.microseconds, crowd.percentServed]
@@ -65,7 +65,7 @@ private final class Game: Sendable {
 
     init(players: Int) { turns = (0..<players).map { _ in Turns() } }
 
-    /// Counts a turn. Returns false if the game is over. Relaxed: the numbers order nothing.
+    /// Counts a turn. Returns false if the game is over. Relaxed: no ordering is needed.
     func turn(_ player: Int) -> Bool {
         if isOver.load(ordering: .relaxed) { return false }
         // The players end the game, because thousands of threads can starve the measuring one for a minute.
@@ -114,7 +114,7 @@ private final class Game: Sendable {
 }
 
 private protocol Players {
-    /// Starts this number of them, and waits until all have ended.
+    /// Starts `count` players and waits until all have ended.
     static func startAndEnd(_ count: Int) async throws
     /// Starts the players, passes the first ball to each pair, and returns when all have ended.
     static func play(_ game: Game, for time: Duration) async throws -> Game.Outcome

@@ -41,7 +41,7 @@ extension Question {
     )
 }
 
-/// Returns the kilobytes of each connection, and the microseconds to set one up and to get an answer.
+/// Returns the kilobytes per connection, and the microseconds to set one up and to get an answer.
 private func hold(_ count: Int, by holder: Holder) async throws -> [Double] {
     let listener = try BlockingSocket.listen()
     async let held = Part.heldConnections.start(holder.rawValue, "\(listener.port)", "\(count)")
@@ -67,8 +67,7 @@ private func hold(_ count: Int, by holder: Holder) async throws -> [Double] {
 
 extension Part {
     /// Opens connections to a port and sends back what arrives, until the other side closes them. Returns the kilobytes
-    /// of this process for each connection, and the median of the microseconds until one has answered for the first
-    /// time.
+    /// used per connection, and the median time to the first reply in microseconds.
     static let heldConnections = Part(
         name: "held-connections",
         work: .alone { arguments in
@@ -85,7 +84,7 @@ extension Part {
                 hasAnswered.wait()
                 return seconds(since: start) * 1e6
             }
-            // Without the reserved addresses.
+            // Excludes reserved address space.
             let bytes = zip(processMemory(), before).dropFirst().map { $0 - $1 }.reduce(0, +)
             for _ in 0..<count { hasEnded.wait() }
             return "\(Double(bytes) / 1_000 / Double(count)) \(percentile(50, of: times))"

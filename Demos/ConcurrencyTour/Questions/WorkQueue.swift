@@ -1,4 +1,4 @@
-// Jobs that are assigned to workers in turns, compared with workers that take jobs from a queue.
+// Jobs that are assigned to workers round-robin, compared with workers that take jobs from a queue.
 
 import Conclave
 import Foundation
@@ -41,7 +41,7 @@ private struct Workload: Sendable {
     let count: Int
 
     /// Each worker gets its share of the long jobs, because 7 and the number of workers have no common divisor. This is
-    /// the best case for assigning in turns.
+    /// the best case for round-robin.
     private func milliseconds(_ job: Int) -> Int { job % 7 == 0 ? Self.longMilliseconds : Self.shortMilliseconds }
 
     func assigned() async throws -> [Double] {

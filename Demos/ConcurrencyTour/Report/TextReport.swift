@@ -1,4 +1,4 @@
-// The report on the terminal. It shows what runs before it is measured, so a slow part is visible as it runs.
+// The report on the terminal. Prints each name before measuring, so the user sees which part is slow.
 
 import Foundation
 

@@ -15,9 +15,9 @@ struct AgentBehavior<State: Sendable>: Behavior {
 
     private enum Condition {
         case ready
-        /// A blocking action runs on another thread. The rest is held.
+        /// A blocking action runs on another thread. Later actions wait.
         case blocked
-        /// An action threw. The rest is held until the agent is restarted.
+        /// An action threw. Later actions wait until the agent is restarted.
         case failed(any Error)
     }
 
@@ -54,7 +54,7 @@ struct AgentBehavior<State: Sendable>: Behavior {
 
     @usableFromInline
     static func runBatch(_ runnable: RunnableCell) -> BatchEnd {
-        // Otherwise the behaviour may not exist yet: a new incarnation needs attention first.
+        // A new incarnation needs attention first: its behaviour may not exist yet.
         guard runnable.header.pointee.isReceiving, !runnable.header.pointee.needsAttention else {
             return .needsAttention
         }

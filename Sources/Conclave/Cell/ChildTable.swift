@@ -245,7 +245,7 @@ private struct GoneChildren {
     private var count = 0
 
     private static var limit: Int { 128 }
-    /// With fewer live siblings than this, no reference is kept. A parent that starts and ends many children has more.
+    /// References are kept only with at least this many live siblings, as is typical of a parent that spawns often.
     static var leastSiblings: Int { 8 }
 
     /// Returns false if the list is full.

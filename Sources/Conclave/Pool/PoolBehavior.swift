@@ -6,7 +6,7 @@ struct PooledJob<Job: Sendable, Output: Sendable>: Sendable {
 
     /// Reports a result to the pool, and to the submitter unless the job is retried.
     ///
-    /// The worker replies itself, because a pool that is stopping receives no messages.
+    /// The worker replies directly, because a stopping pool receives no messages.
     func finish(
         _ result: Result<Output, any Error>,
         worker: Int,
@@ -15,7 +15,7 @@ struct PooledJob<Job: Sendable, Output: Sendable>: Sendable {
     ) {
         var retried: (any Error)?
         if case .failure(let error) = result, retriesLeft > 0 { retried = error }
-        // First, so that the submitter's next job finds this worker idle.
+        // Sent before the reply, so that the submitter's next job finds this worker idle.
         pool.send(.done(worker: worker, assignment: assignment, retryAfter: retried))
         if retried == nil { reply(with: result.mapError(PoolError.workerFailed)) }
     }
@@ -34,8 +34,7 @@ enum PoolMessage<Job: Sendable, Output: Sendable>: Sendable {
 
 enum PoolWorkerMessage<Job: Sendable, Output: Sendable>: Sendable {
     case perform(PooledJob<Job, Output>, assignment: UInt64)
-    /// Sent to a restarted worker. The job of this assignment is lost unless the worker has finished it before this
-    /// message.
+    /// Sent to a restarted worker. If the worker has not finished the assigned job by then, the job is lost.
     case report(assignment: UInt64)
 }
 
@@ -83,7 +82,7 @@ struct PoolBehavior<Job: Sendable, Output: Sendable>: Behavior {
             case .draining: job.reply(throwing: PoolError.draining)
             }
         case .started(let worker):
-            // Its job may have ended with the last incarnation, or may still be in its mailbox.
+            // Its job may have been lost with the previous incarnation, or may still be in its mailbox.
             if let assignment = queue.assignment(of: worker) {
                 workers[worker].send(.report(assignment: assignment))
             } else {

@@ -46,7 +46,7 @@ struct PoolQueue<Job> {
         return nil
     }
 
-    /// Returns the worker's next job; nil makes the worker idle. Skips jobs that are not wanted any more.
+    /// Returns the worker's next job; nil makes the worker idle. Skips jobs that are no longer wanted.
     ///
     /// Call `finish` for the worker's last job before this.
     mutating func pull(_ worker: Int, isWanted: (Job) -> Bool) -> Job? {
@@ -66,7 +66,7 @@ struct PoolQueue<Job> {
     /// The number of the worker's current assignment. Nil if it has no job.
     func assignment(of worker: Int) -> UInt64? { running[worker]?.assignment }
 
-    /// Ends this assignment and returns its job. Nil if the worker has another one or none.
+    /// Ends this assignment and returns its job. Nil unless it is the worker's current one.
     mutating func finish(_ worker: Int, _ assignment: UInt64) -> Job? {
         guard running[worker]?.assignment == assignment else { return nil }
         return running[worker].take()?.job

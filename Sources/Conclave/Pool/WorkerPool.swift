@@ -23,8 +23,8 @@ public protocol AsyncPoolWorker: SendableMetatype {
 /// A worker gets a job only when it asks for one. So no job waits behind a long one while another worker is idle. Jobs
 /// start in the order of submission. The pool is an actor below the system's root, and the workers are its children.
 ///
-/// A job that throws does not end its worker. A kill does, or a trap that `TrapIsolation` survives. Then the worker is
-/// restarted, as often as `PoolOptions.intensity` allows. One more restart ends the pool.
+/// A job that throws does not end its worker. If a worker is killed, or traps under `TrapIsolation`, the pool restarts
+/// it. The pool ends if restarts exceed `PoolOptions.intensity`.
 public struct WorkerPool<Job: Sendable, Output: Sendable>: Sendable {
     let ref: ActorRef<PoolMessage<Job, Output>>
 
@@ -145,7 +145,7 @@ extension Context {
 public struct PoolOptions: Sendable {
     /// The maximum number of waiting jobs. Further ones fail with `PoolError.queueFull`.
     public var queueLimit: Int
-    /// How many times a job is retried after it threw or its worker ended. Use this only for jobs that may run twice.
+    /// How many times a job is retried if it throws or its worker ends. Jobs must be safe to run twice.
     public var retries: Int
     /// Where the workers run. Use `.ownThread` for jobs that block.
     public var runsOn: ActorThreads

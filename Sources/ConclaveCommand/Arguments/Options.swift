@@ -50,7 +50,7 @@ struct NodeOptions: Equatable {
     var peerPort: UInt16
     /// This server's own directory. The files `pid` and `log` in it belong to the launcher.
     var dataDirectory: String
-    /// Nil means the id in the data, else that of the server to join, else `unnamed`.
+    /// If nil, uses the stored id, then the joined cluster's id, then `unnamed`.
     var clusterID: ClusterID?
     /// Lets a majority of `peers` found the cluster alone. Required when a single-server cluster first starts.
     var isNewCluster = false

@@ -40,7 +40,7 @@ int conclave_epoll_remove(int epoll, int descriptor);
 // Watches another epoll set, which is reported as long as it has events. Returns 0, or -1 with errno set.
 int conclave_epoll_nest(int epoll, int inner, uint64_t token);
 
-// Waits for at most `limit` events, which must not be above CONCLAVE_EPOLL_BATCH. Returns their number, 0 if
+// Waits for up to `limit` events (at most CONCLAVE_EPOLL_BATCH). Returns the count, 0 if
 // interrupted, or -1 with errno set. The timeout is in milliseconds; -1 waits forever.
 int conclave_epoll_wait(int epoll, conclave_epoll_event *events, int limit, int timeout);
 

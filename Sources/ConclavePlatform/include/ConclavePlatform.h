@@ -29,8 +29,9 @@ static inline void **conclave_own_sender_slot(void) { return &conclave_sender_sl
 static inline void *conclave_load_sender(void **slot) { return __atomic_load_n(slot, __ATOMIC_RELAXED); }
 static inline void conclave_store_sender(void **slot, void *state) { __atomic_store_n(slot, state, __ATOMIC_RELAXED); }
 
-// How many of the runtime's short critical sections the calling thread is in: it holds a lock, or is about to pass on
-// an item that other threads wait for. Trap isolation never parks a thread in such a section. See ConclaveTraps.h.
+// The calling thread's nesting depth in the runtime's short critical sections. Inside one, it holds a lock or is about
+// to hand over an item that other threads wait for. Trap isolation never parks a thread in such a section. See
+// ConclaveTraps.h.
 extern _Thread_local int conclave_section_depth;
 
 // The fences are for the thread's own signal handler: the compiler must not move accesses out of the section.
@@ -52,7 +53,7 @@ static inline void conclave_cpu_relax(void) {
 #endif
 }
 
-// The CRC-32C checksum of `count` bytes, appended to the data that `previous` covers. `previous` is 0 at the beginning.
+// The CRC-32C checksum of `count` bytes, continuing from the checksum `previous`. Pass 0 to start.
 uint32_t conclave_crc32c(uint32_t previous, const void *bytes, size_t count);
 
 // The same checksum, computed without the CPU's CRC instructions.

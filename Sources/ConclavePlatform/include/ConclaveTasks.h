@@ -1,4 +1,4 @@
-// What the Swift runtime knows about the calling task, but offers no Swift function for.
+// Runtime information about the calling task that has no Swift API.
 #ifndef CONCLAVE_TASKS_H
 #define CONCLAVE_TASKS_H
 

@@ -1,4 +1,4 @@
-// Traps of actors on Linux: a signal handler parks the thread forever and wakes a watcher.
+// Actor traps on Linux: a signal handler parks the thread forever and wakes a watcher.
 #ifndef CONCLAVE_TRAPS_H
 #define CONCLAVE_TRAPS_H
 

@@ -2,7 +2,7 @@ import Conclave
 import ConclaveNet
 import RaftLog
 
-/// Lets a log sync without a thread that waits for the disk, and reports the end of each sync.
+/// Syncs a log without blocking a thread, and reports when each sync finishes.
 ///
 /// The kernel signals a descriptor that the workers watch along with their sockets. So one thread reads a client's
 /// command, starts the write and sends the reply.
@@ -28,7 +28,7 @@ final class BackgroundSync {
 
     deinit { watch?.cancel() }
 
-    /// - Parameter notify: called when a sync has ended, and then not again before `rearm`.
+    /// - Parameter notify: called when a sync finishes. Not called again until `rearm`.
     func start(notify: @escaping @Sendable () -> Void) throws(SocketError) {
         watch = try events.watch(signal, for: .readable, notify: notify)
     }

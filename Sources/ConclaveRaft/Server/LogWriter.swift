@@ -3,7 +3,7 @@ import ConclaveNet
 import RaftCore
 import RaftLog
 
-/// The entries and state of one output to write, and the messages to send after that.
+/// One output's entries and state, and the messages to send once they are durable.
 struct LogWrite: Sendable {
     var hardState: HardState?
     /// Replaces the log before `entries` are appended.
@@ -27,7 +27,7 @@ enum LogWriterMessage: Sendable {
     case snapshotWanted(AdminCompletion)
     case snapshotDamaged(LogPosition)
     case lookForSpace
-    /// The sync in the background has ended.
+    /// The background sync has finished.
     case synced
 }
 
@@ -40,8 +40,8 @@ enum LogWriterMessage: Sendable {
 /// fails and the server stops. The content of the disk is then unknown, so nothing may be acknowledged (rule P32).
 ///
 /// A full disk is not a failure: writes that do not fit wait, unacknowledged, until there is space. A segment is always
-/// allocated in advance, so that a full disk is noticed while there is still room for deletions. A snapshot that lacks
-/// space gets the space of that segment. It frees more than it takes, and a follower may not catch up without it.
+/// allocated in advance, so that a full disk is noticed while there is still room for deletions. If a snapshot runs out
+/// of space, that segment is released: snapshots free more than they use, and a follower may need one to catch up.
 struct LogWriter: Behavior {
     typealias Message = LogWriterMessage
 
@@ -54,7 +54,7 @@ struct LogWriter: Behavior {
     }
 
     private static let spaceInterval = Duration.milliseconds(250)
-    /// How long to reserve space for a snapshot that ran out and has stalled. Each attempt briefly fills the disk.
+    /// How long to reserve space for a stalled snapshot. Each attempt briefly fills the disk.
     private static let snapshotPatience = Duration.seconds(2)
 
     let log: WriteAheadLog
@@ -67,7 +67,7 @@ struct LogWriter: Behavior {
     private var ticket: PersistTicket?
     private var messages: [RaftMessage] = []
     private var writes = 0
-    /// Messages from during the last sync that are still to be handled. They all belong in the next batch.
+    /// How many messages stashed during the last sync are still unhandled. They all belong in the next batch.
     private var backlog = 0
     /// Writes that wait for space, in order. Invariant: the first one has a leader's snapshot.
     private var postponed: [LogWrite] = []
@@ -79,7 +79,7 @@ struct LogWriter: Behavior {
     private var snapshotWaiters: [AdminCompletion] = []
     /// The applied index at the last snapshot taken to free space. Another at the same index would free nothing.
     private var sparingUpTo = LogIndex.zero
-    /// When a snapshot last ran out of space or progressed since, in actor-clock nanoseconds. Nil once adopted.
+    /// When a snapshot that is short of space last failed or grew, in actor-clock nanoseconds. Nil once adopted.
     private var snapshotLackedSpaceAt: UInt64?
     private var unfinishedSnapshotBytes = 0
 
@@ -100,7 +100,7 @@ struct LogWriter: Behavior {
     }
 
     mutating func started(_ context: borrowing Context<LogWriterMessage>) throws {
-        // The leader's entries must leave for its peers before the write starts.
+        // The leader must send its entries to its peers before the write starts.
         context.runAfterReadyActors()
         let myself = context.myself
         try background?.start { myself.send(.synced) }
@@ -140,7 +140,7 @@ struct LogWriter: Behavior {
             isLookingForSpace = false
             try provideSpace(context)
             if snapshotLackedSpaceAt == nil, isSnapshotDue { takeSnapshot(context) }
-            // Nothing was applied yet that a snapshot could replace.
+            // There are no applied entries to compact yet.
             if isSnapshotNeeded, !isSnapshotDue { lookForSpaceLater(context) }
         }
     }
@@ -333,7 +333,7 @@ struct LogWriter: Behavior {
         lookForSpaceLater(context)
     }
 
-    /// Whether the free space is reserved for a snapshot. Also starts this server's own snapshot again if it is due.
+    /// Whether the free space is reserved for a snapshot. Also retries this server's own snapshot if it is due.
     private mutating func isSpaceLeftToSnapshot(_ context: borrowing Context<LogWriterMessage>) -> Bool {
         guard let since = snapshotLackedSpaceAt else { return false }
         let bytes = log.snapshotFiles.unfinishedBytes
@@ -358,9 +358,9 @@ struct LogWriter: Behavior {
     }
 }
 
-/// Runs code that waits for the disk while another thread replaces this worker.
+/// Runs blocking disk I/O. Another thread replaces this worker meanwhile.
 private func usingDisk<Result>(_ body: () throws -> Result) throws -> Result {
-    // If no thread is left, a delay of other actors is better than a stopped server.
+    // If no thread is left, delaying other actors is better than stopping the server.
     do { return try runBlocking(body) } catch is BlockingError { return try body() }
 }
 

@@ -87,7 +87,7 @@ struct RegisterMachine: StateMachine {
 
     static func decode(query: [UInt8]) throws -> String { String(decoding: query, as: UTF8.self) }
 
-    /// The place, then each key and its value in the order of the keys, each in one line.
+    /// Writes `place`, then the keys and values sorted by key, one per line.
     func writeSnapshot(_ write: (UnsafeRawBufferPointer) throws -> Void) throws {
         var text = "\(place)\n"
         for (key, value) in registers.sorted(by: { $0.key < $1.key }) { text += "\(key)\n\(value)\n" }

@@ -11,11 +11,11 @@ package protocol BackgroundWriter: AnyObject {
     /// Returns when the write is on stable storage. After an error, the content of the file is unknown.
     func finish() throws(DiskError)
 
-    /// Releases the file of the last write. When this returns, no write changes the file any more.
+    /// Releases the file of the last write. No write changes the file after this returns.
     func closeFile()
 }
 
-/// Writes in `finish`, through any disk. For tests and simulations.
+/// Defers each write until `finish`. Works with any disk. For tests and simulations.
 package final class DeferredWriter: BackgroundWriter {
     package let sectorBytes = 512
     private let disk: any Disk

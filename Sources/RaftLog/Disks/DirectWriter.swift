@@ -3,7 +3,7 @@
     import ConclavePlatform
     import Glibc
 
-    /// Lets the kernel write and sync, without the page cache and without a thread that waits.
+    /// Writes and syncs asynchronously in the kernel, bypassing the page cache.
     package final class DirectWriter: BackgroundWriter {
         package let sectorBytes: Int
         private let disk: PosixDisk

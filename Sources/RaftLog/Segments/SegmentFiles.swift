@@ -28,7 +28,7 @@ struct SegmentFiles {
     var background: (any BackgroundWriter)?
     /// The batch that `background` is writing from `buffer`.
     private(set) var inFlight: EncodedBatch?
-    /// The last write in the background lacked space. The next attempt does not use the background.
+    /// The last background write ran out of space, so the next attempt is a blocking write.
     private var lackedSpace = false
 
     /// The unit in which file systems allocate space.
@@ -104,7 +104,7 @@ extension SegmentFiles {
         noteDurable(encoded)
     }
 
-    /// Starts to append one batch in the background. Returns false, and changes nothing, if the batch needs a step that
+    /// Starts appending one batch in the background. Returns false, and changes nothing, if the batch needs a step that
     /// blocks, such as a new segment.
     mutating func startWrite(
         after base: LogPosition,
@@ -142,7 +142,7 @@ extension SegmentFiles {
         return end <= active.payloadEnd ? end - active.end : nil
     }
 
-    /// The kernel blocks the caller of a direct write that covers only part of a block that was never written.
+    /// A direct write makes its caller wait if it covers only part of a never-written block.
     private func alignment(_ length: Int, _ background: any BackgroundWriter) -> Int {
         length <= options.smallBatchBytes || active.end + length <= active.zeroedEnd
             ? background.sectorBytes : Self.blockBytes
@@ -256,7 +256,7 @@ extension SegmentFiles {
 // MARK: Removing
 
 extension SegmentFiles {
-    /// Removes segments that have no entry after `index`, except the last ones that `tail` asks for. Some of their
+    /// Removes segments that have no entry after `index`, except those that `tail` keeps. Some of their
     /// files become spares. Returns false if there was nothing to remove.
     mutating func removeSegments(upTo index: LogIndex, keeping tail: LogTail) throws(LogError) -> Bool {
         let count = removableCount(upTo: index, keeping: tail)
@@ -273,7 +273,7 @@ extension SegmentFiles {
                     try disk.remove(name)
                 }
             }
-            // The old name must be gone durably before the file is reused.
+            // The rename must be durable before the file is reused.
             try disk.syncDirectory()
         } catch {
             throw .failed(error)

@@ -6,15 +6,14 @@
 enum { SIMULATION_TEXT_BYTES = 512 };
 
 // Marks the calling thread as running a simulation. If the process crashes, `text` is written to standard error first.
-// Returns 0 if the thread already ran a simulation. Then the first text stays, and `simulation_leave` must not be
-// called.
+// Returns 0 if the thread is already running one. In that case the first text is kept; do not call `simulation_leave`.
 int simulation_enter(const char *text);
 
 // Ends the simulation on the calling thread.
 void simulation_leave(void);
 
 // Returns whether the calling thread has given a job to Swift's global threads since the last call, for example by
-// `Task { }`. Always 0 outside of a simulation, and if the Swift runtime has no hook for it.
+// `Task { }`. Always 0 outside a simulation, or if the Swift runtime has no hook for it.
 int simulation_take_escape(void);
 
 #endif
