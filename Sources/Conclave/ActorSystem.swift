@@ -23,7 +23,7 @@ public final class ActorSystem: @unchecked Sendable {
     let onOutsider: (@Sendable () -> Void)?
     /// The maximum number of threads of Swift's global executor that may run actors at a time, in the whole process.
     ///
-    /// One less than that executor has, so that its tasks always continue: a handler may wait for one of them.
+    /// One of the executor's threads always stays free for tasks, because a handler may be waiting for a task.
     let taskThreads: Int
     /// Called for each message. Never copied, because all threads would contend for its reference count.
     let instrument: UnsafePointer<any Instrument>?
@@ -35,7 +35,7 @@ public final class ActorSystem: @unchecked Sendable {
     let cellCount = ShardedCount()
     /// The system's events, whose sequences end at shutdown.
     public let events = Topic<SystemEvent>()
-    /// Lines of other modules for `onLog`.
+    /// Log lines that other modules publish for `onLog`.
     package let logLines = Topic<LogLine>()
     let counters = EventCounters()
     let failureOutput: FailureOutput
@@ -52,8 +52,8 @@ public final class ActorSystem: @unchecked Sendable {
     ///   - restartIntensity: how often actors spawned here may be restarted. One more restart shuts the system down.
     ///     Restarts after `ActorRef.stop` count too.
     ///   - watchdog: how long a handler may hold its worker without `Context.blocking`, at least 1 ms. After that
-    ///     another worker takes over, and `SystemEvent.workerBlocked` names the actor. With nil there is no watchdog:
-    ///     the actor that such a handler woke last waits until it returns.
+    ///     another worker takes over, and `SystemEvent.workerBlocked` names the actor. With nil there is no watchdog: a
+    ///     blocked handler then also delays the last actor that it woke.
     ///   - trapIsolation: whether an actor that traps fails alone; see `TrapIsolation` for the cost.
     ///   - instrument: called for each actor and each message.
     ///   - failureOutput: where failures are printed.
@@ -177,7 +177,8 @@ public final class ActorSystem: @unchecked Sendable {
     ///
     /// Waits even if the calling task is cancelled. Also returns if the system has already been shut down.
     ///
-    /// - Parameter time: the overall timeout, after which remaining actors are killed. If nil, only their own apply.
+    /// - Parameter time: the overall timeout, after which remaining actors are killed. If nil, only each actor's own
+    ///   shutdown timeout applies.
     /// - Precondition: the caller is not an actor of this system, which would wait for itself.
     public func shutdown(within time: Duration? = ActorSystem.shutdownTime) async {
         checkCallerIsOutside()
@@ -277,7 +278,7 @@ extension ActorCell {
         precondition(MemoryLayout<Child.Message>.alignment <= 16, "the alignment of a message must be at most 16 bytes")
         if case .timeout = options.shutdown, Child.isSupervisor { throw SpawnError.supervisorWithTimeout }
         let factory = options.restart == .temporary ? nil : BehaviorFactory(make)
-        // The caller may be a handler.
+        // A handler may be calling `spawn`, and must not be abandoned while the runtime registers the child.
         return try ThreadState.current.outsideOfCode {
             let cell = try register(Child.self, under: parent, name, options, factory)
             try withUnsafePointer(to: FirstStart(make: make)) { try cell.startFirst(UnsafeRawPointer($0)) }

@@ -15,7 +15,7 @@ public protocol CodableStateMachine: StateMachine, Codable where Response: Codab
     /// A request that may change the state.
     associatedtype Command: Codable, Sendable
 
-    /// Applies a committed command. Called once per command, in log order. To reject it, say so in the response.
+    /// Applies a committed command. Called once per command, in log order. Report a rejection in the response.
     mutating func apply(_ command: Command) -> Response
 }
 
@@ -59,7 +59,7 @@ extension CodableStateMachine {
         self = try JSON.decode(Self.self, data)
     }
 
-    /// Also decodes the bytes, because an unreadable command in the log would stop every server.
+    /// Encodes a command and checks that it decodes, because an unreadable command in the log would stop every server.
     package static func encode(command: Command) throws -> [UInt8] {
         let data = try JSON.encode(command)
         _ = try JSON.decode(Command.self, data)

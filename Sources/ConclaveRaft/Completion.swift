@@ -1,7 +1,9 @@
 import RaftCore
 
-/// A type-erased callback for a command or query, finished exactly once. Releasing it unfinished (its actor stopped, or
-/// its message was never received) fails it, so no client waits forever on a stopped server.
+/// A type-erased callback for a command or query, finished exactly once.
+///
+/// The request fails if its completion is released unfinished, as happens when an actor stops or a message is never
+/// received. So no client waits forever on a stopped server.
 package class Completion: @unchecked Sendable {
     // SAFETY: subclasses change only when they are finished or destroyed, by the one actor that holds them at that
     // time; messages pass them on.
@@ -10,7 +12,7 @@ package class Completion: @unchecked Sendable {
     package func fail(_ error: RaftError) { fatalError("Completion.fail is abstract") }
 }
 
-/// Awaits an entry's result. Early release fails with `serverStopped`, because the entry may be in the log.
+/// Awaits an entry's result. Reports `serverStopped` if released unfinished, because the entry may be in the log.
 package final class EntryCompletion<Value: Sendable>: Completion, @unchecked Sendable {
     // SAFETY: see `Completion`.
     private let finish: @Sendable (Result<Value, RaftError>) -> Void
@@ -35,7 +37,7 @@ package typealias CommandCompletion<Machine: StateMachine> = EntryCompletion<Mac
 
 package typealias SessionCompletion = EntryCompletion<SessionID>
 
-/// Waits for a query. If released early it fails with `noLeader`, because a query may always be repeated.
+/// Awaits a query's result. Reports `noLeader` if released unfinished, because retrying a query is always safe.
 package final class QueryCompletion<Machine: StateMachine>: Completion, @unchecked Sendable {
     // SAFETY: see `Completion`.
     let query: Machine.Query

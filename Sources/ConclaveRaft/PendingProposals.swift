@@ -2,15 +2,15 @@ import RaftCore
 
 /// Pending commands from this server's clients. A pure value.
 ///
-/// A command is proposed in one term: by the leader in its own, by a follower with a message that names the term.
-/// Leaders of other terms refuse that message. Terms never decrease along the log. So when an entry of a later term is
-/// committed, an earlier command that was not committed by then never will be. It may be proposed again without the
-/// risk of applying it twice.
+/// Each proposal belongs to one term. A leader uses its own term, and a follower names the term in its message. Leaders
+/// of other terms refuse that message. Terms never decrease along the log. So when an entry of a later term is
+/// committed, an earlier command that was not committed by then never will be. Such a command may be proposed again
+/// without the risk of applying it twice.
 struct PendingProposals<Completion> {
     struct Proposal {
         var payload: [UInt8]
         var completion: Completion
-        /// The term in which it was proposed. Nil while it waits for a leader.
+        /// The term in which the command was proposed. Nil while the command waits for a leader.
         var term: Term?
         /// When its client stops waiting, in ticks. Invariant: not earlier than for the previous proposal.
         var deadline: UInt64
@@ -72,7 +72,7 @@ struct PendingProposals<Completion> {
         slot(sequence).flatMap { slots[$0] }.map { $0.term == term } ?? false
     }
 
-    /// Sets the term in which a command was proposed. Nil: it waits.
+    /// Sets the term in which a command was proposed. Nil marks the command as waiting.
     mutating func setTerm(_ sequence: UInt64, _ term: Term?) {
         if let slot = slot(sequence) { slots[slot]?.term = term }
     }

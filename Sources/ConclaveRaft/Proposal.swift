@@ -81,7 +81,7 @@ package struct ProposalHeader: Hashable, Sendable {
         return payload
     }
 
-    /// Nearly all commands are plain, so this takes one allocation and copies nothing twice.
+    /// The fast path for plain commands, which are by far the most common: one allocation and one copy.
     private static func plainPayload(_ id: ProposalID, _ command: [UInt8]) -> [UInt8] {
         [UInt8](unsafeUninitializedCapacity: stampOffset + command.count) { buffer, count in
             let raw = UnsafeMutableRawBufferPointer(buffer)

@@ -6,7 +6,8 @@
 ///
 /// All commands that were committed together are applied one by one. Then `batchEnded` is called. If work is cheaper
 /// once per batch, such as a transaction or an index, start it in the first `apply` and finish it in `batchEnded`.
-/// Responses may be sent before that. This is safe, because the log makes commands durable, not the state machine.
+/// Responses may be sent before `batchEnded`. This is safe, because the log makes commands durable, not the state
+/// machine.
 ///
 /// There is no method for a whole batch, because one command may affect the next: a command that is repeated within a
 /// batch gets the response of the first attempt and is not applied again.
@@ -62,8 +63,8 @@ public protocol StateMachine: Sendable {
 
     /// Whether `apply` can read a command; by default true.
     ///
-    /// Each server calls this before it stores a command, because an unreadable one would stop them all. It must be
-    /// true for every command that an earlier build has accepted.
+    /// Each server calls this before it stores a command, because an unreadable command would stop every server. The
+    /// result must be true for every command that an earlier build has accepted.
     static func canApply(_ command: ArraySlice<UInt8>) -> Bool
 
     /// Whether a command only frees space, and so is accepted when disk or memory is nearly full; false by default.

@@ -32,8 +32,8 @@ package enum ConfigurationError: Error, Hashable, Sendable {
 extension Configuration {
     /// The configuration after `steps`.
     ///
-    /// If at most one vote is added or removed, this is the final configuration: any quorum of the old and any of the
-    /// new one share a voter (dissertation §4.1). Otherwise it is the joint one that leads there (dissertation §4.3).
+    /// If at most one vote is added or removed, the result is final, because every old quorum shares a voter with every
+    /// new quorum (dissertation §4.1). Otherwise the result is an intermediate joint configuration (dissertation §4.3).
     package func changed(by steps: [ConfigurationStep]) throws(ConfigurationError) -> Configuration {
         guard !isJoint else { throw .isJoint }
         guard !steps.isEmpty, Set(steps.map(\.id)).count == steps.count else { throw .ambiguous }

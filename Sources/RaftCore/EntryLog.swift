@@ -39,7 +39,7 @@ struct EntryLog: Sendable {
         return offset > 0 && offset <= entries.count ? entries[offset - 1].term : nil
     }
 
-    /// Whether the log has this position. If so, everything before it is equal too (log matching, Raft §5.3).
+    /// Whether the log has this position. If so, all earlier entries match too (log matching, Raft §5.3).
     func contains(_ position: LogPosition) -> Bool { term(at: position.index) == position.term }
 
     /// Copies the entries in `range`, all of which must be in the log.
@@ -105,7 +105,8 @@ struct EntryLog: Sendable {
         return bytes
     }
 
-    /// The lowest index after which the entries up to `end` fit into `tail`. The time is proportional to their number.
+    /// The index just before the longest run of entries that ends at `end` and fits into `tail`. Takes time
+    /// proportional to the length of that run.
     func startOfTail(_ tail: LogTail, upTo end: LogIndex) -> LogIndex {
         let high = end - start.index
         var low = high
@@ -118,8 +119,8 @@ struct EntryLog: Sendable {
         return start.index + low
     }
 
-    /// The last position up to `index` at which this log can agree with one that has `term` at `index` (rule P13; etcd
-    /// `findConflictByTerm`).
+    /// The last position up to `index` at which this log can agree with another log that has `term` at `index`
+    /// (rule P13; etcd `findConflictByTerm`).
     func lastPosition(atOrBefore index: LogIndex, termAtMost term: Term) -> LogPosition {
         var low = 0
         // Entries before the start are committed, so the logs agree there.

@@ -88,7 +88,8 @@ struct Progress: Sendable {
 
     var isReplicating: Bool { if case .replicate = state { true } else { false } }
 
-    /// The log should keep the entries after this index, or the peer needs another snapshot. Nil if it needs none.
+    /// The log should keep the entries after this index, or the peer will need another snapshot. Nil unless the peer is
+    /// receiving a snapshot or catching up after one.
     var keepsLogBehind: LogIndex? { transfer?.snapshot.last.index ?? (isCatchingUp ? acknowledged : nil) }
 
     var transfer: SnapshotTransfer? { if case .snapshot(let transfer) = state { transfer } else { nil } }
@@ -114,13 +115,13 @@ struct Progress: Sendable {
         }
         switch state {
         case .probe:
-            // Even if `match` did not grow: an answer to a probe right after `match` proves that the logs agree.
+            // An accepted probe proves that the logs agree, even if `match` did not grow.
             if index >= match { becomeReplicate() }
         case .replicate:
             next = max(next, acknowledged.next)
             inflight.release(upTo: match)
         case .snapshot(let transfer):
-            // Installed, or made unnecessary by entries in flight.
+            // The peer has installed the snapshot, or has caught up through entries that were already in flight.
             if match >= transfer.snapshot.last.index { becomeReplicate() }
         }
         return grew
@@ -129,7 +130,7 @@ struct Progress: Sendable {
     /// The peer has no entry at `previousIndex`, and may agree with us up to `hint`. Returns false for a late or
     /// repeated rejection, which changes nothing (rule P11; etcd `MaybeDecrTo`).
     mutating func rejected(previousIndex: LogIndex, hint: LogIndex) -> Bool {
-        // Late or repeated, or the peer lost an acknowledged entry. It reports that by `entriesLost` (rule P34).
+        // Rejections of acknowledged entries are ignored here: a peer reports real losses by `entriesLost` (rule P34).
         guard previousIndex > acknowledged else { return false }
         switch state {
         case .snapshot: return false
@@ -141,7 +142,7 @@ struct Progress: Sendable {
         return true
     }
 
-    /// The peer may have lost what it acknowledged. Nothing counts until it answers in a new session.
+    /// Stops counting the peer's acknowledgements until it answers in a new session, because it may have lost entries.
     mutating func suspectLoss() {
         match = .zero
         becomeProbe()
@@ -167,7 +168,7 @@ struct Progress: Sendable {
         }
     }
 
-    // Each change of state resets all counters. A leaked one could stop replication to the peer (rule P15).
+    // Each change of state resets all counters. A stale counter could stop replication to the peer (rule P15).
 
     private mutating func becomeProbe() { become(.probe) }
 
@@ -189,7 +190,7 @@ extension Progress {
         become(.snapshot(SnapshotTransfer(snapshot: snapshot)))
     }
 
-    /// Nil if no chunk is due. The returned one counts as sent.
+    /// Returns the transfer if a chunk is due, and marks that chunk as sent.
     mutating func takeDueChunk(now: UInt64) -> SnapshotTransfer? {
         guard case .snapshot(var transfer) = state, transfer.sentAt == nil else { return nil }
         transfer.sentAt = now
@@ -197,8 +198,9 @@ extension Progress {
         return transfer
     }
 
-    /// The peer answered the chunk at `offset` and expects the next one at `nextOffset`. Returns whether that is due
-    /// now. If the peer made no progress, the chunk is sent again only after a pause, because its disk may be full.
+    /// The peer answered the chunk at `offset` and expects the next one at `nextOffset`. Returns whether the next chunk
+    /// is due now. If the peer made no progress, the chunk is sent again only after a pause, because the peer's disk
+    /// may be full.
     mutating func chunkAnswered(_ last: LogPosition, offset: UInt64, nextOffset: UInt64, now: UInt64) -> Bool {
         guard case .snapshot(var transfer) = state, transfer.snapshot.last == last, transfer.offset == offset else {
             return false
@@ -209,7 +211,7 @@ extension Progress {
         return nextOffset > offset
     }
 
-    /// Makes a chunk due again that has been unanswered for `patience` ticks. Returns whether there was one.
+    /// Schedules a resend if a chunk has been unanswered for `patience` ticks. Returns whether a resend was scheduled.
     mutating func resendChunk(now: UInt64, patience: UInt64) -> Bool {
         guard case .snapshot(var transfer) = state, let sentAt = transfer.sentAt, now - sentAt >= patience else {
             return false

@@ -1,8 +1,8 @@
-// A server that may have lost entries that it acknowledged (rule P34).
+// A server is quarantined if it may have lost entries that it acknowledged (rule P34).
 //
-// Either it finds at its start that its log is damaged, or its leader notices. The leader sees that the server rejects
-// a position that it has acknowledged. Such an answer may also be late or repeated. So the leader only stops counting
-// the server, in a new replication session, and reminds it of what it acknowledged in this term. Within a term, a log
+// Either the server finds its log damaged at startup, or the leader sees the server reject a position that it
+// acknowledged earlier. Such a rejection may simply be late or repeated. So the leader just starts a new replication
+// session, stops counting the server, and reminds the server of what it acknowledged in this term. Within a term, a log
 // never loses what its leader saw acknowledged. So if the server lacks that entry, its disk has lost it. The server
 // stores this fact and then reports it, and the leader sends the entries again.
 //
@@ -16,10 +16,10 @@
 //   term.
 //
 // A loss is not detected if the server votes before it hears from the leader of the last term in which it promised
-// anything. A later leader does not know what the server acknowledged to that one.
+// anything. A later leader does not know what the server acknowledged to an earlier leader.
 
-/// What a server may have lost. It does not campaign, because its log looks shorter than it was. It votes only for
-/// candidates that it would have voted for with its whole log, and does not answer others.
+/// The extent of a possible loss. A quarantined server does not campaign, because its log looks shorter than it was. It
+/// votes only for candidates that it would have voted for with its whole log, and does not answer others.
 struct Quarantine: Sendable {
     /// The last position that the server could have held.
     let bound: LogPosition
@@ -30,14 +30,15 @@ struct Quarantine: Sendable {
     }
 
     /// Whether all entries that this server may have helped commit are restored: up to `bound`, or up to an entry of a
-    /// later term. That term's leader had all earlier commits (Raft §5.4.3), and this log matches it.
+    /// later term. That term's leader had all earlier commits (Raft §5.4.3), and this log matches that leader's.
     func isOver(committed: LogPosition) -> Bool { committed.index >= bound.index || committed.term > bound.term }
 }
 
 // MARK: - Leader
 
 extension RaftCore {
-    /// A peer rejected a position it had acknowledged (late reply or lost entries). Discount it until it replies.
+    /// Stops counting a peer until it replies again. The peer rejected a position that it had acknowledged, so either
+    /// the rejection is late or the peer has lost entries.
     mutating func suspectLoss(byPeerAt place: Int) {
         if leading.peers[place].match > .zero, leading.peers[place].transfer == nil {
             beginSession(withPeerAt: place)
@@ -78,7 +79,7 @@ extension RaftCore {
         in session: ReplicationSession,
         with sender: NodeID
     ) {
-        // As in `follow`.
+        // This server won this term, so a message from another leader is damaged or hostile.
         guard role != .leader else { return }
         noteLeaderContact(sender)
         guard position.index > commitIndex, !holds(position) else { return }
@@ -91,7 +92,7 @@ extension RaftCore {
             hardStateChanged = true
             output.events.append(.lossFound(min(agreed.index.next, bound.index)...quarantine.bound.index))
         }
-        // The leader forgets the acknowledgement when it receives this, so the loss must be durable here first.
+        // This message makes the leader forget the acknowledgement, so the record of the loss must be durable first.
         sendAfterPersist(.entriesLost(from: agreed.index.next, session: session), to: sender)
     }
 
@@ -102,7 +103,7 @@ extension RaftCore {
 
     /// Ends the quarantine if everything that may have been lost is back and durable.
     mutating func checkQuarantine() {
-        // Under load, some committed entries are always not yet durable here.
+        // Use the durable part of the committed log. Under load, the disk may never catch up with the commit index.
         let index = min(commitIndex, persistedIndex)
         guard let quarantine, let term = log.term(at: index),
             quarantine.isOver(committed: LogPosition(index: index, term: term))
@@ -111,8 +112,8 @@ extension RaftCore {
     }
 
     /// Like `checkQuarantine`, for a server without a leader. If the durable log is at least as up to date as `bound`,
-    /// it has everything that this server can have helped to commit. The leader that created its last entry had that
-    /// too (Raft §5.4.3).
+    /// it has every entry that this server may have helped commit, because the leader that created the log's last entry
+    /// had them all (Raft §5.4.3).
     mutating func checkQuarantineWithoutLeader() {
         guard let quarantine, let term = log.term(at: persistedIndex),
             LogPosition(index: persistedIndex, term: term) >= quarantine.bound

@@ -3,18 +3,19 @@
 // MARK: - Which terms are plausible
 
 extension RaftCore {
-    /// Ten elections each second for thirteen years.
+    /// Enough for ten elections per second for thirteen years.
     private static let plausibleElections: UInt64 = 1 << 32
 
-    /// The latest term that a peer can have reached. Do not pass a message with a later one to `step`: it is damaged or
-    /// hostile, and a server never returns to an earlier term. A server that waits to be added accepts any term.
+    /// The latest term that a peer can have reached. Do not pass a message with a later term to `step`. Such a message
+    /// is damaged or hostile, and a server never returns to an earlier term. A server that waits to be added accepts
+    /// any term.
     package var latestPlausibleTerm: Term {
         if configuration.voters.isEmpty { return .latest }
         return Term(min(term.rawValue, Term.latest.rawValue - Self.plausibleElections) + Self.plausibleElections)
     }
 }
 
-// MARK: - Which messages are heard
+// MARK: - Admitting messages
 
 extension RaftCore {
     /// Adopts a later term. Returns whether this server handles the message.
@@ -22,10 +23,10 @@ extension RaftCore {
         if message.term > term {
             switch message.kind {
             case .preVoteRequest:
-                // The sender has won nothing yet (rule P16).
+                // A pre-vote request is only a poll, so do not adopt its term (rule P16).
                 return true
             case .voteRequest(_, isTransfer: false) where hearsLeader:
-                // The leader is alive, and adopting the term would depose it (rule P16).
+                // The leader is alive and would be deposed if this server adopted the term (rule P16).
                 return false
             case .appendEntries, .installSnapshot, .timeoutNow, .acknowledged:
                 becomeFollower(term: message.term, leader: message.from)
@@ -52,14 +53,15 @@ extension RaftCore {
             send(.readIndexResponse(ticket, index: nil), to: message.from)
         case .voteResponse, .appendAccepted, .appendRejected, .entriesLost, .snapshotStored, .termPassed,
             .readIndexResponse:
-            // Answers to an earlier term of this server (rule P12).
+            // Ignore answers to messages that this server sent in an earlier term (rule P12).
             break
         }
         return false
     }
 
     /// Whether there is a leader that seems to be alive. A follower relies on its leader for a minimum election timeout
-    /// after the last message, unless the connection closes. With leases, it keeps its promise even then.
+    /// after the last message, unless the connection closes. With leases, the follower keeps its promise even after a
+    /// disconnect.
     var hearsLeader: Bool {
         if now < promiseUntil { return true }
         guard let leader = state.follower?.leader else { return role == .leader }
@@ -80,8 +82,8 @@ extension RaftCore {
         becomeFollower(term: term, leader: nil)
     }
 
-    /// A server whose removal is not committed may have to campaign: the others may need its vote, but their logs are
-    /// too short to get it (dissertation §4.2.2).
+    /// Whether this server may campaign. It may do so until its removal commits: the others may need its vote, but have
+    /// logs too short to win that vote (dissertation §4.2.2).
     var mayCampaign: Bool {
         !awaitsFounding && !isQuarantined && !isDiskStalled && !configuration.voters.isEmpty
             && configurations.mayBeVoter(id, committed: commitIndex)
@@ -100,8 +102,9 @@ extension RaftCore {
 
     /// Campaigns in a new term.
     ///
-    /// The requests wait for the disk, like the vote for itself (rule P8). Otherwise a server could lose entries and
-    /// term in a crash, campaign in the same term with a shorter log, and win by a late answer to its first request.
+    /// The vote requests and the server's own vote wait until the new term is durable (rule P8). Otherwise a server
+    /// could lose entries and term in a crash, campaign in the same term with a shorter log, and win by a late answer
+    /// to its first request.
     mutating func startElection(isTransfer: Bool = false) {
         (hardState.term, hardState.vote) = (term.next, id)
         hardStateChanged = true
@@ -140,7 +143,7 @@ extension RaftCore {
         if ignoresCandidate(withLast: last) { return }
         let granted = candidateTerm >= term && last >= log.last && !hearsLeader
         send(.preVoteResponse(granted: granted, campaignTerm: candidateTerm), to: candidate)
-        // A candidate yields to a better log, which could not win otherwise (rule P18).
+        // Yield to a candidate with a more up-to-date log, which could not win otherwise (rule P18).
         if granted && last > log.last && (role == .candidate || role == .preCandidate) {
             becomeFollower(term: term, leader: nil)
         }
@@ -163,7 +166,7 @@ extension RaftCore {
         sendAfterPersist(.voteResponse(granted: true), to: candidate)
     }
 
-    /// With a log this short, the candidate may lack entries that this server lost (rule P34).
+    /// Whether the candidate's log is so short that it may lack entries that this server lost (rule P34).
     private func ignoresCandidate(withLast last: LogPosition) -> Bool { quarantine.map { last < $0.bound } ?? false }
 }
 
@@ -202,16 +205,16 @@ extension RaftCore {
         campaigns = 0
         timeoutAt = now + UInt64(timing.heartbeatTicks)
         followConfiguration()
-        // An entry of this term, with which all earlier ones are committed (Raft §8; dissertation §6.4).
+        // Committing an entry of this term also commits all earlier entries (Raft §8; dissertation §6.4).
         appendOwn(.noop)
     }
 
-    /// Clients then look for another leader (rule P20).
+    /// Becomes a follower, so that clients look for another leader (rule P20).
     mutating func stepDown() {
         becomeFollower(term: term, leader: nil)
     }
 
-    /// Changes the role, the leader or both, and reports it. Waiting reads fail.
+    /// Changes the role, the leader or both, and reports the change. Waiting reads fail.
     private mutating func enter(_ newState: RoleState, termIsNew: Bool = false) {
         failReads()
         let (oldRole, oldLeader) = (role, leader)

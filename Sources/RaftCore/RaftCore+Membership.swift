@@ -3,12 +3,13 @@
 // MARK: - Leader: changes
 
 extension RaftCore {
-    /// The new configuration is in force at once. A change of several votes takes a joint configuration. When that is
-    /// committed, the leader at that time ends it (rule P27).
+    /// Appends a new configuration, which takes effect at once. Changing several voters requires a joint configuration.
+    /// Once the joint configuration commits, the current leader appends the final one (rule P27).
     package mutating func change(_ steps: [ConfigurationStep]) -> ChangeOutcome {
         guard role == .leader else { return .notLeader(leader: leader) }
         if let transfer = leading.transfer { return .refused(.transferring(to: transfer.target)) }
-        // An earlier leader may have appended a change unknown here. Quorums of the two could share no voter (rule P2).
+        // An earlier leader may have appended a change that this leader lacks. The quorums of the two changes might not
+        // overlap (rule P2).
         guard hasCommittedInTerm else { return .refused(.termNotCommitted) }
         guard configurations.currentIndex <= commitIndex, !configuration.isJoint else {
             return .refused(.changeInProgress)
@@ -67,9 +68,9 @@ extension RaftCore {
 extension RaftCore {
     /// A member says that the configuration of the entry at `index` is committed and does not contain this server.
     ///
-    /// A server that was down when it was removed would ask for votes as often as a member. Now it asks rarely, until
-    /// it hears from a leader (rule P26). It does not stop: the report may be false, and without a leader no other
-    /// message would correct it. Asking is always safe.
+    /// A server that was down when it was removed would otherwise keep asking for votes. After this report it asks only
+    /// rarely, until it hears from a leader (rule P26). It never stops entirely, because the report may be false and
+    /// there may be no leader to correct it. Asking is always safe.
     package mutating func removalReported(of index: LogIndex) {
         guard role != .leader, index > configurations.currentIndex else { return }
         if role != .follower { becomeFollower(term: term, leader: nil) }

@@ -46,7 +46,7 @@ struct ForwardedReads: Sendable {
 
     /// Questions without an answer, oldest first, so that deadlines ascend.
     var asked: [Question] = []
-    /// The next output asks about all of these in one question.
+    /// Reads not yet sent to the leader. The next output combines them into one question.
     var unasked: [ReadID] = []
     var firstDeadline: UInt64? { asked.first?.deadline }
 
@@ -99,7 +99,7 @@ extension RaftCore {
         if role == .leader { startRound() } else { askLeader() }
     }
 
-    /// An entry of this term must be committed. Before that, the commit index may be too low (rule P21).
+    /// Requires a committed entry of this term. Until there is one, the commit index may be too low (rule P21).
     private mutating func startRound() {
         beginRound()
         leading.reads.beginConfirming(at: commitIndex)
@@ -167,7 +167,7 @@ extension RaftCore {
 // MARK: - Giving up
 
 extension RaftCore {
-    /// Fails all waiting reads. This server stops leading, or can no longer ask the leader that it followed.
+    /// Fails all waiting reads. Called when this server stops leading or loses contact with its leader.
     mutating func failReads() {
         switch role {
         case .follower:
@@ -193,7 +193,8 @@ extension RaftCore {
 extension RaftCore {
     /// The tick at which this leader's lease ends, if it has one. After a round began, a quorum promised to elect no
     /// other leader for a minimum election timeout. The lease starts when the round began, not when it was confirmed.
-    /// It is shorter by the permitted drift, and by one tick at each end, because clocks are exact only to a tick.
+    /// The lease is shortened by the permitted drift, and by one tick at each end, because clocks are exact only to a
+    /// tick.
     var leaseEnd: UInt64? {
         guard let drift = timing.leaseDriftPercent, let leader = state.leader,
             !leader.reads.leaseIsForfeited, leader.transfer == nil, let since = leader.reads.leaseSince

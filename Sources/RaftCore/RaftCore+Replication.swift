@@ -57,8 +57,8 @@ extension RaftCore {
         send(.appendEntries(append), to: leading.peers[place].id)
     }
 
-    /// The position before the next entry for this peer. During a snapshot the log may not have it. A heartbeat then
-    /// uses the start of all logs, where they always agree (rule P14).
+    /// The position before the next entry for this peer. During a snapshot transfer the log may lack that position, so
+    /// heartbeats use `.start`, where all logs agree (rule P14).
     private func previous(ofPeerAt place: Int) -> LogPosition {
         if leading.peers[place].transfer != nil { return .start }
         let index = leading.peers[place].next - 1
@@ -86,7 +86,7 @@ extension RaftCore {
     }
 
     mutating func appendAccepted(byPeerAt place: Int, match: LogIndex, round: ReadRound) {
-        // Not an answer about this log.
+        // A match beyond the last entry cannot refer to this log.
         guard match <= log.lastIndex else { return }
         let grew = leading.peers[place].accepted(match)
         if leading.peers[place].resendChunk(now: now, patience: UInt64(timing.electionTicks.lowerBound)) {
@@ -106,7 +106,7 @@ extension RaftCore {
 
     mutating func appendRejected(byPeerAt place: Int, previousIndex: LogIndex, hint: LogPosition, round: ReadRound) {
         // Both servers skip their own entries of later terms, so that one probe for each differing term is enough (rule
-        // P13). Before the start of the log, a snapshot is due anyway.
+        // P13). If the hint precedes the log's start, the peer needs a snapshot anyway.
         let agreed =
             hint.index < log.start.index
             ? hint.index : log.lastPosition(atOrBefore: hint.index, termAtMost: hint.term).index
@@ -124,7 +124,7 @@ extension RaftCore {
     /// Commits what a quorum has on disk. This server counts only for its own durable entries (dissertation §10.2.1).
     mutating func advanceCommit() {
         let reached = leading.reachedIndex(ownMatch: persistedIndex)
-        // Only entries of this term are committed by counting, and earlier ones with them (rule P1; Raft §5.4.2).
+        // Count replicas only for this term's entries. Earlier entries commit along with them (rule P1; Raft §5.4.2).
         guard reached > commitIndex, reached >= leading.termStart else { return }
         let configurationIsNews = commitIndex < configurations.currentIndex || commitIndex < leading.termStart
         leading.uncommittedBytes -= log.payloadBytes(behind: commitIndex, upTo: reached)
@@ -174,7 +174,7 @@ extension RaftCore {
 
     mutating func noteLeaderContact(_ sender: NodeID) {
         if role != .follower || leader != sender { becomeFollower(term: term, leader: sender) }
-        // If the disk has lost a vote of this term, this prevents a second one (rule P34).
+        // Record the leader as the vote. If the disk lost this term's vote, the server cannot vote again (rule P34).
         if hardState.vote == nil {
             hardState.vote = sender
             hardStateChanged = true
@@ -219,7 +219,7 @@ extension RaftCore {
         let session = append.session
         let durable = min(proven, persistedIndex)
         if persistedTerm == term {
-            // The leader waits for an answer to a heartbeat or a read round. Neither depends on the disk.
+            // Answer heartbeats and new read rounds at once: the leader is waiting, and neither depends on the disk.
             let urgent = append.entries.isEmpty || append.readRound > answeredRound
             if durable == proven || urgent {
                 answeredRound = max(answeredRound, append.readRound)
@@ -238,7 +238,7 @@ extension RaftCore {
         }
     }
 
-    /// Tells the leader to go back past all terms that it cannot have there (rule P13).
+    /// Rejects entries, with a hint that lets the leader skip whole terms that cannot match (rule P13).
     private mutating func reject(_ append: AppendEntries, from sender: NodeID) {
         if isQuarantined && append.previous.index > log.lastIndex {
             return sendAfterPersist(.entriesLost(from: log.lastIndex.next, session: append.session), to: sender)

@@ -14,9 +14,9 @@ extension RaftCore {
         )
     }
 
-    /// A snapshot is durable, and so are the writes of all outputs up to the one with its last entry in `committed`.
-    /// Removes the entries that it covers, except for `tail`. Returns the last removed index, up to which the disk may
-    /// remove entries too.
+    /// Removes the entries that a snapshot covers, except for `tail`. The snapshot must be durable. So must the writes
+    /// of all outputs up to the one whose `committed` contained the snapshot's last entry. Returns the last removed
+    /// index, up to which the disk may remove entries too.
     @discardableResult
     package mutating func snapshotTaken(_ taken: SnapshotMetadata, keeping tail: LogTail) -> LogIndex {
         guard taken.last.index > snapshot?.last.index ?? .zero else { return log.start.index }
@@ -52,13 +52,13 @@ extension RaftCore {
 // MARK: - Leader
 
 extension RaftCore {
-    /// Whether the log no longer has the entry before the next one for the peer (rule P14).
+    /// Whether the entry before `peer.next` has been compacted and no transfer has started yet (rule P14).
     func needsSnapshot(_ peer: Progress) -> Bool { peer.next - 1 < log.start.index && peer.transfer == nil }
 
     mutating func beginSnapshot(toPeerAt place: Int) {
         guard let snapshot else { preconditionFailure("\(id) forgot its log up to \(log.start) without a snapshot") }
         leading.peers[place].needsSnapshot(snapshot)
-        // The first chunk is sent only after the caller has read it. A heartbeat is sent now.
+        // Send a heartbeat now, because the first chunk must wait until the caller has read it from disk.
         leading.peers[place].messageDue = true
     }
 
@@ -98,12 +98,12 @@ extension RaftCore {
 
 extension RaftCore {
     mutating func receive(_ chunk: SnapshotChunk, from sender: NodeID) {
-        // As in `follow`.
+        // This server won this term, so a message from another leader is damaged or hostile.
         guard role != .leader else { return }
         noteLeaderContact(sender)
         let last = chunk.snapshot.last
         if last.index <= commitIndex || log.contains(last) {
-            // The log has all entries of the snapshot. They are committed, because a snapshot has no others.
+            // The log already has all the entries that the snapshot covers, and snapshots cover only committed entries.
             commitIndex = max(commitIndex, last.index)
             following.receipt = nil
             return sendAfterPersist(
@@ -146,7 +146,7 @@ extension RaftCore {
         }
     }
 
-    /// A chunk cannot be stored, or the whole snapshot is damaged. The leader sends it again from the beginning.
+    /// A chunk cannot be stored, or the whole snapshot is damaged. The leader then restarts the transfer.
     package mutating func chunkRefused(_ received: ReceivedChunk) {
         guard isCurrent(received) else { return }
         following.receipt?.isStoring = false

@@ -1,8 +1,9 @@
 extension RaftCore {
     /// The hard state with term `saved` is durable, while earlier entries wait for disk space.
     ///
-    /// From now on this server answers a leader of this term, and reports what is durable of its log. It then receives
-    /// new entries, applies them and answers reads. Votes and acknowledgements still wait for the entries (rule P8).
+    /// From now on this server answers a leader of this term, and reports how much of its log is durable. It then
+    /// receives new entries, applies them and answers reads. Votes and acknowledgements still wait for the entries
+    /// (rule P8).
     package mutating func hardStatePersisted(_ saved: Term) {
         if saved == term { persistedTerm = saved }
     }

@@ -1,4 +1,4 @@
-// Transfer of leadership (dissertation §3.10), also because of a stalled disk (rule P36).
+// Transfer of leadership (dissertation §3.10). This file also handles a leader with a stalled disk (rule P36).
 
 struct LeadershipTransfer: Sendable {
     let target: NodeID
@@ -26,8 +26,8 @@ extension RaftCore {
         if let transfer = leading.transfer, now >= transfer.deadline { abortTransfer() }
     }
 
-    /// Tells the target of a transfer to campaign if it has the whole log. This is not repeated, unlike in etcd: a lost
-    /// message costs an election timeout, but a second one could cause another election.
+    /// Tells the target of a transfer to campaign if it has the whole log. Unlike in etcd, the message is sent only
+    /// once. Losing it costs an election timeout, but a duplicate could cause another election.
     mutating func transferIfCaughtUp(_ place: Int) {
         guard let transfer = leading.transfer, !transfer.isTold, transfer.target == leading.peers[place].id,
             leading.peers[place].match == log.lastIndex
@@ -78,7 +78,7 @@ extension RaftCore {
         output.events.append(.diskStalled)
     }
 
-    /// Hands over. Otherwise heartbeats would keep a leader in office that cannot commit (rule P36).
+    /// Gives up leadership. Otherwise a leader that cannot commit would stay in office through heartbeats (rule P36).
     mutating func handOverStalledDisk() {
         reportStalledDisk()
         if let successor = bestSuccessor { send(.timeoutNow, to: successor) }

@@ -19,7 +19,7 @@ package struct RaftCore: Sendable {
     var log: EntryLog
     /// Invariant: the configurations in `log`, after the one in force where it starts.
     package var configurations: ConfigurationHistory
-    /// Covers everything that `log` no longer has.
+    /// The latest snapshot, which covers all entries that `log` no longer has.
     package internal(set) var snapshot: SnapshotMetadata?
     /// The last index known to be committed. Never decreases. After a restart it starts at the snapshot.
     package var commitIndex = LogIndex.zero
@@ -35,7 +35,8 @@ package struct RaftCore: Sendable {
     var openWrite: (ticket: UInt64, since: UInt64)?
     /// The last write whose delay was reported.
     var reportedStall: UInt64 = 0
-    /// Set while this server may have lost entries that it acknowledged. Invariant: set while `hardState.lost` is.
+    /// Set while this server may have lost entries that it acknowledged. Invariant: never nil while `hardState.lost` is
+    /// set.
     var quarantine: Quarantine?
 
     /// This server has no data and must not found a cluster by itself (rule P28).
@@ -45,9 +46,9 @@ package struct RaftCore: Sendable {
 
     /// Only `enter` changes the role.
     var state = RoleState(FollowerState())
-    /// The next timeout. A leader sends heartbeats then, any other server campaigns.
+    /// The tick of the next timeout, at which a leader sends heartbeats and any other server campaigns.
     var timeoutAt: UInt64 = 0
-    /// Until then, this server has promised to elect no other leader. In the past without leases (rule P24).
+    /// This server has promised to elect no other leader until this tick (rule P24). Always zero without leases.
     var promiseUntil: UInt64 = 0
     var campaigns = 0
     /// The latest read round that this server answered. Reset when a message brings a new term.
@@ -111,9 +112,9 @@ package struct RaftCore: Sendable {
             let found = Quarantine(bound: end)
             quarantine = quarantine?.joined(with: found) ?? found
         }
-        // No other server could lead.
+        // Campaign at once, because no other server could lead.
         if isOnlyVoter { timeoutAt = now }
-        // This server may have promised something before the restart.
+        // This server may have granted a lease before the restart.
         promise()
     }
 
@@ -230,7 +231,7 @@ extension RaftCore {
     }
 
     /// The connection to `peer` closed. If that is the leader, this server soon asks for pre-votes. A working leader is
-    /// safe: voters grant a pre-vote only if they have lost it too.
+    /// safe: voters grant a pre-vote only if they have lost the leader too.
     package mutating func peerDisconnected(_ peer: NodeID) {
         switch role {
         case .leader:
@@ -239,7 +240,8 @@ extension RaftCore {
             leading.peers[place].disconnected(now: now)
         case .follower where leader == peer:
             following.leader?.isConnected = false
-            // All followers notice this at once. Taking turns is faster than random delays, and avoids split votes.
+            // All followers notice the disconnect at once. Campaigning in order of id is faster than random delays, and
+            // avoids split votes.
             let (grace, turn) = (timing.disconnectGraceTicks, configuration.voters.count { $0 < id && $0 != peer })
             timeoutAt = min(timeoutAt, now + UInt64(grace.lowerBound + turn % grace.count))
             failReads()

@@ -56,8 +56,9 @@ package struct RaftMessage: Hashable, Sendable {
         )
         /// The sender's disk lost its entries from here on, including acknowledged ones (rule P34).
         case entriesLost(from: LogIndex, session: ReplicationSession)
-        /// Sent on a suspected silent loss: what the receiver acknowledged to this leader in this term (with term zero
-        /// if unknown), and the last position that it may have helped commit.
+        /// Sent by a leader that suspects a silent loss. Carries the position that the receiver acknowledged in this
+        /// term; the position's term is zero if unknown. `bound` is the last position that the receiver may have helped
+        /// commit.
         case acknowledged(LogPosition, bound: LogPosition, session: ReplicationSession)
         case installSnapshot(SnapshotChunk)
         /// The sender stored or refused the chunk at `offset` of the snapshot up to `last`, and expects `nextOffset`.
@@ -66,8 +67,8 @@ package struct RaftMessage: Hashable, Sendable {
         case timeoutNow
         /// An answer to a leader of an earlier term. It only carries the sender's term (rule P17).
         ///
-        /// A rejection would echo the read round. The old leader might lead again in the new term, and treat the round
-        /// as confirmed in that term. The read would be stale (rule P22).
+        /// An `appendRejected` would be unsafe here, because it echoes the read round. The old leader might lead again
+        /// in the new term, and treat the round as confirmed in that term. The read would be stale (rule P22).
         case termPassed
         case readIndexRequest(ReadTicket)
         /// The follower may read after it has applied `index`. Nil if the sender cannot serve the read.

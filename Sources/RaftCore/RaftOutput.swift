@@ -24,13 +24,14 @@ package struct RaftOutput: Hashable, Sendable {
     /// Send when the writes of this *and all earlier outputs* are durable, even if this one writes nothing (rule P8).
     package var messagesAfterPersist: [RaftMessage] = []
 
-    /// Read and send each, outside the consensus actor. If that fails, call `RaftCore.snapshotUnreadable(_:)`.
+    /// Read and send each chunk, outside the consensus actor. If that fails, call `RaftCore.snapshotUnreadable(_:)`.
     package var chunksToSend: [SnapshotChunkRequest] = []
 
     /// Store in order in a temporary file, and call `RaftCore.chunkStored(_:)`.
     package var chunksToStore: [ReceivedChunk] = []
 
-    /// Apply in order, then call `RaftCore.applied(_:)`. A quorum has these, so the local disk may lag.
+    /// Apply in order, then call `RaftCore.applied(_:)`. These entries are durable on a quorum, but not necessarily on
+    /// the local disk.
     package var committed: [Entry] = []
 
     /// Answer each read when the state machine has applied its index.
@@ -49,8 +50,8 @@ package struct ReadyRead: Hashable, Sendable {
     package var id: ReadID
     /// At least the commit index when the read arrived.
     package var index: LogIndex
-    /// For a read under a lease: read the clock again *after* you have taken the output. If this tick has come, ask
-    /// again (rule P24). Nil if a quorum confirmed the read.
+    /// The tick at which the read's lease ends. Check the clock *after* taking the output, and repeat the read if the
+    /// lease has ended (rule P24). Nil if a quorum confirmed the read.
     package var validUntil: UInt64?
 
     package init(id: ReadID, index: LogIndex, validUntil: UInt64? = nil) {
@@ -87,9 +88,9 @@ package enum RaftEvent: Hashable, Sendable {
     case roleChanged(RaftRole, term: Term)
     /// The server knows another leader, or none.
     case leaderChanged(NodeID?, term: Term)
-    /// That entry may still be truncated.
+    /// The configuration at `index` is now in force. Its entry may still be truncated.
     case configurationChanged(Configuration, index: LogIndex)
-    /// The target did not lead in time, or lost its vote. This server continues to lead.
+    /// The target did not take over in time, or is no longer a voter. This server continues to lead.
     case transferAborted(to: NodeID)
     /// One disk write has taken the maximum election timeout (rule P36). Reported once for each such write.
     case diskStalled
@@ -104,7 +105,8 @@ package enum RaftEvent: Hashable, Sendable {
 }
 
 package enum ProposeOutcome: Hashable, Sendable {
-    /// In the leader's log. Committed if and only if `RaftOutput.committed` has an entry of this index *and* term.
+    /// The command is in the leader's log. It is committed if and only if `RaftOutput.committed` has an entry with this
+    /// index *and* term.
     case appended(index: LogIndex, term: Term)
     /// The command is not in the log and never will be.
     case notLeader(leader: NodeID?)
@@ -122,7 +124,8 @@ package enum ProposeRefusal: Error, Hashable, Sendable {
 }
 
 package enum ChangeOutcome: Hashable, Sendable {
-    /// In force on the leader, and in its log at this position. A leader appends the second entry, if one is needed.
+    /// The change is in force on the leader, and in its log at this position. For a joint change, a leader appends the
+    /// final configuration later.
     case appended(index: LogIndex, term: Term)
     case notLeader(leader: NodeID?)
     case refused(ChangeRefusal)

@@ -8,18 +8,18 @@ package struct RaftTiming: Hashable, Sendable {
     /// §4.2.3), and how long a leader stays leader without a quorum (dissertation §6.2).
     package var electionTicks: Range<Int>
     /// A follower whose connection to the leader closed asks for pre-votes after a time from this range, lower ids
-    /// first. It can be short, because voters that still hear the leader refuse.
+    /// first. The delay can be short, because voters that still hear the leader refuse.
     package var disconnectGraceTicks: Range<Int>
-    /// The first `quickCampaigns` failed campaigns are repeated after a random time from this range, later ones after
-    /// one from `electionTicks`. Longer than a round trip and a disk write.
+    /// The range of random delays before retrying the first `quickCampaigns` failed campaigns. Later retries use
+    /// `electionTicks`. The delay should exceed a round trip plus a disk write.
     package var retryTicks: Range<Int>
     package var quickCampaigns: Int
     /// How far the clocks of two servers may drift apart, in percent, so that leaders can answer reads under a lease.
     /// Nil, the default, means no leases: a quorum confirms each read.
     ///
     /// If clocks drift further, reads may be stale (rule P24). All servers must have the same value. With leases, a
-    /// server elects no leader for a minimum election timeout after hearing from the last one, even if the connection
-    /// closes, and after its own start.
+    /// server elects no leader for a minimum election timeout after it starts or hears from a leader, even if the
+    /// connection closes.
     package var leaseDriftPercent: Int?
 
     /// Defaults for a local network, with a tick of 20 ms.
@@ -53,12 +53,12 @@ package struct RaftLimits: Hashable, Sendable {
     package var bytesPerMessage: Int
     /// Unacknowledged AppendEntries with entries, per peer.
     package var inflightMessages: Int
-    /// Unacknowledged payload bytes per peer. One message may exceed it.
+    /// Maximum unacknowledged payload bytes per peer. One message may exceed this limit.
     package var inflightBytes: Int
     package var committedPerOutput: Int
     /// Maximum unapplied entries in the state machine. At the limit, entries wait and a leader refuses commands.
     package var unappliedEntries: Int
-    /// Payload bytes of those entries. One entry may exceed it.
+    /// Maximum payload bytes of unapplied entries. One entry may exceed this limit.
     package var unappliedBytes: Int
     /// Maximum pending reads per server. Further reads fail immediately.
     package var pendingReads: Int
@@ -70,8 +70,8 @@ package struct RaftLimits: Hashable, Sendable {
     package var promotionLagEntries: Int
     /// The entries kept for a peer that is receiving a snapshot. If it falls further behind, it needs another snapshot.
     package var keptForSnapshots: LogTail
-    /// Whether a leader collects new entries until its last batch is on its disk or committed. It then sends one
-    /// message to each peer for each write to its disk.
+    /// Whether a leader holds back new entries until the previous batch is locally durable or committed. Each disk
+    /// write then takes one message per peer.
     package var groupsEntries = false
 
     package init(

@@ -1,4 +1,4 @@
-/// A role and its data. Not an enum: Swift moves associated values to mutate them, so commands took 50% longer.
+/// A role and its data. With an enum, commands took 50% longer, because Swift moves associated values to mutate them.
 struct RoleState: Sendable {
     let role: RaftRole
     /// Invariant: of these three, only the one for `role` is set.
@@ -56,7 +56,7 @@ struct FollowerState: Sendable {
 
 struct FollowedLeader: Sendable {
     let id: NodeID
-    /// When this server last heard from it, in ticks.
+    /// When this server last heard from the leader, in ticks.
     var heardAt: UInt64
     /// False from when the connection closes until this server hears from the leader again.
     var isConnected = true
@@ -66,7 +66,7 @@ struct FollowedLeader: Sendable {
 package struct LeaderState: Sendable {
     /// All other members and those that are about to leave, in ascending order of id.
     var peers: [Progress] = []
-    /// Derived from the configuration, because each acknowledgement needs it.
+    /// Cached from the configuration, because it is needed for every acknowledgement.
     package var electorate: Electorate
     var lastSession = ReplicationSession.zero
     /// Payload bytes of the entries after the commit index.

@@ -10,7 +10,7 @@ package struct SnapshotMetadata: Hashable, Sendable {
     }
 }
 
-/// Entries kept after a snapshot, so that slightly lagging followers do not need it. Both limits apply.
+/// Entries kept after a snapshot, so that slightly lagging followers can catch up from the log. Both limits apply.
 package struct LogTail: Hashable, Sendable {
     package var entries: Int
     /// In memory, bytes of payload. On disk, bytes of whole segments.
@@ -69,7 +69,7 @@ package struct SnapshotChunkRequest: Hashable, Sendable {
 package struct ReceivedChunk: Hashable, Sendable {
     let from: NodeID
     let term: Term
-    /// A chunk at offset 0 starts a new transfer. Discard what was stored of any other.
+    /// A chunk at offset 0 starts a new transfer. Discard the chunks of any earlier transfer.
     package let chunk: SnapshotChunk
 }
 

@@ -32,8 +32,8 @@ extension WriteAheadLog {
         bytesAtSnapshot = files.totalBytes
     }
 
-    /// Removes the segments that the snapshot covers, except the last ones that `tail` asks for. Since only whole
-    /// segments are removed, up to one more than `tail.entries` requires is kept, but never more than `tail.bytes`.
+    /// Removes the segments that the snapshot covers, except the last ones that `tail` asks for. Only whole segments
+    /// are removed, so the kept tail may exceed `tail.entries` by up to one segment. It never exceeds `tail.bytes`.
     package func removeOldSegments(keeping tail: LogTail = LogTail()) throws(LogError) {
         try requireHealthy()
         guard let index = snapshot?.position.index else { return }

@@ -9,7 +9,7 @@ package import RaftCore
 package final class WriteAheadLog {
     package struct Options: Sendable {
         package var segmentSizeBytes = 64 << 20
-        /// How far beyond a small batch zeros are written; 0 for never. See `writeZerosAhead`.
+        /// How many zero bytes to write ahead of a small batch; 0 for none. See `writeZerosAhead`.
         package var zeroAheadBytes = 256 << 10
         package var smallBatchBytes = 8 << 10
         /// The maximum number of old segment files to keep for reuse.
@@ -40,7 +40,7 @@ package final class WriteAheadLog {
     package internal(set) var snapshot: SnapshotInfo? {
         didSet { files.snapshot = snapshot?.position ?? .start }
     }
-    /// There was no space for a spare segment. Refuse writes that can be refused, so that deletions still fit.
+    /// Whether a spare segment did not fit. The caller should then refuse nonessential writes, so that deletions fit.
     package var isLowOnSpace: Bool { files.isLowOnSpace }
 
     /// The last entry appended, durable or not. Equals `start.index` if there are no entries.
@@ -51,7 +51,7 @@ package final class WriteAheadLog {
     /// Excludes allocated but unused space.
     package var sizeBytes: Int { files.usedBytes }
     package var hasPending: Bool { hardStateIsPending || !pendingEntries.isEmpty || !pendingRepairs.isEmpty }
-    /// Not repaired yet. In ascending order.
+    /// The damaged entries that are not repaired yet, in ascending order.
     package var damagedEntries: [DamagedEntry] { damaged.values.sorted { $0.index < $1.index } }
 
     package var disk: any Disk { files.disk }
@@ -270,7 +270,7 @@ extension WriteAheadLog {
     /// Enables `startSync`. From now on, frames are padded to whole sectors.
     package func use(_ writer: any BackgroundWriter) { files.background = writer }
 
-    /// Between `startSync` and `finishSync`. Meanwhile, only `close` may be called.
+    /// True between `startSync` and `finishSync`. During that time, the only other call allowed is `close`.
     package var isSyncing: Bool { files.inFlight != nil }
 
     /// Starts to make all that is buffered durable, without waiting. Returns false if the caller must use `sync`.

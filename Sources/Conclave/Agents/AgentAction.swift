@@ -12,7 +12,7 @@ enum AgentAction<State: Sendable>: Sendable {
     /// Run more of the held actions.
     case resume
 
-    /// Whether it waits while the agent cannot run actions.
+    /// Whether this message is held while the agent cannot run actions.
     var isHeld: Bool {
         switch self {
         case .run, .attempt, .block, .get, .settled: true

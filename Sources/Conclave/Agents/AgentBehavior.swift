@@ -1,6 +1,6 @@
 /// The mailbox loop of agents with this state, specialised in the module that makes the agent.
 ///
-/// The runtime calls a generic behaviour through code that works for every state and looks up types for each message.
+/// Without this loop, the runtime would use unspecialised code, which looks up type metadata for each message.
 @usableFromInline
 struct AgentLoop<State: Sendable>: Sendable {
     fileprivate let run: @Sendable (RunnableCell) -> BatchEnd
@@ -23,13 +23,14 @@ struct AgentBehavior<State: Sendable>: Behavior {
 
     @usableFromInline var state: State
     @usableFromInline let shared: AgentShared<State>
-    /// What the running action sends to agents. Each incarnation has its own, because an abandoned action keeps it.
+    /// Holds the running action's sends to agents. Not shared between incarnations, because an abandoned action may
+    /// still use the old buffer.
     @usableFromInline let nested = HeldSends()
     private let loop: AgentLoop<State>
     private let mode: AgentErrorMode<State>
     private let isSupervised: Bool
     private var condition = Condition.ready
-    /// Runs blocking actions. Started with the first one.
+    /// The child that runs blocking actions. Spawned on first use.
     private var runner: ActorRef<BlockingAction<State>>?
     /// Whether `condition` is ready and nothing is held.
     @usableFromInline var isOpen: Bool
@@ -86,7 +87,7 @@ struct AgentBehavior<State: Sendable>: Behavior {
         if !nested.isEmpty { nested.release() }
     }
 
-    /// Once per batch: publishing shares the state's storage, so the next action has to copy it.
+    /// Publishes only once per batch, because the action after a publication has to copy the state's storage.
     @usableFromInline
     mutating func batchEnded(_ context: borrowing Context<Message>) { shared.published.publish(state) }
 
@@ -106,7 +107,7 @@ struct AgentBehavior<State: Sendable>: Behavior {
             shared.published.publish(state)
             shared.failure.publish(nil)
             reply(.success(()))
-            // The held actions run on a worker. This message may run on the thread of the task that asked.
+            // Send `.resume` so that the held actions run on a worker. This handler may be on the asking task's thread.
             condition = .ready
             isOpen = shared.held.isEmpty
             if !isOpen { context.myself.send(.resume) }
@@ -140,7 +141,7 @@ struct AgentBehavior<State: Sendable>: Behavior {
             shared.published.publish(state)
             reply(.success(state))
         case .settled(let reply):
-            // Before the reply, so that the asker finds its changes in the snapshot.
+            // Publish before replying, so that the asker finds its changes in the snapshot.
             shared.published.publish(state)
             reply(true)
         case .restart, .returned, .runnerEnded, .resume: preconditionFailure("an agent's order does not wait")
@@ -172,7 +173,7 @@ struct AgentBehavior<State: Sendable>: Behavior {
         if isSupervised { throw error }
         condition = .failed(error)
         isOpen = false
-        // Before the failure is visible, so that the snapshot has everything that came before it.
+        // Publish the state first, so that a reader that sees the failure also sees all earlier changes.
         shared.published.publish(state)
         shared.failure.publish(error)
         context.system.publishFailure(path: context.myself.path, error)

@@ -13,10 +13,10 @@ final class AgentShared<State: Sendable>: @unchecked Sendable {
 
     init(_ state: State) { published = Published(state) }
 
-    /// The actions may own other agents.
+    /// Avoids recursive release, because the actions may own other agents.
     deinit { ThreadState.current.release(held) { held = Ring() } }
 
-    /// Keeps an action until the agent can run it. If the agent ends first, it becomes a dead letter.
+    /// Keeps an action until the agent can run it. If the agent ends first, the action becomes a dead letter.
     func hold(_ action: consuming AgentAction<State>, for agent: ActorCell) {
         if !isEndWatched {
             isEndWatched = true
@@ -57,7 +57,7 @@ final class Published<Value: Sendable>: @unchecked Sendable {
 
     init(_ value: Value) { current = value }
 
-    /// The state of an agent may own other agents.
+    /// Avoids recursive release, because an agent's state may own other agents.
     deinit { ThreadState.current.release(current as Any) { current = nil } }
 
     var value: Value {

@@ -2,7 +2,7 @@
 @usableFromInline
 final class HeldSends {
     private var sends: [() -> Void] = [] { didSet { isEmpty = sends.isEmpty } }
-    /// Unchecked: read after each action, by the only thread that uses it.
+    /// Skips exclusivity checks, because the flag is read after every action and only one thread uses it.
     @exclusivity(unchecked) @usableFromInline private(set) var isEmpty = true
 
     init() {}

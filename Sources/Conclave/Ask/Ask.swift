@@ -58,7 +58,7 @@ extension Context {
         return PendingAsk(promise: promise)
     }
 
-    /// Cancels an ask and discards its reply, even one on its way, though the target may still handle the request.
+    /// Cancels an ask and discards its reply, even if already sent. The target may still handle the request.
     public func cancel(_ ask: PendingAsk) { ask.promise.withdraw() }
 }
 

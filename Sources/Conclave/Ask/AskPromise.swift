@@ -3,7 +3,7 @@ internal import Synchronization
 
 /// The reply that an asker waits for. The first reply, failure, timeout or cancellation settles it.
 ///
-/// It does not know the reply's type: the value comes in a node, and specialised code needs no generic metadata.
+/// The class is not generic, so specialised callers need no generic metadata. The reply's value arrives in a node.
 @usableFromInline
 class AskPromise: TimerEntry, @unchecked Sendable {
     // SAFETY: `phase` is atomic and lets only one thread call `conclude`. `asked` is constant.
@@ -19,7 +19,7 @@ class AskPromise: TimerEntry, @unchecked Sendable {
         static var concluded: UInt8 { 3 }
     }
     private final let phase = Atomic<UInt8>(Phase.open)
-    /// The actor that was asked. It keeps its system alive, and with it the timers.
+    /// The actor that was asked. This reference keeps the system and its timers alive.
     final let asked: ActorCell
 
     init(asking asked: ActorCell) {
@@ -50,7 +50,7 @@ class AskPromise: TimerEntry, @unchecked Sendable {
     final func end(throwing error: any Error) -> Bool { settle(with: .failure(error)) }
 
     private final func settle(with outcome: AskOutcome) -> Bool {
-        // If the stack overflowed between the two steps, no other thread would resume the asker.
+        // A stack overflow between `settle` and `conclude` would leave the asker suspended forever.
         conclave_enter_section()
         defer { conclave_leave_section() }
         guard let isAwaited = settle() else { return false }

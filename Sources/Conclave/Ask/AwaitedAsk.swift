@@ -26,10 +26,10 @@ final class AwaitedAsk: AskPromise, @unchecked Sendable {
         case .value(let node): value = node
         case .failure(let error): self.error = error
         }
-        // If the task is not suspended yet, it clears these itself.
+        // A task that is not suspended yet calls `clear` itself.
         guard isAwaited, let continuation else { return noteConclusion() }
         clear()
-        // The resumption orders this too, but the thread sanitizer does not see that.
+        // `resume` also makes the outcome visible to the task, but the thread sanitizer cannot see that ordering.
         noteConclusion()
         continuation.resume()
     }
@@ -41,8 +41,8 @@ final class AwaitedAsk: AskPromise, @unchecked Sendable {
 
     /// Suspends the calling task until the ask is settled.
     ///
-    /// - Parameter send: sends the request, unless the ask is already settled. Called last, so that the thread that
-    ///   settles finds everything to clear.
+    /// - Parameter send: sends the request, unless the ask is already settled. Called last, so that the timer and
+    ///   `request` are in place before a reply can clear them.
     @usableFromInline
     nonisolated(nonsending) func wait(_ timeout: Duration, _ send: (AwaitedAsk) -> Void) async {
         ThreadState.endLoanSeries()

@@ -1,7 +1,7 @@
 internal import Synchronization
 
 extension ThreadState {
-    /// The maximum number of consecutive loans by one task. Without a limit it might never suspend.
+    /// The maximum number of consecutive loans by one task. Without a limit, the task might never suspend.
     static var lendings: Int { 64 }
 }
 

@@ -1,6 +1,6 @@
 internal import Synchronization
 
-/// An ask with any type of reply, for the asker to withdraw.
+/// Lets the asker withdraw an ask without knowing the reply's type.
 protocol WithdrawableAsk {
     func withdraw()
 }
@@ -24,7 +24,7 @@ final class PipedAsk<Value, Message>: AskPromise, WithdrawableAsk, @unchecked Se
         super.init(asking: asked)
     }
 
-    /// The closure may own the token of another ask.
+    /// Avoids recursive release, because the closure may own the token of another ask.
     deinit { ThreadState.current.release(makeMessage as Any) { makeMessage = nil } }
 
     func begin(timeout: Duration) {

@@ -3,8 +3,8 @@
 /// The first call wins. Later calls, and calls after the asker stopped waiting, are discarded and counted in
 /// `ActorSystem.lateReplyCount`.
 ///
-/// If the last copy is destroyed without a call, the ask fails at once. In a handler this happens when it returns, next
-/// awaits or calls `Context.blocking`, because the error depends on whether the handler fails.
+/// If the last copy is destroyed without a call, the ask fails at once. If a handler drops the token, the error depends
+/// on whether that handler fails. So the ask fails only when the handler returns, awaits or calls `Context.blocking`.
 public struct Reply<Value>: Sendable {
     @usableFromInline let token: ReplyToken
 

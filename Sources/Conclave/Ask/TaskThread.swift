@@ -57,9 +57,9 @@ extension ThreadState {
 extension ActorCell {
     /// Whether the calling task may run this actor on its thread, which is not one of our workers.
     ///
-    /// False on the main thread and on a Swift actor, whose other callers would wait. Also false on an executor that
-    /// the program prefers for the task, because that may serve sockets or a user interface. False in the background,
-    /// because urgent messages would wait for a handler that gets little processor time.
+    /// False on the main thread and on a Swift actor, whose other callers would wait. Also false on a task's preferred
+    /// executor, which may serve sockets or a user interface. False at background priority, because urgent messages
+    /// would wait for a handler that gets little processor time.
     func canBorrowTaskThread(_ thread: ThreadPointer) -> Bool {
         askRecord.load(ordering: .relaxed).isTrusted && !thread.pointee.loanSeries.isOver
             && conclave_task_is_on_global_executor() != 0 && Task.currentPriority > .background
@@ -106,7 +106,7 @@ extension ActorCell {
 
 extension RunnableCell {
     /// Runs one message on a thread that is not a worker. Leaves everything else to the actor's workers: more messages,
-    /// system mail, and what follows if the handler failed, stopped the actor or was abandoned.
+    /// system mail, and the clean-up if the handler failed, stopped the actor or was abandoned.
     fileprivate func runMessage(_ thread: ThreadPointer) {
         thread.pointee.current = header
         thread.pointee.messagesToFirstCheck = 1

@@ -4,8 +4,8 @@
 /// children are handled meanwhile. Handlers and their child tasks run on the system's workers, one at a time.
 ///
 /// - A stop cancels the handler's task and waits until it returns or the actor is killed. See also `OnStop`.
-/// - A kill cancels the task and does not wait. A handler that ignores it continues without effect: what it sends
-///   becomes dead letters, and its context starts nothing.
+/// - A kill cancels the task and does not wait. A handler that ignores the cancellation continues without effect: what
+///   it sends becomes dead letters, and its context starts nothing.
 /// - A handler that throws because it was cancelled does not turn a stop into a failure.
 public protocol AsyncBehavior: ActorBehavior, SendableMetatype {
     /// The messages that this actor takes.

@@ -65,7 +65,7 @@ extension AsyncBehavior {
         let header = runnable.header
         let behavior = header.behavior(Self.self)
         var received = 0
-        // Timing starts before the first message, so the first check can follow it.
+        // Timing starts before the first message, so the clock can be checked after just one message.
         var nextClockCheck = 1
         loop: while true {
             do {
@@ -130,7 +130,7 @@ extension AsyncBehavior {
             thread.pointee.jobStart = MonotonicClock.now
             return false
         }
-        // `received` may be past the check if the task was suspended then.
+        // `received` can exceed `nextClockCheck`, because the check is skipped after a suspension.
         guard received >= nextClockCheck else { return false }
         if MonotonicClock.now &- thread.pointee.jobStart > BatchLimit.nanoseconds || thread.mustYield { return true }
         nextClockCheck = received + BatchLimit.messagesToNextClockCheck(after: received)
@@ -197,7 +197,7 @@ extension ActorCell {
         let relations = require()
         let executor = relations.handlerExecutor ?? HandlerExecutor(header)
         relations.handlerExecutor = executor
-        // The task retains the actor, because it may outlive the parent's reference. It is detached, so that it
+        // The task retains the actor, because the parent may release the actor first. The task is detached, so that it
         // inherits nothing from a task that has lent this thread.
         relations.handler = Task.detached(executorPreference: executor) {
             await body()

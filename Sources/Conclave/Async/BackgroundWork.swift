@@ -58,7 +58,7 @@ class AnyMessageWork: @unchecked Sendable {
 }
 
 private final class MessageWork<Value: Sendable, Message>: AnyMessageWork, @unchecked Sendable {
-    // SAFETY: only called by the owning actor.
+    // SAFETY: `makeMessage` is only called by the owning actor.
     private var makeMessage: ((Result<Value, any Error>) -> Message)?
 
     init(target: ActorCell, makeMessage: @escaping (Result<Value, any Error>) -> Message) {
@@ -66,10 +66,10 @@ private final class MessageWork<Value: Sendable, Message>: AnyMessageWork, @unch
         super.init(target: target)
     }
 
-    /// The closure may own other work.
+    /// Avoids recursive release, because the closure may own other work.
     deinit { ThreadState.current.release(makeMessage as Any) { makeMessage = nil } }
 
-    /// The closure may own a reply token, whose asker must not wait for the task.
+    /// Releases the closure at once. It may own a reply token, and the asker must not wait for the task to finish.
     override func cancel() {
         super.cancel()
         makeMessage = nil

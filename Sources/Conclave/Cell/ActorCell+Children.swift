@@ -34,7 +34,7 @@ extension ActorCell {
 
     /// Removes a child after its last drain. Called by the child.
     func childIsGone(_ child: ActorCell, byItself: Bool) {
-        // The child, or the actor that is ending it, keeps this parent alive, and therefore the table.
+        // The table is alive, because the child, or the actor that is ending the child, retains this parent.
         let isReported = childTable?._withUnsafeGuaranteedRef { $0.remove(child, byItself: byItself) }
         if isReported == true || child.isSignificant { header.post(.childGone(child, byItself: byItself)) }
     }
@@ -64,7 +64,7 @@ extension ActorCell {
         )
     }
 
-    /// This actor, which has ended, as its parent's supervision sees it.
+    /// Describes this ended actor for its parent's `SupervisionState`.
     func asEnded(_ byItself: Bool) -> SupervisionState.Child {
         SupervisionState.Child(
             number: number,

@@ -48,8 +48,8 @@ extension ActorCell {
     /// Whether the sender must make the dead letter: the actor has ended and another thread is draining it.
     func mustSenderDiscard(_ thread: ThreadPointer) -> Bool {
         // Acquiring: see `terminate`. Relaxed: if the mailbox becomes idle just now, either thread may make the dead
-        // letter. Messages from subscribers to dead letters go into the mailbox, because a dead letter made now would
-        // not be published.
+        // letter. A message sent by an event subscriber goes into the mailbox, because this thread cannot publish a
+        // dead letter while it is publishing another event.
         hasEnded.load(ordering: .acquiring) && tail.load(ordering: .relaxed) != CellHeader.idle
             && !thread.pointee.isPublishing
     }

@@ -27,7 +27,7 @@ extension ActorCell {
         header.schedule(ThreadState.current)
     }
 
-    /// Replaces the queue of an actor with its own thread, because that thread will not return.
+    /// Replaces the Dispatch queue of an `ownThread` actor, because the lost code still blocks the old queue.
     func renewOwnQueue() { relations?.ownQueue = DispatchQueue(label: "conclave.\(name ?? "actor")") }
 
     // MARK: The time limit
@@ -56,7 +56,7 @@ extension ActorCell {
         header.post(.kill)
     }
 
-    /// Checks for overdue code again, because the last check may have been before this hook.
+    /// Schedules another check for overdue code, because the last check may have run before this hook began.
     func expectEndOfHook() {
         let deadline = endDeadline.load(ordering: .relaxed)
         if deadline == .none { return }
@@ -108,7 +108,7 @@ extension ActorCell {
     /// Moves the actor and its mailbox to new memory, leaving the old memory to the code that still uses it.
     ///
     /// The caller has the scheduling right, or holds the thread that has it: see `ThreadPointer.leaveCode`. The context
-    /// of the abandoned code then leads to a separate actor that has ended, so the code can neither change nor send
+    /// of the abandoned code then refers to a separate actor that has ended, so the code can neither change nor send
     /// anything. See also `ThreadPointer.isCutOff`.
     ///
     /// - Parameter isSuspended: no thread runs the code, because it is a task that awaits.
@@ -139,7 +139,7 @@ extension ActorCell {
         abandoned.hasBehavior = hasBehavior
         hasBehavior = false
         if runsOnOwnThread { renewOwnQueue() }
-        // The two swap their memory, but not the mailbox, whose tail is in the actor's own object.
+        // The two cells swap memory. Each keeps its mailbox, because `tail` is stored in the cell.
         swap(&old.pointee.head, &fresh.pointee.head)
         fresh.pointee.isReceiving = old.pointee.isReceiving
         fresh.pointee.notesActivity = old.pointee.notesActivity
@@ -147,7 +147,7 @@ extension ActorCell {
         old.pointee.needsAttention = true
         old.pointee.cellReference = .passUnretained(abandoned)
         fresh.pointee.cellReference = .passUnretained(self)
-        // Releasing: other threads see the memory fully initialised. Retained until the code returns.
+        // Releasing: other threads see the memory fully initialised. `abandoned` is retained until its code returns.
         fresh.pointee.sharedCellReference.store(.passUnretained(self), ordering: .releasing)
         abandoned.headerAddress.store(old, ordering: .releasing)
         headerAddress.store(fresh, ordering: .releasing)
@@ -179,7 +179,8 @@ extension ActorCell {
 
     @usableFromInline var successor: ActorCell { relations?.successor?.takeUnretainedValue() ?? self }
 
-    /// Enough: a thread would have to pause between two instructions while this many handlers are abandoned.
+    /// How many abandoned cells stay alive for threads that still point to their memory. To access freed memory, a
+    /// thread would have to stall between two instructions while more than 64 handlers are abandoned.
     private static var abandonedKept: Int { 64 }
 
     /// Cleans up after abandoned code has returned, or runs the next job of its task. The caller has the scheduling
@@ -203,7 +204,7 @@ extension ActorCell {
         }
         restoreStash()
         restoreSentInStart()
-        // From here on it is like any actor that has ended.
+        // From here on, this cell behaves like any actor that has ended.
         memory.pointee.markTerminated()
         hasEnded.store(true, ordering: .releasing)
         drainTerminated(sender: nil)

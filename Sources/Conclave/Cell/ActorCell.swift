@@ -10,8 +10,8 @@ final class ActorCell: @unchecked Sendable {
     // it points to. The right also guards the variables below. The exceptions are the `sibling` links, `number` and
     // `ownsName`, which the lock of the parent's child table guards.
     //
-    // Unchecked: only one thread uses the variables at a time, and no access to one runs other code. Swift's own checks
-    // account for a sixth of an actor's total cost.
+    // Exclusivity checks are off, because only one thread uses the variables at a time and no access runs other code.
+    // Swift's own checks account for a sixth of an actor's total cost.
 
     /// The address of the last node in the mailbox, or `idle`.
     ///
@@ -47,7 +47,8 @@ final class ActorCell: @unchecked Sendable {
     @exclusivity(unchecked) private var isGone = false
     /// Updated by asking threads. Declared here to avoid padding.
     let askRecord: Atomic<AskRecord>
-    /// Not retained, to avoid contention on one count. Each actor retains its parent, and the root the system.
+    /// Not retained, to avoid contention on the system's reference count. Each actor retains its parent, and the root
+    /// retains the system.
     let owningSystem: Unmanaged<ActorSystem>
     /// Retained; released by `deinit`. Nil for the root of a system.
     @exclusivity(unchecked) private(set) var parentReference: Unmanaged<ActorCell>?
@@ -133,7 +134,7 @@ final class ActorCell: @unchecked Sendable {
     deinit {
         let thread = ThreadState.current
         owningSystem._withUnsafeGuaranteedRef { $0.cellCount.add(-1, thread) }
-        // The error may refer to another failed actor.
+        // Avoids recursive release, because the error may refer to another failed actor.
         if case .failed = life.endReason { thread.release(life.endReason as Any) { life.releaseReason() } }
         let layout = CellHeader.layout(with: header.pointee.runtime)
         header.deinitialize(count: 1)
@@ -151,8 +152,8 @@ final class ActorCell: @unchecked Sendable {
     /// Relaxed: the exchange that acquires the scheduling right also acquires the last holder's changes.
     @inlinable var header: CellPointer { headerAddress.load(ordering: .relaxed) }
 
-    /// Why the actor ended; nil while it lives. For the holder of the scheduling right, and for threads that have seen
-    /// `hasEnded`. Reads only the two fields of `life` that no longer change then.
+    /// Why the actor ended; nil while it lives. The caller must hold the scheduling right or have seen `hasEnded`.
+    /// Reads only the two fields of `life` that are constant after termination.
     var exitReason: ExitReason? { life.phase == .terminated ? life.endReason : nil }
 
     var parent: ActorCell? { parentReference?.takeUnretainedValue() }
@@ -196,7 +197,8 @@ final class ActorCell: @unchecked Sendable {
 
     // MARK: Starting
 
-    /// Runs the first start on the calling thread. If it throws, only children that are still stopping are left.
+    /// Runs the first start on the calling thread. If the start throws, the actor ends, although its children may still
+    /// be stopping when this method returns.
     ///
     /// - Parameter make: a `FirstStart` that makes the behaviour; nil to use the factory.
     @usableFromInline
@@ -221,7 +223,7 @@ final class ActorCell: @unchecked Sendable {
             throw SpawnError.parentStopping
         } catch {
             life.beginEnding(.failed(error), isFinal: true)
-            // At once, so that the caller can reuse the name although children may take a while to stop.
+            // Release the name now, so that the caller can reuse it while the children are still stopping.
             releaseName()
             withdrawReservedNames()
             stopChildren()
@@ -231,7 +233,7 @@ final class ActorCell: @unchecked Sendable {
             }
             throw error
         }
-        // An actor that stopped itself in `started` ends here, which saves scheduling it and an order from its parent.
+        // An actor that stopped itself in `started` ends here, without being scheduled or waiting for its parent.
         if header.pointee.needsAttention {
             guard attendInPassing() else { return }
             if life.phase == .terminated { return header.schedule(thread) }
@@ -241,7 +243,7 @@ final class ActorCell: @unchecked Sendable {
         if isIdle { NodePool.free(first, thread) } else { header.schedule(thread) }
     }
 
-    /// Calls `attend` on the spawning thread, in the middle of the code that runs there.
+    /// Calls `attend` on the spawning thread, then restores the thread's state for the code that called `spawn`.
     private func attendInPassing() -> Bool {
         let thread = ThreadState.current
         let running = thread.pointee.running.load(ordering: .relaxed)
@@ -377,7 +379,7 @@ final class ActorCell: @unchecked Sendable {
             switch life.phase {
             case .starting: preconditionFailure("\(path) was scheduled before its start was over")
             case .running:
-                // System mail resumes a suspended handler. Yield to other actors even if it has already arrived.
+                // System mail resumes a suspended handler. Yield to other actors even if mail is waiting.
                 return memory.pointee.isAwaiting && memory.park() ? .isDone : .goesOn
             case .ending:
                 let isAlone = isLastChildGone  // also stops children while a handler awaits
@@ -392,7 +394,7 @@ final class ActorCell: @unchecked Sendable {
             case .suspended:
                 if memory.park() { return .isDone }
             case .terminated:
-                // Read and set before the drain, which releases the scheduling right. After it, another thread may
+                // Access `isGone` before the drain releases the scheduling right. After the drain, another thread may
                 // already be handling a late order from the parent.
                 let (wasGone, byItself) = (isGone, !life.isFinal)
                 isGone = true
@@ -471,8 +473,8 @@ final class ActorCell: @unchecked Sendable {
     /// Limits how long an ending actor waits for its children or for a handler that awaits.
     private func startEndTimer(_ deadline: UInt64?) {
         guard let deadline, let relations, relations.children?.last != nil || header.pointee.isAwaiting else { return }
-        // The entry is dropped at the end of the incarnation. It is not weak: an object that has ever had a weak
-        // reference counts its references in a side table, several times slower, for the rest of its life.
+        // The entry captures `self` strongly and is dropped when the incarnation ends. A weak capture would permanently
+        // move the reference count to a side table, which is several times slower.
         let entry = TimerCallback { entry in self.header.post(.endTimeOver(entry)) }
         if let earlier = relations.endTimer { system.timers.cancel(earlier) }
         relations.endTimer = entry
@@ -515,7 +517,7 @@ final class ActorCell: @unchecked Sendable {
         guard let children = relations?.children, let last = children.last else { return }
         var isKilled = false
         if case .killed = life.endReason { isKilled = true }
-        // A handler that may finish may need them. `isLastChildGone` tries again.
+        // A handler that is allowed to finish may still need the children. `isLastChildGone` stops them later.
         if onStop == .finishHandler, header.pointee.isAwaiting, !isKilled { return }
         children.stoppingChild = last
         for child in children.stopTogether ? children.all.reversed() : [last] {
@@ -523,7 +525,7 @@ final class ActorCell: @unchecked Sendable {
         }
     }
 
-    /// Orders this child of the calling actor to end, as its `shutdown` says or by a kill.
+    /// Orders this actor to end on behalf of its parent. Follows the `shutdown` option unless `kills` is true.
     func orderEnd(isFinal: Bool, kills: Bool = false) {
         var order = EndOrder(isFinal: isFinal, kills: kills)
         let now = owningSystem._withUnsafeGuaranteedRef { $0.timers.now }
@@ -644,9 +646,9 @@ final class ActorCell: @unchecked Sendable {
             relations.endLinks(of: self, reason)
             relations.clearTimers(system.timers)
         }
-        // Releasing: a thread that sees it also sees the reason.
+        // Releasing: a thread that sees the flag also sees the reason.
         hasEnded.store(true, ordering: .releasing)
-        // Relaxed: only a hint. A sender that misses it uses the mailbox, which is drained.
+        // Relaxed: only a hint. A sender that reads the old value uses the mailbox, which is drained.
         isPlain.store(false, ordering: .relaxed)
     }
 }

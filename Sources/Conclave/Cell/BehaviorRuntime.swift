@@ -45,7 +45,7 @@ struct Batch {
     @usableFromInline var messages = 0
     /// Whether `batchEnded` was called after the last message.
     @usableFromInline var isFlushed: Bool
-    /// Messages and signals.
+    /// The number of messages and signals received in this batch.
     @usableFromInline var received = 0
     @usableFromInline var nextClockCheck: Int
     /// 0 until the clock is read.
@@ -139,7 +139,7 @@ extension Behavior {
                 probe.didFail(header, error)
                 header.noteFailure(error)
             }
-            // `head` is up to date. If the code was abandoned meanwhile, it must not be written.
+            // `head` is already up to date. Do not write it here, because the handler may have been abandoned.
             if header.pointee.needsAttention {
                 batch.pause(header)
                 return .needsAttention
@@ -168,7 +168,7 @@ extension Behavior {
         let message = batch.node.payload.assumingMemoryBound(to: Message.self).move()
         batch.node.pointee.kind = .hollow
         if next != 0 { batch.advance(to: next, thread) }
-        // Before any user code: if that traps, another thread continues from here.
+        // Save the position before user code runs, so that another thread can continue from here after a trap.
         header.pointee.head = batch.node
         batch.messages += 1
         probe.willReceive(header, mark: mark)
@@ -215,7 +215,7 @@ extension Behavior {
         thread.leaveCode()
     }
 
-    /// Spins until a sender that exchanged the tail links its node. Returns false if it seems to be preempted.
+    /// Spins until a sender that exchanged the tail links its node. Returns false if the sender seems preempted.
     @inlinable @inline(never)
     static func awaitLink(_ node: NodePointer) -> Bool {
         for _ in 0..<BatchLimit.linkSpins {

@@ -6,7 +6,8 @@ public import Synchronization
 ///
 /// **Scheduling right.** At most one party at a time may run the actor: the worker that runs it, the queue that it
 /// waits in, or the sender that found its mailbox idle and is about to schedule it. The right guards everything here
-/// that is not atomic. It is handed over by the release and acquire of the queue or of `tail`.
+/// that is not atomic. The right passes between threads through release and acquire operations on the queue or on
+/// `tail`.
 ///
 /// Senders that find the actor busy do not touch this memory. They write to `tail`, which is in `ActorCell` beside the
 /// reference count that they also change. Between two processors, a message moves only that cache line. This header
@@ -28,8 +29,8 @@ struct CellHeader: ~Copyable {
     @usableFromInline let systemLane: Atomic<UInt>
     /// The first node in the mailbox. Not nil while the scheduling right is held, except by a sender that is enqueuing.
     @usableFromInline var head: NodePointer?
-    /// Set once, by the holder of the scheduling right, before the last drain. Stable for a sender that found the
-    /// mailbox idle.
+    /// Set once, by the holder of the scheduling right, before the last drain. A sender that found the mailbox idle
+    /// holds that right, so the flag cannot change while that sender reads it.
     @usableFromInline let isTerminated: Atomic<Bool>
     /// The system has an instrument: messages carry a mark, and the mailbox loop reports each one.
     @usableFromInline let isInstrumented: Bool

@@ -11,11 +11,11 @@ final class CellRelations {
     var restartTimer: TimerEntry?
     var backoff: BackoffHistory?
     var restartCount = 0
-    /// This incarnation's links, keyed by the other actor. Two actors that link simultaneously have two.
+    /// This incarnation's links, keyed by the other actor. Two actors that link simultaneously have two links.
     var links = OrderedEntries<[Link]>()
     /// Turns exit signals into messages, if this incarnation traps them.
     var exitTrap: AnyExitTrap?
-    /// Watches of the lists that this actor is on. They are notified of its end before `watches`.
+    /// Watches that remove this actor from registries, groups and topics. Notified before `watches`.
     var listings = WaitingLine<Watch>()
     /// Other watches that are notified when this actor ends.
     var watches = WaitingLine<Watch>()
@@ -42,10 +42,10 @@ final class CellRelations {
     var handlerExecutor: HandlerExecutor?
     /// System mail that was taken out of its lane and waits until the running code returns.
     var unreadMail: ArraySlice<SystemMail> = []
-    /// The actor whose abandoned code this is. Retained until the code is over.
+    /// In an abandoned cell, the actor that the code belonged to. Retained until the code returns.
     var successor: Unmanaged<ActorCell>?
-    /// The latest objects that stand for abandoned code of this actor. Another thread may have looked up their memory
-    /// just before it was abandoned and be about to use it. That thread keeps this actor alive.
+    /// This actor's most recently abandoned cells. They stay alive because another thread may have loaded a pointer to
+    /// their memory just before it was abandoned. Such a thread retains only this actor.
     var abandoned: [ActorCell] = []
     var ownQueue: DispatchQueue?
 
@@ -104,7 +104,7 @@ final class CellRelations {
         let ended = links.all
         links = OrderedEntries()
         for links in ended {
-            // All links to the other actor end, and it is notified once.
+            // End all links to the other actor, but notify that actor only once.
             let active = links.filter { $0.end() }
             if let link = active.first { link.deliverExit(reason, to: link.other(than: end)) }
         }

@@ -59,7 +59,7 @@ final class ChildTable: @unchecked Sendable {
         defer {
             lock.unlock()
             freed.release()
-            // Released outside the lock, because a factory may hold anything.
+            // Released outside the lock, because releasing a factory may run any `deinit`.
             withExtendedLifetime(unwanted) {}
         }
         if isClosed { throw .parentStopping }
@@ -115,7 +115,8 @@ final class ChildTable: @unchecked Sendable {
         group?.moved = entry
     }
 
-    /// Frees the name before the child's exit is announced. Repeat calls do nothing: a sibling may have it by then.
+    /// Frees the name before the child's exit is announced. Repeat calls do nothing: a sibling may have taken the name
+    /// by then.
     func releaseName(of child: ActorCell) {
         guard let name = child.name else { return }
         lock.lock()
@@ -257,8 +258,8 @@ private struct GoneChildren {
         return true
     }
 
-    /// Takes two. The list then shrinks even if children are spawned as fast as they end, and the allocator's cache
-    /// keeps the memory for the next spawn.
+    /// Removes up to two children. The list then shrinks even if children are spawned as fast as they end, and the
+    /// allocator's cache keeps the memory for the next spawn.
     mutating func takeFew() -> GoneChildren {
         var few = GoneChildren()
         for _ in 0..<2 {

@@ -33,7 +33,7 @@ struct Lifecycle {
     private(set) var phase = Phase.starting
     /// Why the incarnation or actor is ending. Nil until then.
     private(set) var endReason: ExitReason?
-    /// The parent ordered this exit, so it has nothing to decide.
+    /// The parent ordered this exit, so it is not reported to the parent as a failure.
     private(set) var isEndOrdered = false
     /// The incarnation stopped itself in `started`, like a process whose `init` returns `ignore` in OTP.
     private(set) var isIgnored = false

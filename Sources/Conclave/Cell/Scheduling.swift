@@ -10,7 +10,8 @@ public import Synchronization
 enum BatchLimit {
     /// Messages in one batch.
     @inlinable static var messages: Int { 256 }
-    /// Messages before the batch first reads the clock. If the actor's last batch was too long, it is 1.
+    /// Messages before the batch first reads the clock. After a batch that ran too long, the actor's next batch reads
+    /// the clock after one message instead.
     ///
     /// Reading the clock costs as much as handling a message, and most batches have only one. An actor that has been
     /// quick can therefore hold its worker for up to four slow messages, or for 16 that follow many quick ones.
@@ -22,8 +23,8 @@ enum BatchLimit {
 
     /// Nanoseconds in one batch.
     @inlinable static var nanoseconds: UInt64 { 500_000 }
-    /// Actors that a batch may add to the run queue before it ends, checked when it reads the clock. The queue holds
-    /// twice as many, and the caches far fewer.
+    /// A batch ends at its next clock check once it has added this many actors to the run queue. The queue has room for
+    /// twice as many actors, but far fewer fit in the processor's caches.
     static var wakes: Int { 128 }
     /// How many times a batch polls for a node that its sender has enqueued but not yet linked.
     @inlinable static var linkSpins: Int { 64 }
@@ -118,7 +119,8 @@ extension UnsafeMutablePointer where Pointee == CellHeader {
         }
     }
 
-    /// Makes the actor wait for system mail only. Returns false if there is some; the caller then keeps the right.
+    /// Makes the actor wait for system mail only. Returns false if mail is already waiting. The caller then keeps the
+    /// scheduling right.
     func park() -> Bool {
         let mark = pointee.systemLane.load(ordering: .relaxed) & CellHeader.abandoned
         // Releasing: the next holder of the scheduling right sees what this one wrote.
@@ -143,7 +145,7 @@ extension UnsafeMutablePointer where Pointee == CellHeader {
 extension Context {
     /// From now on, a message puts this actor behind the actors that are ready on the sender's worker.
     ///
-    /// By default a woken actor runs next. One that collects the messages of many senders then has batches of one.
+    /// By default a woken actor runs next. An actor with many senders would then handle only one message per batch.
     package func runAfterReadyActors() {
         // Relaxed: see `wake`, which now takes its slow path.
         header.pointee.workersID.store(0, ordering: .relaxed)
@@ -160,7 +162,7 @@ extension RunnableCell {
         thread.enter(header)
         let runtime = header.pointee.runtime
         switch header.pointee.isInstrumented ? runtime.runInstrumentedBatch(self) : runtime.runBatch(self) {
-        case .idle: return false  // it left the actor before it gave the right away
+        case .idle: return false  // the loop has already called `thread.leave()`
         case .yielded:
             thread.leave()
             return true

@@ -51,7 +51,7 @@ enum SystemMail {
 struct EndOrder {
     /// No other incarnation follows. If false, the child stays suspended, unless it is temporary.
     var isFinal: Bool
-    /// Without the `stopping` hook.
+    /// Whether the child ends without running its `stopping` hook.
     var kills: Bool
     /// The time at which the child is killed if it has not ended. Nil means never.
     var deadline: UInt64?
@@ -88,8 +88,8 @@ final class SystemMessage {
 extension UnsafeMutablePointer where Pointee == CellHeader {
     /// Posts mail and wakes the actor. Safe on any thread, as long as the caller keeps the actor alive.
     func post(_ mail: SystemMail) {
-        // Acquiring: a thread that sees that abandoned code keeps this memory also sees where the actor is now. The
-        // cell is loaded first, so that it is the actor that had this memory before the lane was marked.
+        // Acquiring: a thread that sees the `abandoned` bit also sees the actor's new memory. Load the cell before the
+        // lane, so that `cell` is the original actor whenever the bit is clear.
         let cell = pointee.sharedCellReference.load(ordering: .acquiring)
         var newest = pointee.systemLane.load(ordering: .acquiring)
         if newest & CellHeader.abandoned == 0, cell.takeUnretainedValue().handleAfterEnd(mail) { return }
@@ -127,7 +127,7 @@ extension UnsafeMutablePointer where Pointee == CellHeader {
         }
     }
 
-    /// Relaxed: a hint. The sender of mail that this misses also enqueues a node, so the actor runs again.
+    /// Relaxed: only a hint. If this load misses mail, the actor still runs again, because `post` also enqueues a node.
     var hasSystemMail: Bool { CellHeader.firstMessage(pointee.systemLane.load(ordering: .relaxed)) != 0 }
 
     /// The mail in the system lane, newest first, without removing it. The caller has the scheduling right.

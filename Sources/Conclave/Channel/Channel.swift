@@ -16,7 +16,7 @@ public final class Channel<Element: Sendable>: @unchecked Sendable {
         state = State(capacity: capacity)
     }
 
-    /// The values may own other channels.
+    /// Avoids recursive release, because the values may own other channels.
     deinit { ThreadState.current.release(state) { state = State(capacity: 0) } }
 
     /// The number of buffered values, which other threads may change at any time.
@@ -239,7 +239,8 @@ class ChannelWaiter<Value: Sendable>: @unchecked Sendable {
     /// Cancelled before it joined the line.
     final var isCancelled = false
 
-    /// Whether the waiter can still be served. Called under the channel's lock. If true, it must be resumed.
+    /// Whether the waiter can still be served. Called under the channel's lock. After a true result, the caller must
+    /// resume the waiter.
     func claim() -> Bool { true }
     func resume(returning value: Value) { continuation.unsafelyUnwrapped.resume(returning: value) }
     final func resume(throwing error: any Error) { continuation.unsafelyUnwrapped.resume(throwing: error) }

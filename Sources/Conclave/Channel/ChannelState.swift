@@ -1,6 +1,6 @@
 /// The state of a channel: its values, and the senders and receivers that wait. A plain value.
 ///
-/// The caller holds the lock, and resumes the waiting tasks that an action returns after releasing it.
+/// The caller holds the channel's lock. If an action returns waiting tasks, the caller unlocks before resuming them.
 ///
 /// Invariant: receivers wait only if no value or sender is waiting. Senders wait only if the buffer is full.
 struct ChannelState<Element, Sender, Receiver> {
@@ -51,7 +51,7 @@ struct ChannelState<Element, Sender, Receiver> {
     // MARK: Receiving
 
     enum ReceiveAction {
-        /// A value, and the sender to resume, if the value was its own or made room for it.
+        /// The received value, and the waiting sender, if any, whose send has now completed.
         case take(Element, resume: Sender?)
         case empty
         case finished

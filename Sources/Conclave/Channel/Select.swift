@@ -1,7 +1,7 @@
 /// Waits for the next value from any of several channels, or returns nil once all are closed and empty.
 ///
 /// Takes one value from one channel. If several have a value, the first in `cases` is served. So a channel that always
-/// has one delays those after it.
+/// has a value delays the later channels.
 ///
 /// - Throws: `CancellationError` if the task is cancelled while it waits. No value is lost in that case.
 public func select<Output: Sendable>(_ cases: [SelectCase<Output>]) async throws -> Output? {
@@ -44,7 +44,7 @@ public struct SelectCase<Output: Sendable>: Sendable {
     }
 }
 
-/// A task that waits for several channels. The first that has a value claims it.
+/// A task that waits for several channels. The first channel with a value claims the selection.
 private final class Selection<Output: Sendable>: @unchecked Sendable {
     /// Makes the output in the waiting task.
     typealias MakeOutput = @Sendable () -> Output
@@ -68,7 +68,7 @@ private final class Selection<Output: Sendable>: @unchecked Sendable {
         return !isCancelled
     }
 
-    /// Returns true once. Then the caller must resume the task.
+    /// Returns true for the first claim only. That caller must resume the task.
     func claim() -> Bool {
         lock.withLock {
             defer { isClaimed = true }

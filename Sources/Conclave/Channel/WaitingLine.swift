@@ -3,7 +3,8 @@ struct WaitingLine<Waiter> {
     /// The line is sorted by its tickets, which increase.
     typealias Ticket = UInt64
 
-    /// Invariant: the first place is not empty. At most half of the places are, or `emptyPlacesKept` if that is more.
+    /// Invariant: the first place is occupied. Empty places are limited to half of all places or `emptyPlacesKept`,
+    /// whichever is more.
     private var places: Ring<(ticket: Ticket, waiter: Waiter?)> = Ring()
     private var emptyPlaces = 0
     private var nextTicket: Ticket = 1

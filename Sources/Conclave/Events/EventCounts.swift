@@ -49,16 +49,17 @@ extension ActorSystem {
 
     func noteLateReply() { counters.lateReplies.add(1, ordering: .relaxed) }
 
-    /// Calls `handler`, which must be short and must not block, for each future event on the thread where it occurs.
+    /// Calls `handler` for each future event, on the thread where the event occurs. The handler must be short and must
+    /// not block.
     public func onEvent(_ handler: @escaping @Sendable (SystemEvent) -> Void) { events.observe(handler) }
 
-    /// Publishes an event. Events that this causes are only counted, to prevent an endless loop.
+    /// Publishes an event. Further events caused by its subscribers are only counted, to prevent an endless loop.
     func publish(_ event: @autoclosure () -> SystemEvent) {
         guard events.hasSubscribers else { return }
         let thread = ThreadState.current
         guard !thread.pointee.isPublishing else { return }
         thread.pointee.isPublishing = true
-        // An agent's action may run on this thread. What subscribers send does not belong to it.
+        // An agent's action may be running on this thread. The subscribers' sends must not be held with the action's.
         let held = thread.pointee.heldSends
         thread.pointee.heldSends = nil
         defer {
@@ -73,7 +74,7 @@ extension ActorSystem {
         publish(.deadLetter(letter()))
     }
 
-    /// - Parameter isThrown: whether a caller gets the error. Then it is not printed.
+    /// - Parameter isThrown: whether the error is also thrown to a caller. A thrown error is not printed.
     func publishFailure(path: @autoclosure () -> String, _ error: any Error, isThrown: Bool = false) {
         counters.failures.add(1, ordering: .relaxed)
         if isThrown {

@@ -15,7 +15,7 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
     private let lock = SpinLock()
     private var entries = OrderedEntries<Subscriber>()
     private var isFinished = false
-    /// Lets publishers skip making an event without subscribers.
+    /// Lets publishers skip making an event when there are no subscribers.
     private let subscribers = Atomic<Int>(0)
 
     /// A topic without subscribers.
@@ -24,7 +24,7 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
     deinit {
         // Actors may outlive the topic.
         for case .actor(let watch, _) in entries.all { watch.cancel() }
-        // A subscriber's closure may own another topic.
+        // Avoids recursive release, because a subscriber's closure may own another topic.
         ThreadState.current.release(entries) { entries = OrderedEntries() }
     }
 
@@ -97,7 +97,7 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
         continuation.onTermination = { [weak self, dropped] _ in
             withExtendedLifetime(dropped) { _ = self?.remove(id) }
         }
-        // Checked after adding the subscriber, because a `finish` before that did not find it.
+        // Check after adding the subscriber, because an earlier `finish` could not have ended this sequence.
         if lock.withLock({ isFinished }) { continuation.finish() }
         return TopicEvents(stream: stream, dropped: dropped)
     }
@@ -115,7 +115,7 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
 
     /// Calls `handler` on the publisher's thread for each event while the topic lives.
     func observe(_ handler: @escaping @Sendable (Event) -> Void) {
-        // The handler retains this object, whose identity stays unique.
+        // The handler retains this object, so that its identifier is not reused.
         let identity = DroppedCount()
         add(.handler { event in withExtendedLifetime(identity) { handler(event) } }, ObjectIdentifier(identity))
     }
@@ -150,11 +150,11 @@ public struct TopicEvents<Event: Sendable>: AsyncSequence, Sendable {
     /// Events that were dropped because the buffer was full.
     public var droppedCount: Int { dropped.value }
 
-    /// An iterator over the events from where the last one stopped.
+    /// Returns an iterator that continues where the previous iterator stopped.
     public func makeAsyncIterator() -> AsyncStream<Event>.Iterator { stream.makeAsyncIterator() }
 }
 
-/// Counts a sequence's dropped events. Its identity is the subscription's.
+/// Counts a sequence's dropped events. The object also identifies the subscription.
 private final class DroppedCount: Sendable {
     private let count = Atomic<Int>(0)
     var value: Int { count.load(ordering: .relaxed) }

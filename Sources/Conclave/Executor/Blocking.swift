@@ -37,7 +37,7 @@ package func runBlocking<Result>(_ body: () throws -> Result) throws -> Result {
     }
     guard let worker = thread.pointee.worker else { return try body() }
     try worker.pointee.scheduler.beginBlocking(worker)
-    // Actors that `body` wakes must not wait in our own queues, which only this thread checks first.
+    // Detach the worker, so that actors woken by `body` do not wait in this blocked thread's queues.
     thread.pointee.worker = nil
     defer {
         thread.pointee.worker = worker
@@ -50,7 +50,7 @@ extension DispatchScheduler {
     /// Called before the calling thread, which has `worker`'s seat, blocks.
     fileprivate func beginBlocking(_ worker: WorkerPointer) throws(BlockingError) {
         guard ThreadBudget.take() else { throw .tooManyThreads(limit: ThreadBudget.limit) }
-        // Move it to the run queue, where other workers can steal it.
+        // Move the next-slot's item to the run queue, where other workers can steal it.
         if let next = worker.rescueNext() { worker.push(next) }
         lock.lock()
         let seat = seats[worker.pointee.index]

@@ -33,7 +33,7 @@ struct LoanDetector {
 
 extension DispatchScheduler {
     struct LoanWatch: ~Copyable {
-        /// Whether a check is scheduled. Only while tasks lend threads: an idle system uses no CPU.
+        /// Whether a check is scheduled. Checks run only while tasks lend threads, so that an idle system uses no CPU.
         fileprivate let isOn = Atomic<Bool>(false)
         fileprivate let detector = Guarded(LoanDetector())
     }

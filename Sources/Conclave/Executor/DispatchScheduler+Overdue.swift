@@ -159,7 +159,7 @@ extension DispatchScheduler {
             guard count < Self.abandonedLimit else { return false }
             abandonedOwnThreads.insert(UInt(bitPattern: thread))
         }
-        // Otherwise it is one of the program's own threads, which starts an actor or was lent to one.
+        // Any other thread belongs to the host program, and is starting an actor or was lent to one.
         return true
     }
 }

@@ -35,8 +35,8 @@ extension DispatchScheduler {
         return attached
     }
 
-    /// Called when a worker no longer counts as awake but has not parked. If it was the last one, another must wait
-    /// for events. The caller holds the lock, and then calls `notifyOfWork` if `isWorkQueued`.
+    /// Called when a worker no longer counts as awake but has not parked. If no worker is left awake, another worker
+    /// must wait for events. The caller holds the lock, and then calls `notifyOfWork` if `isWorkQueued`.
     func handOnPolling() {
         // A worker that is awake polls when it parks.
         if awake.load(ordering: .relaxed) == 0 { requirePolling() }
@@ -46,7 +46,8 @@ extension DispatchScheduler {
     /// `notifyOfWork`, or counts as searching.
     func requirePolling() {
         guard polling.poller != nil, polling.seat == nil, !isStopping else { return }
-        // Relaxed: `notifyOfWork` has a fence between this and its check for searching workers, as for queued work.
+        // Relaxed: `notifyOfWork` has a fence between this store and its check for searching workers, as for queued
+        // work.
         isPollingDue.store(true, ordering: .relaxed)
     }
 
@@ -99,7 +100,7 @@ extension DispatchScheduler {
         lock.lock()
         returnPolling()
         requirePolling()
-        // Otherwise another thread has woken the seat through the poller. It then counts as searching.
+        // If the seat is no longer parked, another thread woke it through the poller, and it counts as searching.
         let isParked = seat.occupancy == .parked
         lock.unlock()
         guard isParked else { return true }
@@ -107,7 +108,7 @@ extension DispatchScheduler {
         return waitParked(seat)
     }
 
-    /// Delivers the events that a busy worker finds between two batches. Another worker may be waiting for them.
+    /// Polls for events between two batches and delivers them. Does nothing if another worker has the right to poll.
     func lookForEvents(_ worker: WorkerPointer) {
         lock.lock()
         let isDue = isPollingDue.load(ordering: .relaxed)
@@ -117,7 +118,7 @@ extension DispatchScheduler {
         if poller.look() { poller.deliver() }
         lock.withLock {
             returnPolling()
-            // The worker that was meant to poll may have parked in the meantime, without the right.
+            // A worker that was woken to poll may have parked while this thread held the right to poll.
             if isDue { requirePolling() }
         }
         if isPollingDue.load(ordering: .relaxed) { notifyOfWork() }

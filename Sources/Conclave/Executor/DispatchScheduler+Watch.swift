@@ -22,7 +22,7 @@ extension DispatchScheduler {
         /// Nanoseconds between two checks. Nil if the watchdog is off.
         let period: Int?
         var detector = StallDetector()
-        /// Whether a check is scheduled. Only while a worker is busy: an idle system uses no CPU.
+        /// Whether a check is scheduled. Checks run only while a worker is busy, so that an idle system uses no CPU.
         private(set) var isOn = false
         var onBlocked: @Sendable (BlockedWorker) -> Void = { _ in }
 
@@ -67,7 +67,7 @@ extension DispatchScheduler {
 
     private func check() { if checkWorkers() { visitorLeft() } }
 
-    /// Returns true if it held actors and so counts as a visitor.
+    /// Returns true if the check found stuck workers. The caller must then call `visitorLeft`.
     private func checkWorkers() -> Bool {
         var found: [(actor: ActorCell?, isReplaced: Bool)] = []
         var rescued = false
@@ -145,7 +145,7 @@ extension DispatchScheduler {
     /// The caller holds the lock, so that the thread cannot give its seat back in the meantime.
     private func observe(_ thread: ThreadPointer, _ body: (ActorCell?) -> Void) {
         guard Self.canObserveThreads else { return body(nil) }
-        // See `leave`: the thread does not release its actor until this is cleared.
+        // See `leave`: the thread does not release its actor until `isObserved` is cleared.
         thread.pointee.isObserved.store(true, ordering: .sequentiallyConsistent)
         conclave_heavy_fence()
         let address = thread.pointee.running.load(ordering: .acquiring)
@@ -153,7 +153,7 @@ extension DispatchScheduler {
             let header = address == ThreadState.job ? nil : CellPointer(bitPattern: address)
             body(header?.pointee.cell)
         }
-        // Releasing: the thread continues only after the reference is counted, and sees what `body` wrote.
+        // Releasing: the thread continues only after `body` has retained the actor, and sees what `body` wrote.
         thread.pointee.isObserved.store(false, ordering: .releasing)
     }
 }

@@ -39,14 +39,14 @@ extension DispatchScheduler {
             }
             if let header = item.header {
                 if RunnableCell(header).runBatch() {
-                    // The batch was long, so 61 of them would delay sockets and timers too much.
+                    // Poll now, because `sharedQueueInterval` long batches would delay sockets and timers too much.
                     if hasPoller.load(ordering: .relaxed) { admitWaiting(worker) }
                     worker.queue(bits: item.bits)
                 }
             } else {
                 run(item.job, thread)
             }
-            // Relaxed: the thread that sets it does not wait for a response.
+            // Relaxed: the thread that sets the flag does not wait for a response.
             if worker.pointee.needsCheckIn.load(ordering: .relaxed), !checkIn(seat) {
                 isSearching = true
                 if waitParked(seat) { continue } else { return }
@@ -61,7 +61,7 @@ extension DispatchScheduler {
             worker.push(item)
             count += 1
         }
-        // A worker that parked meanwhile may have missed an item on its way.
+        // A worker that parked meanwhile may have missed an item that was between the two queues.
         if count > 0 { notifyOfWork() }
         lookForEvents(worker)
     }
@@ -187,7 +187,7 @@ extension DispatchScheduler {
         lock.lock()
         defer { lock.unlock() }
         seat.releaseBudget()
-        // Under the lock: any other awake worker checks the shared queue before it parks.
+        // Decide under the lock, so that another worker is still awake. It checks the shared queue before it parks.
         guard awake.load(ordering: .relaxed) > workerCount else { return true }
         seat.occupancy = .parked
         parked.insert(seat, at: 0)

@@ -140,7 +140,7 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
                 .exchanged
             if !isFirst || wakeWorker() { return }
             searching.subtract(1, ordering: .sequentiallyConsistent)
-            // Another thread may have relied on our search in the meantime.
+            // Check again: another thread may have skipped its wake-up while `searching` was raised.
         } while isWorkQueued
     }
 
@@ -217,7 +217,7 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
             let idle = parked
             parked = []
             for seat in idle {
-                _ = beginRunning(seat)  // only to exit, so no watchdog
+                _ = beginRunning(seat)  // the worker wakes only to exit, so it needs no watchdog
                 searching.add(1, ordering: .sequentiallyConsistent)
             }
             let (poller, pollingSeat) = (polling.poller, polling.seat)

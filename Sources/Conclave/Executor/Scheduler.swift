@@ -16,7 +16,7 @@ package protocol Scheduler: TaskExecutor {
     var onOutsider: (@Sendable () -> Void)? { get }
     /// Whether an actor may also run on the thread of a task that asks it.
     var allowsTaskThreads: Bool { get }
-    /// Called on such a thread before the actor runs.
+    /// Called on a task's thread before an actor borrows it.
     func watchLoan()
     /// Waits for all threads except those running abandoned code. Called when no actor is left.
     func shutdown() async

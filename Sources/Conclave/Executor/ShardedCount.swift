@@ -1,6 +1,6 @@
 internal import Synchronization
 
-/// Workers add to separate cache lines. The value is the sum of all shards.
+/// A counter that workers update on separate cache lines. Its value is the sum of all shards.
 struct ShardedCount: ~Copyable, @unchecked Sendable {
     // SAFETY: `shards` is constant, and what it points to is atomic.
     private let shards: UnsafeMutablePointer<Atomic<Int>>

@@ -36,7 +36,8 @@ struct SpinLock: ~Copyable, Sendable {
         if state.exchange(State.held, ordering: .acquiring) != State.free { lockContended() }
     }
 
-    /// The lock's owner must stay alive until this returns: another thread may already hold the lock by then.
+    /// The object that contains the lock must outlive this call, although another thread may take the lock before the
+    /// call returns.
     func unlock() {
         state.store(State.free, ordering: .releasing)
         // Relaxed: a full fence would cost as much as the lock. A missed sleeper wakes after a timeout.

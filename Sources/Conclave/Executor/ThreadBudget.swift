@@ -46,7 +46,7 @@ package enum ThreadBudget {
             state.taken -= 1
             return nil
         }
-        // Call it on another thread: the caller may hold a lock.
+        // Run `next` on another thread, because the caller may hold a lock.
         if let next { turns.async(execute: next) }
     }
 

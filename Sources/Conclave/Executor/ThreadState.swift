@@ -30,7 +30,7 @@ struct ThreadState: ~Copyable {
     @usableFromInline var current: CellPointer?
     /// The `FirstStart` of the actor that is being spawned, until its behaviour is made.
     @usableFromInline var firstStart: UnsafeRawPointer?
-    /// Actors whose first start, or its immediate follow-up, is in progress on this thread. Innermost first.
+    /// The actors that this thread is spawning, innermost first. See `StartFrame`.
     var starting: UnsafeMutablePointer<StartFrame>?
     /// The error of an unanswered ask whose token is destroyed now. Nil outside the runtime's own clean-up.
     var askFailure: AskError?
@@ -133,7 +133,7 @@ struct ThreadState: ~Copyable {
                 let state = ThreadPointer(bitPattern: address).unsafelyUnwrapped
                 let start = state.pointee.loanStart.load(ordering: .relaxed)
                 guard start != 0 else { continue }
-                // See `leave`: the thread does not release its actor until this is cleared.
+                // See `leave`: the thread does not release its actor until `isObserved` is cleared.
                 state.pointee.isObserved.store(true, ordering: .sequentiallyConsistent)
                 conclave_heavy_fence()
                 if let header = CellPointer(bitPattern: state.pointee.running.load(ordering: .acquiring)),
@@ -141,15 +141,15 @@ struct ThreadState: ~Copyable {
                 {
                     found.append(Loan(actor: header.pointee.cell, thread: address, start: start))
                 }
-                // Releasing: the thread continues only after the reference is counted.
+                // Releasing: the thread continues only after the actor has been retained.
                 state.pointee.isObserved.store(false, ordering: .releasing)
             }
             return found
         }
     }
 
-    /// Holds a thread if it still runs the same actor. The thread then stops at the next end of an actor's code until
-    /// `isHeld` is cleared. Only one thread at a time may call this, and it must clear `isHeld` soon.
+    /// Holds a thread if it still runs the same actor. The thread then waits in its next `leaveCode` until `isHeld` is
+    /// cleared. Only one thread at a time may call this, and it must clear `isHeld` soon.
     static func hold(_ address: UInt, running: UInt) -> Bool {
         all.withLock { states in
             guard states.contains(address), let state = ThreadPointer(bitPattern: address),
@@ -177,7 +177,7 @@ struct ThreadState: ~Copyable {
     }
 }
 
-/// A first start in progress, or its immediate follow-up. Lives on the stack of the spawning thread.
+/// An actor that is in its first start or in `attendInPassing`. Lives on the stack of the spawning thread.
 struct StartFrame {
     let header: CellPointer
     let outer: UnsafeMutablePointer<StartFrame>?
@@ -188,7 +188,7 @@ struct StartFrame {
 @usableFromInline typealias ThreadPointer = UnsafeMutablePointer<ThreadState>
 
 extension UnsafeMutablePointer where Pointee == ThreadState {
-    /// Asks whose tokens are destroyed during `body` fail with `error`, or as in any handler if it is nil.
+    /// Asks whose tokens are destroyed during `body` fail with `error`. If `error` is nil, the rules in `Reply` apply.
     func withAskFailure<Result>(_ error: AskError?, _ body: () -> Result) -> Result {
         let before = pointee.askFailure
         pointee.askFailure = error
@@ -246,7 +246,7 @@ extension UnsafeMutablePointer where Pointee == ThreadState {
         if pointee.isHeld.load(ordering: .acquiring) { waitWhileHeld() }
     }
 
-    /// The wait counts as actor code, or an actor that constantly calls the runtime could never be abandoned.
+    /// The wait counts as actor code. Otherwise an actor that constantly calls the runtime could never be abandoned.
     @usableFromInline @inline(never)
     func waitWhileHeld() {
         repeat {

@@ -70,7 +70,7 @@ extension UnsafeMutablePointer where Pointee == WorkerState {
 
     /// Adds an item to the end of the run queue and wakes an idle worker. Called by the worker's own thread.
     func queue(bits: UInt) {
-        // If the stack overflows from here on, no other thread has the item.
+        // A stack overflow here would lose the item, because no other thread knows about it yet.
         conclave_enter_section()
         defer { conclave_leave_section() }
         noteWake()
@@ -92,7 +92,7 @@ extension UnsafeMutablePointer where Pointee == WorkerState {
             && pointee.wakingBatch.load(ordering: .relaxed) == pointee.batches.load(ordering: .relaxed)
     }
 
-    /// Appends to the run queue, or to the shared queue if it is full. Only on the worker's own thread.
+    /// Appends to the run queue, overflowing into the shared queue. Called by the worker's own thread.
     func push(_ item: WorkItem) {
         if !pointee.runQueue.push(item) { pointee.withScheduler { $0.inject(item) } }
     }
@@ -101,8 +101,8 @@ extension UnsafeMutablePointer where Pointee == WorkerState {
     ///
     /// Avoids an exchange, which costs as much as sending a message. Other threads call `rescueNext` only while this
     /// thread is stuck in a batch, as seen by `DispatchScheduler.observe`. This thread cannot leave that batch without
-    /// seeing `needsCheckIn`. It then waits for the scheduler's lock, under which the slot is rescued, before it gets
-    /// here.
+    /// seeing `needsCheckIn`. Checking in takes the scheduler's lock, so any rescue has finished before the thread
+    /// calls this method.
     func takeNext() -> WorkItem? {
         let bits = pointee.nextSlot.load(ordering: .relaxed)
         guard bits != 0 else { return nil }

@@ -12,7 +12,8 @@ final class BoundedLane: @unchecked Sendable {
     private let lock = SpinLock()
     private var queue: BoundedQueue
     private var wasMessageTaken = false
-    /// The actor's own asks whose results it has not received. Relaxed: only the actor's code changes and reads it.
+    /// The number of this actor's asks whose results are outstanding. Relaxed: only the actor's code accesses the
+    /// count.
     let pendingAsks = Atomic<Int>(0)
     let overflow: Mailbox.Overflow
     let capacity: Int
@@ -97,7 +98,7 @@ final class BoundedLane: @unchecked Sendable {
 
     // MARK: The receiver
 
-    /// Takes the oldest message or signal, with the scheduling right. The doorbell stays while `more` is true.
+    /// Takes the oldest message or signal. Requires the scheduling right. The doorbell stays while `more` is true.
     ///
     /// - Parameter header: nothing is taken if this actor has system mail. An exit in this queue may refer to that
     ///   mail, which must be handled first.
@@ -116,7 +117,7 @@ final class BoundedLane: @unchecked Sendable {
         return (node, more)
     }
 
-    /// Takes all messages, linked, oldest first. Signals stay.
+    /// Removes all messages and returns them as a linked list, oldest first. Signals stay in the queue.
     func takeMessages() -> NodePointer? {
         lock.lock()
         let (first, served) = queue.takeMessages()
@@ -133,7 +134,7 @@ final class BoundedLane: @unchecked Sendable {
         for waiter in left { waiter.resume(throwing: SendError.ended(reason)) }
     }
 
-    /// The next overflow is reported to the receiver again.
+    /// Records that the receiver has handled an overflow, so that the next overflow is reported too.
     func noteFailure() {
         lock.lock()
         queue.noteFailure()

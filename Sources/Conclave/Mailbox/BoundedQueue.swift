@@ -28,7 +28,7 @@ struct BoundedQueue {
 
     enum Verdict {
         case accepted
-        /// The message is in the queue. This older one made room and now belongs to the caller.
+        /// The message was added. The caller now owns the older message that was removed to make room.
         case displaced(NodePointer)
         /// There is no room. The caller keeps the message. The same holds for the next two cases.
         case full

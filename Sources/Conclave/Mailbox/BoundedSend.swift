@@ -49,7 +49,7 @@ extension ActorCell {
         let thread = ThreadState.current
         if thread.isDiscarding { return refuse(node, .senderAbandoned) }
         noteSender(thread)
-        // Relaxed: only this actor's own start matters, and it runs on this thread.
+        // Relaxed: the flag matters only when this thread is running the actor's start.
         if isStarting.load(ordering: .relaxed), thread.pointee.current == header, sendAhead(node) { return }
         if lane != nil { return sendBounded(node) }
         if mustSenderDiscard(thread) { return refuseAfterEnd(node) }
@@ -180,7 +180,7 @@ extension ActorCell {
         refuse(message, sender: ThreadState.current.pointee.current, reason)
     }
 
-    /// Turns a message, or a signal that carries a closure, into a dead letter. It must not be in the mailbox.
+    /// Turns a message, or a signal that carries a closure, into a dead letter. The node must not be in the mailbox.
     private func refuse(_ message: NodePointer, sender: CellPointer?, _ reason: DeadLetter.Reason) {
         let failure: AskError
         switch reason {

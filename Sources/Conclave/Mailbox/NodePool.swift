@@ -30,7 +30,8 @@ struct FreeList {
 /// Allocates mailbox nodes from a free list for each thread and size. A shared depot balances the lists.
 @usableFromInline
 enum NodePool {
-    /// Nodes that move between a thread and the depot at a time. A thread keeps fewer than twice as many of each size.
+    /// The number of nodes moved between a thread and the depot at a time. A thread keeps fewer than two such magazines
+    /// per size class.
     @inlinable static var magazineSize: Int { 128 }
 
     @inlinable @inline(__always)
@@ -81,7 +82,7 @@ enum NodePool {
         return UnsafeMutableRawPointer(allocate(sizeClass, thread))
     }
 
-    /// Frees memory from `allocateMemory`. Size and alignment must be the same as there.
+    /// Frees memory from `allocateMemory`. Size and alignment must match the allocation.
     static func freeMemory(
         _ memory: UnsafeMutableRawPointer,
         _ byteCount: Int,

@@ -74,7 +74,8 @@ extension ActorCell {
         if let stash = relations.stash.take() { putInFront(stash) }
     }
 
-    /// Queues a self-send from `started` ahead of other messages. Returns false if such sends fill the mailbox.
+    /// Queues a self-send from `started` ahead of other messages. Returns false if these sends already fill the
+    /// mailbox.
     func sendAhead(_ node: NodePointer) -> Bool {
         let relations = require()
         let ahead = relations.sentInStart ?? NodeChain()

@@ -7,7 +7,7 @@ extension ActorCell {
         childTableAddress.store(UInt(bitPattern: Unmanaged.passUnretained(table).toOpaque()), ordering: .releasing)
     }
 
-    /// The child table, for a thread that keeps this actor alive.
+    /// The child table. Any thread may use it while retaining this actor.
     var childTable: Unmanaged<ChildTable>? {
         UnsafeRawPointer(bitPattern: childTableAddress.load(ordering: .acquiring)).map { .fromOpaque($0) }
     }
@@ -65,7 +65,7 @@ extension ActorCell {
         relations?.links.all.compactMap { links in links.first { $0.isActive }?.other(than: self) } ?? []
     }
 
-    /// Counts by walking along the mailbox, so that messages need not keep a count.
+    /// Walks the mailbox to count its messages, so that sending and receiving need not update a counter.
     private func countMailbox() -> Int {
         var count = 0
         var next = header.pointee.head.map(\.address) ?? 0

@@ -4,7 +4,7 @@
 protocol BatchProbe: Sendable {
     /// The mark of a message, `markOffset` bytes after the start of its payload; `noMark` if it has none.
     func mark(of node: NodePointer, _ markOffset: Int) -> UInt64
-    /// The message has already left the mailbox, because instruments may trap.
+    /// Called after the message has left the mailbox, so that a trap in the instrument cannot deliver it twice.
     func willReceive(_ header: CellPointer, mark: UInt64)
     func didReceive(_ header: CellPointer)
     func didFail(_ header: CellPointer, _ error: any Error)

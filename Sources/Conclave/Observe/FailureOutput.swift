@@ -37,7 +37,8 @@ extension SystemEvent {
 struct LineLimit {
     enum Verdict {
         case print
-        /// Too many lines. For the first of them: nanoseconds until the period ends and the count is printed.
+        /// The line is over the limit and is only counted. For the first such line, `after` is the delay in nanoseconds
+        /// until the count is printed.
         case count(after: UInt64?)
     }
 
@@ -76,7 +77,7 @@ struct LineLimit {
 /// Prints lines on standard error for all systems of the process.
 final class FailureLog: Sendable {
     private let limit = Guarded(LineLimit())
-    /// Blocks while standard error does. At most `LineLimit.lines` lines and one count wait in it.
+    /// This queue blocks when standard error blocks. It holds at most `LineLimit.lines` lines and one count.
     private let queue = DispatchQueue(label: "conclave.failures")
     /// How long the process waits for unprinted lines when it exits.
     private static var patience: DispatchTimeInterval { .seconds(1) }

@@ -7,7 +7,8 @@
 public protocol Instrument: Sendable {
     /// Returns the mark for a message that is about to be sent, by `sender` if it comes from an actor.
     func messageSent(to actor: ActorInfo, from sender: ActorInfo?) -> UInt64
-    /// Called on a handler's thread before it runs, with a nil `mark` for DOWNs, timers, replies and stashed messages.
+    /// Called on a handler's thread before the handler runs. `mark` is nil for DOWNs, timers, replies and stashed
+    /// messages.
     func handlerBegins(in actor: ActorInfo, mark: UInt64?)
     /// Called when this thread's most recent handler ends, with the error it threw, if any.
     func handlerEnded(in actor: ActorInfo, error: (any Error)?)
@@ -38,7 +39,7 @@ public struct ActorInfo: Sendable, Hashable {
 
     /// The actor's place in its system's tree.
     public var path: String { cell.path }
-    /// The messages that it takes.
+    /// The messages that the actor takes.
     public var messageType: Any.Type { cell.header.pointee.runtime.messageType }
 
     /// Whether both are the same actor.

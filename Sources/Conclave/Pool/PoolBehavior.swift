@@ -34,7 +34,8 @@ enum PoolMessage<Job: Sendable, Output: Sendable>: Sendable {
 
 enum PoolWorkerMessage<Job: Sendable, Output: Sendable>: Sendable {
     case perform(PooledJob<Job, Output>, assignment: UInt64)
-    /// Sent to a restarted worker. If the worker has not finished the assigned job by then, the job is lost.
+    /// Sent to a restarted worker. If the worker receives this message without having finished the assignment, the job
+    /// was lost in the restart.
     case report(assignment: UInt64)
 }
 
@@ -82,7 +83,7 @@ struct PoolBehavior<Job: Sendable, Output: Sendable>: Behavior {
             case .draining: job.reply(throwing: PoolError.draining)
             }
         case .started(let worker):
-            // Its job may have been lost with the previous incarnation, or may still be in its mailbox.
+            // The worker's job may have been lost with the previous incarnation, or may still be in its mailbox.
             if let assignment = queue.assignment(of: worker) {
                 workers[worker].send(.report(assignment: assignment))
             } else {

@@ -66,7 +66,7 @@ struct PoolQueue<Job> {
     /// The number of the worker's current assignment. Nil if it has no job.
     func assignment(of worker: Int) -> UInt64? { running[worker]?.assignment }
 
-    /// Ends this assignment and returns its job. Nil unless it is the worker's current one.
+    /// Ends an assignment and returns its job. Returns nil if `assignment` is not the worker's current one.
     mutating func finish(_ worker: Int, _ assignment: UInt64) -> Job? {
         guard running[worker]?.assignment == assignment else { return nil }
         return running[worker].take()?.job

@@ -1,4 +1,4 @@
-/// A set of actors with the same message type, which drops an ended member before any monitor is notified.
+/// A set of actors with the same message type. A member that ends is removed before any monitor is notified.
 public final class Group<Message>: @unchecked Sendable {
     private struct Member {
         let actor: ActorRef<Message>
@@ -9,10 +9,10 @@ public final class Group<Message>: @unchecked Sendable {
     private let lock = SpinLock()
     private var entries = OrderedEntries<Member>()
 
-    /// Membership changes, each published afterwards by the thread that made it.
+    /// Membership changes. The thread that makes a change publishes it afterwards.
     public let changes = Topic<GroupChange<Message>>()
 
-    /// Makes an unnamed group, unlike `Registry.group`.
+    /// Makes an unnamed group. For a named group, use `Registry.group`.
     public init() {}
 
     deinit {
@@ -69,6 +69,6 @@ public final class Group<Message>: @unchecked Sendable {
 /// A change in a group's members.
 public enum GroupChange<Message>: Sendable {
     case joined(ActorRef<Message>)
-    /// It left the group or has ended.
+    /// The actor left the group or ended.
     case left(ActorRef<Message>)
 }

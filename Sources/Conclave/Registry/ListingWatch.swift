@@ -1,6 +1,6 @@
 internal import Synchronization
 
-/// Removes an actor from a list when it ends, before any monitor is notified.
+/// Removes an ended actor from a registry, group or topic before any monitor is notified.
 final class ListingWatch: Watch, @unchecked Sendable {
     // SAFETY: constant.
     private let remove: @Sendable () -> Void

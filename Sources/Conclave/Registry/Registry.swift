@@ -2,7 +2,8 @@ internal import Synchronization
 
 /// A directory that maps each name to one actor, which may have several names.
 ///
-/// An actor keeps its names when it is restarted. When it ends, they are free before any monitor is notified.
+/// An actor keeps its names when it is restarted. When the actor ends, its names are freed before any monitor is
+/// notified.
 ///
 /// **Looking up and sending are two steps.** If the actor ends in between, a message becomes a dead letter and an ask
 /// fails with `noProcess`. A reference never changes to another actor with the same name.
@@ -73,7 +74,7 @@ public final class Registry: @unchecked Sendable {
     // MARK: Adding and removing
 
     func add(_ name: String, _ cell: ActorCell, isVisible: Bool) throws(RegistryError) {
-        // If this misses an end, the watch below removes the name.
+        // If the actor ends during or after this check, the watch below removes the name.
         if cell.isKnownToHaveEnded { throw .ended }
         let watch = ListingWatch(cell) { [weak self, unowned cell] in self?.remove(name, cell) }
         lock.lock()
@@ -109,7 +110,7 @@ public final class Registry: @unchecked Sendable {
         lock.lock()
         let entry = entries[name]?.cell === cell ? entries.removeValue(forKey: name) : nil
         lock.unlock()
-        // Released outside the lock: only the caller may hold another reference.
+        // Release the entry outside the lock, because doing so may run a `deinit`.
         withExtendedLifetime(entry) {}
     }
 }

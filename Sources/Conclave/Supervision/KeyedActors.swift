@@ -9,9 +9,9 @@
 /// let users = try await rooms.ask("swift") { .count($0) }
 /// ```
 ///
-/// If an actor ends for any reason, a new one receives the messages in its mailbox, in order. They become dead
-/// letters if it ended before its first message, because the next one would probably do the same. Stashed messages
-/// always become dead letters.
+/// If an actor ends for any reason, a new one receives the messages in its mailbox, in order. They become dead letters
+/// if the actor ended before receiving any message, because a new actor would probably end the same way. Stashed
+/// messages always become dead letters.
 ///
 /// Send all messages with their key. An actor's own reference is valid only until the actor ends.
 ///
@@ -34,7 +34,7 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
     private let make: @Sendable (Key) throws -> Child
     private var children: [Key: KeyedChild<Child.Message>] = [:]
     private var starts = 0
-    /// One for each actor, sorted by time. Invariant: a timer runs unless this is empty.
+    /// One check per actor, sorted by due time. Invariant: a timer is running whenever a check is queued.
     private var checks: Ring<IdleCheck> = Ring()
 
     /// Makes the actor that starts and stops the others.
@@ -59,7 +59,7 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
         self.make = make
     }
 
-    /// It may take as long to stop as its actors need.
+    /// A supervisor may take as long to stop as its children need.
     public static var isSupervisor: Bool { true }
 
     /// Sets up supervision. Actors start on demand.
@@ -90,7 +90,7 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
         }
     }
 
-    /// The order of a dictionary differs between two runs of a simulation.
+    /// The children in start order. Dictionary order would differ between two runs of a simulation.
     private var childrenInOrder: [(key: Key, value: KeyedChild<Child.Message>)] {
         children.sorted { $0.value.number < $1.value.number }
     }

@@ -53,7 +53,7 @@ final class KeyedChild<Message> {
     }
 
     func stopUnlessBusy() {
-        // Relaxed: a hint, so that signals do not pile up behind a long handler. The actor decides.
+        // Relaxed: a hint, so that signals do not pile up behind a long handler. `IdleEnd` checks again.
         if actor.cell.tail.load(ordering: .relaxed) == CellHeader.idle { actor.cell.deliver(IdleEnd(actor.cell)) }
     }
 }

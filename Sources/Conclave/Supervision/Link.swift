@@ -16,7 +16,8 @@ final class Link: @unchecked Sendable {
 
     func other(than end: ActorCell) -> ActorCell { end === maker ? target : maker }
 
-    /// True for the first call only: that caller notifies the other end. Relaxed: it does so through a mailbox.
+    /// Returns true for the first call only. That caller notifies the other actor. Relaxed: the notification goes
+    /// through a mailbox, which provides the ordering.
     func end() -> Bool { !isOver.exchange(true, ordering: .relaxed) }
     var isActive: Bool { !isOver.load(ordering: .relaxed) }
 
@@ -123,7 +124,7 @@ extension ActorCell {
         if exitReason != nil {
             if link.end() { link.deliverExit(.noProcess, to: link.other(than: self)) }
         } else {
-            // Even if the link is over by now, its exit or its removal arrives after this.
+            // Add the link even if it has ended. Its exit signal or `unlink` mail arrives later and removes it.
             require().add(link, of: self)
         }
     }

@@ -62,7 +62,7 @@ struct RestartHistory {
 struct RestartBudget {
     private var shared = RestartHistory()
     private var histories: [ChildNumber: RestartHistory] = [:]
-    /// At this many histories, those without a recent restart are dropped: some belong to children that have ended.
+    /// When `histories` reaches this size, entries without a recent restart are removed. Their children may have ended.
     private var pruningCount = RestartBudget.leastPruningCount
     private static var leastPruningCount: Int { 64 }
 

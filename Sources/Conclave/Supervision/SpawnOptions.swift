@@ -10,11 +10,12 @@ public enum RestartType: Sendable {
 
 /// How a parent stops a child.
 public enum Shutdown: Hashable, Sendable {
-    /// It is killed without running its own or its children's `stopping` hooks.
+    /// The child is killed without running its own or its children's `stopping` hooks.
     case brutalKill
-    /// It is asked to stop, then killed if it and its children overrun the timeout, abandoning any hung handler.
+    /// The child is asked to stop. If it and its children overrun the timeout, it is killed and any hung handler is
+    /// abandoned.
     case timeout(Duration)
-    /// It is asked to stop, without a time limit.
+    /// The child is asked to stop, without a time limit.
     case infinite
 
     /// OTP's default for a worker: five seconds.
@@ -31,9 +32,9 @@ public enum OnRestart: Hashable, Sendable {
 
 /// What happens to an asynchronous handler that awaits when its actor is told to stop.
 public enum OnStop: Hashable, Sendable {
-    /// Its task is cancelled.
+    /// The handler's task is cancelled.
     case cancelHandler
-    /// It may run until the `shutdown` timeout, when its task is cancelled and the actor is killed.
+    /// The handler may run until the `shutdown` timeout. Then its task is cancelled and the actor is killed.
     /// `ActorRef.stop` has no timeout: only a stop by the parent or the system does.
     case finishHandler
 }

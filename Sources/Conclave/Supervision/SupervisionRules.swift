@@ -1,10 +1,10 @@
 /// Which children are restarted when one fails, in OTP's terms.
 public enum SupervisionStrategy: Hashable, Sendable {
-    /// Only that child.
+    /// Only the failed child.
     case oneForOne
     /// All children, which stop youngest first and then start in their original order.
     case oneForAll
-    /// That child and those started after it, in the same way.
+    /// The failed child and those started after it. They stop and start in the same order as for `oneForAll`.
     case restForOne
 }
 
@@ -14,9 +14,9 @@ public enum SupervisionStrategy: Hashable, Sendable {
 public enum AutoShutdown: Hashable, Sendable {
     /// Never, so significant children are refused.
     case never
-    /// When the first of them has ended.
+    /// When any significant child has ended.
     case anySignificant
-    /// When the last of them has ended.
+    /// When all significant children have ended.
     case allSignificant
 }
 

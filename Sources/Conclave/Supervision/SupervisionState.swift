@@ -8,11 +8,11 @@
 /// - A start that fails ends the round and counts as a new failure, after those that already wait.
 struct SupervisionState {
     enum Action: Equatable {
-        /// Restart the child, not before that time. Not answered.
+        /// Restart the child, no earlier than `notBefore`. The child sends no confirmation.
         case restart(ChildNumber, notBefore: UInt64)
         /// End the child's incarnation and keep the child. Answered by `childStopped` or `childGone`.
         case stop(ChildNumber)
-        /// Start the child again, not before that time. Answered by `childStarted`, `childEnded` or `childGone`.
+        /// Start the child again, no earlier than `notBefore`. Answered by `childStarted`, `childEnded` or `childGone`.
         case start(ChildNumber, notBefore: UInt64)
         /// The child exceeded the restart intensity: end only this child.
         case endChild(ChildNumber)
@@ -26,7 +26,7 @@ struct SupervisionState {
         var number: ChildNumber
         var restart = RestartType.permanent
         var isSignificant = false
-        /// It exited normally, so only a group restart starts it again.
+        /// The child exited normally, so only a group restart starts it again.
         var hasEnded = false
     }
 
@@ -82,7 +82,7 @@ struct SupervisionState {
     private enum Progress {
         case none
         case stopping(ChildNumber)
-        /// All are stopped, and this child has been told to start.
+        /// The whole group has stopped, and this child has been told to start.
         case starting(ChildNumber)
     }
 
@@ -120,7 +120,8 @@ struct SupervisionState {
             if child == awaited {
                 progress = .none
             } else if group.notBefore > now, child < awaited {
-                // This round has not started any child yet and may wait long. The new group includes the current one.
+                // This round is still in its backoff and has started no child. Replace it with a new round, whose group
+                // includes the current group.
                 progress = .none
                 waiting.insert(Failure(child: child, notBefore: max(notBefore, group.notBefore)), at: 0)
                 return next(now, children)

@@ -2,7 +2,7 @@ internal import Synchronization
 
 /// Waits for the end of an actor. The watching and the watched actor both store it and remove it.
 class Watch: @unchecked Sendable {
-    // SAFETY: `target` is constant, `active` is atomic, and each place belongs to the actor named there.
+    // SAFETY: `target` is constant, `active` is atomic, and each `place…` property is used by only one actor.
     let target: ActorCell
     private let active = Atomic<Bool>(true)
     /// The place among the target's watches. Belongs to the holder of the target's scheduling right.
@@ -12,10 +12,10 @@ class Watch: @unchecked Sendable {
 
     init(target: ActorCell) { self.target = target }
 
-    /// Relaxed: this only saves the target some work. The watcher itself cancels before it receives.
+    /// Relaxed: a stale value only costs the target a needless DOWN. The watcher always sees its own cancellation.
     var isActive: Bool { active.load(ordering: .relaxed) }
 
-    /// Whether it is notified before monitors, so that they see up-to-date lists of actors.
+    /// Whether this watch is notified before monitors, so that they see up-to-date lists of actors.
     var comesFirst: Bool { false }
 
     var watcher: ActorCell? { nil }
@@ -45,7 +45,7 @@ final class ActorWatch<Message>: Watch, @unchecked Sendable {
         super.init(target: target)
     }
 
-    /// The message may own another monitor.
+    /// Avoids recursive release, because the closure may own another monitor.
     deinit { ThreadState.current.release(makeMessage as Any) { makeMessage = nil } }
 
     override var watcher: ActorCell? { watchingCell }

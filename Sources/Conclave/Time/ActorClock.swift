@@ -1,6 +1,6 @@
 /// The clock behind a system's timers and timeouts: monotonic in production, virtual in a simulation.
 ///
-/// Code that takes any `Clock` can be given this one, and then runs in both.
+/// Pass it to code that accepts any `Clock` to run that code both in production and in a simulation.
 public struct ActorClock: Clock {
     let timers: TimerService
 
@@ -43,7 +43,7 @@ public struct ActorClock: Clock {
 
     /// Returns early if `sleeper` is fired, as all timers are at shutdown.
     func sleep(_ sleeper: Sleeper, until deadline: Instant) async throws {
-        // Added before the wait, so that `cancel` finds it in the heap.
+        // Add the timer before waiting, so that `cancel` finds it in the heap.
         timers.add(sleeper, deadline: deadline.nanoseconds)
         await sleeper.wait()
         timers.cancel(sleeper)

@@ -44,7 +44,7 @@ final class MessageTimer<Message>: AnyMessageTimer, @unchecked Sendable {
         super.init(target: target, interval: interval)
     }
 
-    /// The message may own another timer.
+    /// Avoids recursive release, because the closure may own another timer.
     deinit { ThreadState.current.release(makeMessage as Any) { makeMessage = nil } }
 
     func start(after delay: Duration) {
@@ -59,7 +59,7 @@ final class MessageTimer<Message>: AnyMessageTimer, @unchecked Sendable {
     private func fire(_ entry: TimerEntry) {
         // Sequentially consistent: see below. A cancelled timer must not return to the heap.
         if isCancelled.load(ordering: .sequentiallyConsistent) { return }
-        // Relaxed: if this skips a message, the waiting one replaces it.
+        // Relaxed: if a stale value skips this tick, the message that is already waiting stands in for it.
         if !isWaiting.exchange(true, ordering: .relaxed) { target.deliver(TimerSignal(timer: self)) }
         guard let interval else { return }
         let timers = target.system.timers

@@ -22,7 +22,7 @@ extension Context {
 ///
 /// A message does not move the timer. When the timer fires, it checks how long the actor has been idle.
 class AnyIdleTimer: @unchecked Sendable {
-    // SAFETY: only the owning actor uses it, except for the object in `entry`, which the timer service guards.
+    // SAFETY: only the owning actor uses the timer, except for the object in `entry`, which the timer service guards.
     fileprivate let target: ActorCell
     private let delay: UInt64
     private var lastActivity: UInt64 = 0
@@ -78,7 +78,7 @@ class AnyIdleTimer: @unchecked Sendable {
 }
 
 private final class IdleTimer<Message>: AnyIdleTimer, @unchecked Sendable {
-    // SAFETY: only called by the owning actor. Changes only in `deinit`.
+    // SAFETY: `makeMessage` is only called by the owning actor and changes only in `deinit`.
     fileprivate private(set) var makeMessage: (() -> Message)?
 
     init(target: ActorCell, delay: Duration, makeMessage: @escaping () -> Message) {

@@ -4,7 +4,8 @@ final class TimerService: Sendable {
     private struct State {
         var heap = TimerHeap()
         var alarm: UInt64?
-        /// Threads that are firing timers. They hold entries, and so actors, that are not in the heap any more.
+        /// The number of threads that are firing timers. They retain entries that have left the heap, and those entries
+        /// retain actors.
         var firing = 0
         var waiters: [CheckedContinuation<Void, Never>] = []
     }

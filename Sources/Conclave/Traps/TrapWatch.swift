@@ -96,7 +96,7 @@ extension DispatchScheduler {
             seat.occupancy = .absent
             seat.isAbandoned = false
             seat.thread = nil
-            // This thread is lost forever. An actor's own thread has been counted already.
+            // Count the worker's thread as lost forever. An actor's own thread (the other branch) is already counted.
             ThreadBudget.takeBeyondLimit()
             seat.releaseBudget()
             seat.worker.pointee.needsCheckIn.store(false, ordering: .relaxed)
@@ -109,7 +109,7 @@ extension DispatchScheduler {
         }
         lock.unlock()
         let reason = ExitReason.failed(ActorTrap.trapped(signal))
-        // The innermost first: actors that the handler was starting.
+        // Fail the actors that the handler was starting, innermost first.
         var start = thread.pointee.starting
         while let frame = start {
             frame.pointee.header.pointee.cell.loseCode(reason, isFirstStart: true)

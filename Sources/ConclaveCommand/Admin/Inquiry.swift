@@ -35,7 +35,7 @@ struct Answer: Sendable {
 }
 
 /// Sends one request to several servers, each on its own thread, so that a server that hangs does not delay the others.
-/// Its thread ends shortly after the deadline.
+/// The thread for such a server ends shortly after the deadline.
 final class Inquiry: Sendable {
     /// How long a server may take to accept a connection and to answer HELLO. A healthy server takes milliseconds.
     static let greetingSeconds = 3

@@ -76,7 +76,7 @@ private func askAny(
 
 /// Sends a change to one server after another until one accepts it.
 ///
-/// A change that may have been made is never sent again: by then it could mean something else.
+/// A change that may have been made is never sent again: repeating it could have a different effect.
 /// - Throws: `.unknownOutcome` if the change may have been made.
 private func command(_ options: AdminOptions, _ words: [String]) throws(CommandFailure) -> RESPReply {
     var last: CommandFailure?
@@ -125,7 +125,7 @@ private func knowsLeader(_ members: RESPReply) -> Bool {
     members.elements.contains { $0.field("leader") == .boolean(true) }
 }
 
-/// For a member that has not started since the cluster was founded. The other servers do not know its client port.
+/// A placeholder answer for a member that has never started, so that no other server knows its client port.
 private func neverSeen(_ member: RESPReply) -> Answer {
     Answer(
         endpoint: "server \(member.field("id")?.plainText ?? "?")",

@@ -11,7 +11,7 @@ enum AdminAction: Equatable {
     case remove(id: Int)
     case promote(id: Int)
     case demote(id: Int)
-    /// As the words of RAFT.NODE CHANGE.
+    /// The arguments of RAFT.NODE CHANGE.
     case change([String])
     /// Nil lets the leader choose.
     case transfer(to: Int?)

@@ -44,7 +44,7 @@ struct NodeOptions: Equatable {
     var peers: [NodePeer]
     /// The client address of a server in the cluster to join.
     var join: SocketAddress?
-    /// On 127.0.0.1.
+    /// The port for clients, on 127.0.0.1.
     var clientPort: UInt16
     /// The port for other servers, on 127.0.0.1. Must match this server's entry in `peers`.
     var peerPort: UInt16

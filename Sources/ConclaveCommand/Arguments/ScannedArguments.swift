@@ -2,7 +2,7 @@
 struct ScannedArguments: Equatable {
     /// Values by option name. Empty for an option without a value.
     private(set) var values: [String: String] = [:]
-    /// In order.
+    /// The arguments that are not options, in order.
     private(set) var words: [String] = []
     private let verb: Verb
 

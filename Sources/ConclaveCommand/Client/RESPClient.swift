@@ -132,7 +132,7 @@ struct RESPClient: ~Copyable {
 
     mutating func ask(_ words: [String]) throws(CommandFailure) -> RESPReply { try ask(words.map { Array($0.utf8) }) }
 
-    /// Returns no bytes if the connection has ended. The error number is then zero, or the reason.
+    /// Returns no bytes if the connection has ended. `fault` is then the `errno`, or zero after a normal close.
     private func receive() -> (bytes: [UInt8], fault: Int32) {
         var fault: Int32 = 0
         let chunk = [UInt8](unsafeUninitializedCapacity: Self.chunkSizeBytes) { buffer, count in

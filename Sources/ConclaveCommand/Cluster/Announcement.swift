@@ -87,7 +87,7 @@ enum Announcement: Equatable {
         }
     }
 
-    /// The table on a terminal shows all other events.
+    /// Whether a terminal prints this event above the table. The table itself shows the other events.
     var isShownAboveTable: Bool {
         switch self {
         case .nodeExited, .nodeQuarantined, .nodeRepaired, .clusterReady, .stopping, .stopped, .error, .notice: true

@@ -18,9 +18,9 @@ struct ClusterLauncher {
         case running(pid: Int32, since: Duration)
         /// Crashed and waiting for the restart timer.
         case restarting(after: Duration)
-        /// It exited for a reason that a restart cannot fix.
+        /// The server exited for a reason that a restart cannot fix.
         case failed(ChildExit)
-        /// It exited while the cluster was stopping.
+        /// The server exited while the cluster was stopping.
         case stopped
 
         var pid: Int32? {

@@ -16,7 +16,8 @@ struct ClusterManifest: Codable, Equatable {
     /// 32 hexadecimal digits.
     var clusterID: String
     var nodes: Int
-    /// Whether the cluster has had a leader, so that an empty server means lost data. Nil in older manifests.
+    /// Whether the cluster has had a leader, in which case an empty server directory means lost data. Nil in older
+    /// manifests.
     var isFounded: Bool?
     /// When this file was first written, in ISO 8601. Informational only.
     var created: String

@@ -30,7 +30,7 @@ struct ClusterShell {
     private let program = ProgramFile()
     /// The device and inode of the executable that each upgraded server runs.
     private var upgraded: [NodeID: [UInt64]] = [:]
-    /// The last such file that rejected its arguments or the data. It is not started again.
+    /// The last upgraded executable that rejected its arguments or the data. The launcher does not run it again.
     private var rejecting: [UInt64]?
     private var children: [NodeID: ChildProcess] = [:]
     private let occurrences: AsyncStream<Occurrence>
@@ -111,7 +111,7 @@ struct ClusterShell {
         return nil
     }
 
-    /// The cluster has a leader. From now on, a server that starts without data has lost it.
+    /// Records that the cluster has a leader. From now on, an empty server directory means lost data.
     private mutating func noteFounding() {
         plan.isNewCluster = false
         do throws(CommandFailure) { try directory.noteFounding() } catch {

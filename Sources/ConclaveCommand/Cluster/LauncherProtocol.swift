@@ -6,7 +6,8 @@ enum LauncherEvent: Equatable, Sendable {
     case spawnFailed(NodeID, reason: String)
     case wrote(NodeID, line: String)
     /// A server's process has exited and was reaped. Its pid may be reused.
-    /// - Parameter hasOtherVersion: it ran a replaced program, and the next start can use the launcher's own version.
+    /// - Parameter hasOtherVersion: the server ran an upgraded program, and the next start can use the launcher's own
+    ///   version.
     case exited(NodeID, ChildExit, hasOtherVersion: Bool = false)
     case timerFired(LauncherTimer)
     case stopRequested

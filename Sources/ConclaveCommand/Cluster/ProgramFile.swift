@@ -44,7 +44,7 @@ struct ProgramFile {
     private static func identity(of path: String) -> [UInt64]? {
         var status = stat()
         guard stat(path, &status) == 0 else { return nil }
-        // `cp` over an existing file keeps the inode.
+        // Include the modification time, because `cp` over an existing file keeps the inode.
         #if canImport(Glibc)
             let modified = status.st_mtim
         #else

@@ -14,7 +14,7 @@ func runCluster(_ options: ClusterOptions) async throws -> ExitCode {
         if let notice = directory.notice { StandardStreams.writeError("conclave: \(notice)\n") }
         var plan = ClusterPlan(options, clusterID: directory.clusterID)
         if plan.resources.memoryBytes == nil {
-            // The servers inherit the launcher's limits.
+            // The servers inherit the launcher's memory limit, so they have to share it.
             plan.resources.memoryBytes = AvailableMemory.current.share(ofServers: options.nodes, isLimitShared: true)
         }
         plan.isNewCluster = directory.isNewCluster

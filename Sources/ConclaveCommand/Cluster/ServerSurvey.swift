@@ -73,7 +73,7 @@ struct ServerSurvey {
         return nil
     }
 
-    /// Whether most servers have data of the same other cluster. Then the manifest is wrong, not the data.
+    /// Whether a majority of the servers agree on a different cluster id. If so, the manifest is wrong.
     func contradicts(_ cluster: ClusterID) -> Bool {
         guard servers[cluster] == nil, servers.count == 1, let other = servers.values.first else { return false }
         return other.count * 2 > count

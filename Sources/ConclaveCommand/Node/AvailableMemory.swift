@@ -59,7 +59,8 @@ struct AvailableMemory: Equatable {
         #endif
     }
 
-    /// The whole content of a file, or nothing. `Data(contentsOf:)` reads only the first page of a file in /proc.
+    /// Reads a whole file, or returns "" if it cannot be opened. `Data(contentsOf:)` reads only the first page of a
+    /// file in /proc.
     static func text(_ path: String) -> String {
         guard let file = fopen(path, "r") else { return "" }
         defer { fclose(file) }

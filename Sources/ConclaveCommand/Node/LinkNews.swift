@@ -6,7 +6,8 @@ import RaftCore
 struct LinkNews {
     private enum Standing: Equatable {
         case linked
-        /// Not connected since this time. Either it never was, or a recent loss was already logged.
+        /// The link is down, but logging is deferred: the peer was never connected, or a recent loss was already
+        /// logged.
         case awaited(since: Duration)
         case lost
         case refused(String)

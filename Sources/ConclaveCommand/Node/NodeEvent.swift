@@ -89,6 +89,6 @@ enum NodeEvent: Equatable {
 enum ServerRole: String, Equatable {
     case leader
     case follower
-    /// Also during a pre-vote.
+    /// Includes a server that is in a pre-vote.
     case candidate
 }

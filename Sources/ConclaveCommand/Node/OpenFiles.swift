@@ -12,7 +12,7 @@ enum OpenFiles {
 
     /// Raises the soft limit of open files as far as clients need it and the hard limit allows.
     /// - Returns: the possible number of clients, at most `wanted`.
-    /// - Throws: if no client is possible.
+    /// - Throws: if the limit leaves no room for any client.
     static func makeRoom(forClients wanted: Int) throws(CommandFailure) -> Int {
         #if canImport(Glibc)
             let resource = __rlimit_resource_t(RLIMIT_NOFILE.rawValue)
@@ -25,7 +25,7 @@ enum OpenFiles {
         if limit.rlim_cur < needed {
             var raised = limit
             #if canImport(Darwin)
-                // macOS does not allow more, whatever the hard limit is.
+                // macOS caps the soft limit at `OPEN_MAX`, whatever the hard limit is.
                 raised.rlim_cur = min(needed, limit.rlim_max, rlim_t(OPEN_MAX))
             #else
                 raised.rlim_cur = min(needed, limit.rlim_max)

@@ -151,7 +151,7 @@ func openLog(
         )
     }
     guard let term = options.adoptedTerm, term > recovered.hardState.term else { return (log, recovered) }
-    // A server with a term takes part in elections: one that lost its data would vote again (rule P28).
+    // Adopting a term lets the server take part in elections. If it has lost its data, it could vote twice (rule P28).
     guard !recovered.isUnused else {
         throw CommandFailure(
             code: .dataError,
@@ -190,7 +190,7 @@ private func cluster(of options: NodeOptions, _ disk: PosixDisk) throws -> Clust
 }
 
 extension NodeOptions {
-    /// The servers that share this machine. A cluster that a server joins usually has at least three.
+    /// The number of servers assumed to share this machine. A joining server assumes three others.
     private var servers: Int { join == nil ? peers.count : 4 }
 
     /// Threads beyond a server's share of the processors only add context switches.

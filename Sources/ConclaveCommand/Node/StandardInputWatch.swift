@@ -8,8 +8,8 @@ import Dispatch
 
 /// Stops this process as if by SIGTERM when standard input ends.
 ///
-/// Only the launcher holds the other end of the pipe, so it closes even if the launcher is killed. Without a launcher,
-/// the server would keep its ports and would not be restarted after a crash.
+/// Only the launcher holds the other end of the pipe, so the pipe closes even if the launcher is killed. Without a
+/// launcher, the server would keep its ports and would not be restarted after a crash.
 enum StandardInputWatch {
     private static let patience = DispatchTimeInterval.seconds(5)
 

@@ -29,7 +29,7 @@ struct PlantedTrial: Sendable {
         var isShort: Bool { isReplayed && lines <= PlantedTrial.longestScenario }
     }
 
-    /// Bugs that the faults of a cluster do not reveal. They need a script or many more messages.
+    /// Bugs that random cluster faults do not reveal. Catching them takes a scripted test or many more messages.
     private static let forBareCores: Set<PlantedBug> = [
         .asksForVotesBeforeDisk, .forgetsVote, .countsItselfWhenRemoved,
     ]
@@ -50,8 +50,8 @@ struct PlantedTrial: Sendable {
             seedStep = RaftSimulation.oneMessageSeeds
             knobs = Self.knobs(every: 50...600, [.slowDisk: 3, .isolate: 5, .heal: 6], slowDisk: 0...500)
         case .countsOldAcknowledgements:
-            // Leaders with slow disks lose power, and with it entries that others have acknowledged. When they lead
-            // again, with many writes to come, they receive these acknowledgements a second time.
+            // A leader with a slow disk loses power and forgets entries that followers have acknowledged. When it leads
+            // again under heavy writes, duplicates of the old acknowledgements arrive.
             seedStep = RaftSimulation.oneMessageSeeds
             knobs = Self.knobs(
                 every: 100...600,

@@ -97,7 +97,7 @@ private struct PlantedRecord {
             case .shrinks(let faults): "\(trials[place].bug.rawValue): caught, \(faults) faults left"
             }
         }
-        // More would not fit on one line.
+        // Only two trials fit on the line.
         let shown = working.prefix(2) + (working.count > 2 ? ["and \(working.count - 2) more"] : [])
         return (["\(outcomes.count) of \(trials.count) bugs tried"] + shown).joined(separator: "; ")
     }

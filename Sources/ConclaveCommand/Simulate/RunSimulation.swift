@@ -24,7 +24,7 @@ func runSimulation(_ options: SimulateOptions) async throws -> ExitCode {
         }
     }
     let failure = await judge(results, workers, seeds)
-    // Shrinking also blocks its thread. On one processor, Ctrl-C would otherwise not be handled.
+    // Shrink on a separate thread. With one processor, blocking this task's thread would prevent handling Ctrl-C.
     return await withCheckedContinuation { continuation in
         DispatchQueue(label: "conclave.shrinking").async {
             continuation.resume(returning: report(failure, options, plan, stop))
@@ -117,7 +117,7 @@ private func report(
     let replay = options.replay(failure.seed)
     let (scenario, again) = CrashNotice.during("seed \(failure.seed). To repeat it: \(replay)") {
         let scenario = shrink(failure, runOptions(options, plan), stop)
-        // Run it again to get a trace of its end.
+        // Replay the scenario to record a trace of its final events.
         return (scenario, scenario.play(traceCapacity: FailureFiles.traceCapacity) ?? failure)
     }
     let report = FailureReport(failure: again, scenario: scenario, original: replay)

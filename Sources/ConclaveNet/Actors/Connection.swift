@@ -61,7 +61,7 @@ public final class Connection {
         doorbell.ring()
     }
 
-    /// Calls `answer` from now on when the actor must take a turn.
+    /// Sets the closure that is called whenever the actor must take a turn.
     func attach(_ answer: @escaping @Sendable () -> Void) { doorbell.answer.withLock { $0 = answer } }
 
     func beginTurn() { willFlush = true }
@@ -79,7 +79,7 @@ public final class Connection {
     }
 }
 
-/// Wakes a connection's actor. Does nothing before the actor starts, since it takes a turn then anyway.
+/// Wakes a connection's actor. Does nothing before the actor starts, because the actor always begins with a turn.
 private final class Doorbell: Sendable {
     let answer = Mutex<(@Sendable () -> Void)?>(nil)
 

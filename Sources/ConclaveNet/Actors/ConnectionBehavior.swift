@@ -2,9 +2,9 @@ public import Conclave
 
 /// The behaviour of an actor that serves one TCP connection.
 ///
-/// The actor takes its own messages like any other, and is also called when bytes arrive. One thing runs at a time, so
-/// the two need no lock between them. A ``Listener`` starts such an actor for each connection that it accepts, and
-/// `connect` of `ActorSystem` or `Context` starts one for a connection to another server.
+/// The actor takes its own messages like any other, and is also called when bytes arrive. These calls never overlap, so
+/// they need no lock. A ``Listener`` starts such an actor for each connection that it accepts, and `connect` of
+/// `ActorSystem` or `Context` starts one for a connection to another server.
 ///
 /// ```swift
 /// struct Echo: ConnectionBehavior {
@@ -37,12 +37,13 @@ public protocol ConnectionBehavior: OpenBehavior, SendableMetatype {
     /// `failure` says why the connection is lost, or could not be made. It is nil if the other side has closed only its
     /// own half: it may still read, and gets what the actor sends now.
     ///
-    /// By default, the actor flushes its output and ends. If you implement this, it runs until it stops itself.
+    /// By default, the actor flushes its output and ends. If you implement this method, the actor runs until it stops
+    /// itself.
     mutating func inputEnded(_ failure: SocketError?, _ context: borrowing Context<Message>) throws
 }
 
 extension ConnectionBehavior {
-    /// Ends the actor: after the waiting output if the other side may still read, at once if the connection is lost.
+    /// Ends the actor once its output is sent, or at once if the connection is lost.
     public mutating func inputEnded(_ failure: SocketError?, _ context: borrowing Context<Message>) throws {
         if failure == nil { connection.finish() } else { context.stop() }
     }
@@ -144,7 +145,7 @@ extension ConnectionBehavior {
         switch input {
         case .open: break
         case .ended: try endInput(connection.sendFailure, context)
-        // The other side may have sent more before it closed.
+        // Keep reading after a failed send, because the other side may have sent more before it closed.
         case .failed(let error) where error.operation == .send: connection.loseOutput(error)
         case .failed(let error): try endInput(error, context)
         }

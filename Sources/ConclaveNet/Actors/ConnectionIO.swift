@@ -24,7 +24,7 @@ package struct ConnectionLimits: Hashable, Sendable {
         self.sendBytes = sendBytes
     }
 
-    /// For a `Connection`. Reading stops at half of the limit.
+    /// Makes the limits for a `Connection`. Reading pauses once unsent output exceeds half of `outputBytes` or 1 MB.
     init(outputBytes: Int) {
         precondition(outputBytes > 0, "a connection must be allowed to send something")
         let high = min(outputBytes / 2, 1024 * 1024)
@@ -143,7 +143,7 @@ extension ConnectionIO {
     }
 
     private func read() -> Input {
-        // A batch can span many turns, so large output is written now rather than at its end.
+        // A batch can span many turns, so large output is written now rather than when the batch ends.
         if outgoing.count > limits.highWaterBytes {
             if !waitsForRoom, let error = write() { return .failed(error) }
             isHeldBack = waitsForRoom && outgoing.count > limits.lowWaterBytes

@@ -115,7 +115,7 @@ public struct Listener<Accepted: Behavior>: Behavior {
         } catch let error as SocketError {
             onEvent(.acceptFailed(error))
         } catch {
-            // The actor system reports it, and the socket closes.
+            // The actor system reports the failed start, and the socket closes.
         }
     }
 }

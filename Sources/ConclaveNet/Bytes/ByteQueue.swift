@@ -92,10 +92,10 @@ package struct ByteQueue: ~Copyable {
         }
     }
 
-    /// Moves the bytes to the front, or into larger memory if that would not leave enough room.
+    /// Makes room for `minimum` more bytes by moving the contents to the front or into a larger allocation.
     @usableFromInline mutating func makeRoom(_ minimum: Int) {
         let waiting = tail - head
-        // Moving only if that frees at least half keeps the cost per byte constant.
+        // Reuse the storage only if it is at most half full. This keeps the cost per byte constant.
         if let base, capacity - waiting >= minimum, waiting <= capacity / 2 {
             base.copyMemory(from: base + head, byteCount: waiting)
         } else {

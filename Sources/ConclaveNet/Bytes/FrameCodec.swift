@@ -2,8 +2,8 @@ import ConclavePlatform
 
 /// Writes frames, and finds them in a stream of bytes.
 ///
-/// A frame begins with the length of its payload in 4 bytes. All numbers are little endian. With checksums, the CRC-32C
-/// of those 4 bytes and that of the payload follow, 4 bytes each. Then comes the payload.
+/// A frame begins with the length of its payload in 4 bytes. All numbers are little endian. With checksums, two 4-byte
+/// CRC-32C values follow: one for the length and one for the payload. Then comes the payload.
 ///
 /// The codec has no state. The bytes stay in the connection's `ByteQueue`, and memory is only used for bytes that have
 /// arrived. A length above the limit is refused as soon as it arrives.
@@ -96,7 +96,7 @@ package struct FrameCodec: Hashable, Sendable {
         }
     }
 
-    /// Appends a frame whose whole payload `encode` must write. Returns false without calling it if there is no room.
+    /// Appends a frame. `encode` must write the whole payload. If there is no room, returns false without encoding.
     @inlinable package func append(
         sizeBytes size: Int,
         to buffer: inout SendBuffer,

@@ -39,7 +39,7 @@ package struct SendBuffer: ~Copyable {
         return true
     }
 
-    /// Appends `size` bytes, all of which `encode` must write. Returns false without calling it if there is no room.
+    /// Appends `size` bytes, all written by `encode`. If there is no room, returns false without calling `encode`.
     @inlinable package mutating func append(
         sizeBytes size: Int,
         _ encode: (UnsafeMutableRawBufferPointer) -> Void

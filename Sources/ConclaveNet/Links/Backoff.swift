@@ -1,6 +1,6 @@
 /// Capped exponential backoff. Jitter cuts each delay by up to half, so that processes do not retry in lockstep.
 package struct Backoff: Sendable {
-    /// Between attempts to connect to a peer. A server that has restarted must be found long before clients give up.
+    /// The backoff for connecting to a peer. It is short, so that a restarted server is found before clients time out.
     package static let links = Backoff(minimum: .milliseconds(20), maximum: .milliseconds(250))
 
     /// The first pause, before jitter.

@@ -74,7 +74,7 @@ package struct LinkRefusal: Error, Hashable, Sendable, CustomStringConvertible {
 // MARK: - Bytes
 
 extension Greeting {
-    /// Whether `bytes` begin like a greeting. As the length of a frame, these four bytes would be over a gigabyte.
+    /// Whether `bytes` begin like a greeting. Read as a frame length, the same four bytes would exceed a gigabyte.
     static func begins(_ bytes: UnsafeRawBufferPointer) -> Bool {
         bytes.count >= 4
             && UInt32(littleEndian: bytes.loadUnaligned(as: UInt32.self)) == UInt32(truncatingIfNeeded: magic)

@@ -5,7 +5,7 @@
 
 /// The owner of the sending end.
 package protocol PeerLinkOwner: Sendable {
-    /// Why this side refuses a peer with this introduction. Nil if it does not.
+    /// Returns the reason to refuse a peer with this introduction, or nil to accept the peer.
     func refusal(of introduction: [UInt8]) -> LinkRefusal?
 
     /// Frames sent from now on arrive at the peer with this introduction.
@@ -18,7 +18,7 @@ package protocol PeerLinkOwner: Sendable {
     func linkFailed(_ failure: LinkFailure, retryIn wait: Duration)
 
     /// Frames were dropped because too many bytes are waiting to be sent.
-    /// - Parameter total: the number of frames since the link's actor started.
+    /// - Parameter total: the number of frames dropped since the link's actor started.
     func framesDropped(total: Int)
 }
 

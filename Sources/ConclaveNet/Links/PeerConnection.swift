@@ -27,7 +27,7 @@ package struct PeerConnection: Behavior {
         /// Waiting for the peer's greeting.
         case introducing(deadline: ActorTimer)
         case open(AcceptedPeer, FrameCodec)
-        /// Refused or failed, and reported.
+        /// The connection was refused or has failed, and the owner has been notified.
         case ended
     }
 
@@ -41,7 +41,7 @@ package struct PeerConnection: Behavior {
     private var keepaliveDueAt: UInt64 = 0
     /// Checks since the peer sent something.
     private var silentChecks = 0
-    /// Twice as many as the peer asks for, so that each of its keepalive frames is answered.
+    /// Twice the peer's keepalive rate, so that each of the peer's keepalive frames is answered.
     private static let keepalivesPerPatience = 8
     /// How long the peer tolerates silence from this side.
     private var patience: Duration
@@ -98,7 +98,7 @@ package struct PeerConnection: Behavior {
     }
 
     /// Closes the connection of a peer that was silent for too long. A peer that was cut off makes a new connection and
-    /// may never close this one. It gets more time than it gives this side, so that it notices first.
+    /// may never close this one. This side waits longer than the peer does, so that the peer detects the failure first.
     private mutating func check(_ context: borrowing Context<Message>) {
         guard case .open = state else { return }
         guard silentChecks < 3 else { return end(.silent, context) }
@@ -136,7 +136,7 @@ package struct PeerConnection: Behavior {
             patience = peer.patience ?? patience
             if version >= .v4 { check(context) } else { try? io.setUserTimeout(configuration.patience) }
         } catch {
-            // Another program would not understand an answer.
+            // A program that does not speak this protocol would not understand the refusal.
             if error != .badMagic { answer(error, context) }
             end(.refused(error), context)
         }

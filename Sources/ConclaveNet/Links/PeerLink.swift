@@ -31,9 +31,9 @@ package struct PeerLink: Behavior {
         package var codec = FrameCodec()
         package var limits = ConnectionLimits()
         package var backoff = Backoff.links
-        /// How long the peer may be silent. Connecting and the handshake may take half of it each.
+        /// How long the peer may be silent. Connecting and the handshake may each take half of this time.
         package var patience = Duration.seconds(3)
-        /// Called before the link connects, so that its owner can send as soon as it is up.
+        /// Called before the link connects, so that the owner can send as soon as the link is up.
         package var onStart: @Sendable (ActorRef<Message>) -> Void = { _ in }
         /// For the jitter of `backoff`.
         package var generator: any RandomNumberGenerator & Sendable = SystemRandomNumberGenerator()
@@ -162,12 +162,12 @@ package struct PeerLink: Behavior {
         }
     }
 
-    /// Sends a keepalive frame, which the peer answers. Closes the connection if it did not answer the last ones.
+    /// Sends a keepalive frame. Closes the connection instead if the last `checks` keepalives went unanswered.
     private mutating func check(_ context: borrowing Context<Message>) {
         guard case .up(let io, let version) = state else { return }
         guard openChecks < Self.checks else { return fail(.silent, context) }
         openChecks += 1
-        // If there is no room, the peer answers what is already on the way.
+        // If the buffer is full, skip the keepalive. The peer also answers the frames that are already queued.
         _ = configuration.codec.speaking(version).append([], to: &io.outgoing)
         // All links check at the same moments, so that an idle server wakes less often.
         let (now, period) = (context.now.nanoseconds, (configuration.patience / Self.checks).nanoseconds)
@@ -217,7 +217,8 @@ package struct PeerLink: Behavior {
             if version >= .v4 { check(context) }
             owner.linkUp(answer.introduction)
         } catch {
-            // Without a refusal the peer would believe that it is connected. Another program would not understand one.
+            // Send the refusal, or the peer would believe that it is connected. Skip programs that speak another
+            // protocol.
             if error != .badMagic { sendRefusal(error, io) }
             fail(.refused(error), context)
         }
@@ -241,7 +242,8 @@ package struct PeerLink: Behavior {
         try? io.flush()
     }
 
-    /// Ends the connection or the attempt, and tries again after the backoff. Does nothing if it has ended.
+    /// Ends the connection or the attempt, and tries again after the backoff. Does nothing if a retry is already
+    /// scheduled.
     private mutating func fail(_ failure: LinkFailure, _ context: borrowing Context<Message>) {
         let before = state
         switch before {
@@ -255,7 +257,7 @@ package struct PeerLink: Behavior {
             if let nextCheck { context.cancel(nextCheck) }
             nextCheck = nil
         }
-        // After a timeout or silence, enough time has passed already.
+        // A timeout or silence has already delayed the retry, so use the shortest wait.
         let wait =
             switch failure {
             case .timeout, .silent: configuration.backoff.minimum

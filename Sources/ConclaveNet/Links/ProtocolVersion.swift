@@ -13,7 +13,7 @@ package struct ProtocolVersion: RawRepresentable, Hashable, Comparable, Sendable
 
     /// Frames have no checksums. The accepting side sends nothing after its greeting.
     package static let v3 = ProtocolVersion(rawValue: 3)
-    /// Frames have checksums. Both sides send empty ones as keepalive frames, and the accepting side sends no others.
+    /// Frames have checksums. Both sides send empty frames as keepalives. The accepting side sends no other frames.
     package static let v4 = ProtocolVersion(rawValue: 4)
     package static let spoken = v3...v4
 }

@@ -19,8 +19,8 @@
         }
         static var lastOwnToken: UInt64 { Token.ordinary }
 
-        /// The most events that a busy worker takes between two of its batches. Well below the number of batches
-        /// between two such checks, so that the queue of ready actors shrinks.
+        /// The most events that a busy worker takes per poll. The worker runs many more batches than this between two
+        /// polls, so the queue of ready actors shrinks.
         private static let eventsPerLook = 32
 
         let urgent: EpollSocketEvents
@@ -65,7 +65,7 @@
             found.removeAll(keepingCapacity: true)
         }
 
-        /// The set reports each signal once, so the counter is never read.
+        /// The epoll set reports each signal only once, so the eventfd never needs to be read.
         func interrupt() { conclave_eventfd_signal(wakeUp) }
     }
 

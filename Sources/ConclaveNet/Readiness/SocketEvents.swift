@@ -32,10 +32,11 @@ package protocol SocketEvents: AnyObject, Sendable {
 package protocol SocketWatch: AnyObject, Sendable {
     /// What the socket has become ready for since the last call. May be empty.
     ///
-    /// The owner calls this once for each notification, *before* it reads or writes. Later events trigger another.
+    /// The owner calls this once for each notification, *before* it reads or writes. Later events trigger a new
+    /// notification.
     func take() -> Readiness
 
-    /// Sets what the owner waits for from now on, after it has acted on what it took.
+    /// Sets the events to report from now on. The owner calls this after handling the result of `take`.
     ///
     /// - Precondition: before it waits for `readable`, the owner has read until a read would block or was short. Before
     ///   it waits for `writable`, it has written until a write would block. If it stopped earlier, it calls `again`
@@ -50,7 +51,7 @@ package protocol SocketWatch: AnyObject, Sendable {
     func cancel()
 }
 
-/// What a socket has become ready for and its owner has not taken yet.
+/// Readiness events that the socket's owner has not taken yet.
 struct PendingReadiness: ~Copyable {
     private let bits = Atomic<UInt32>(0)
 

@@ -10,7 +10,7 @@ package enum Transfer: Equatable, Sendable {
     case bytes(Int)
     /// Try again when the socket is ready.
     case wouldBlock
-    /// Only when receiving.
+    /// The other side has stopped sending. Only `receive` returns this case.
     case endOfStream
     case failed(SocketError)
 }
@@ -125,8 +125,8 @@ extension Socket {
 
     /// Completes a connection attempt. Call it when the socket becomes writable.
     ///
-    /// A socket that has connected to itself counts as refused. TCP allows that if no server listens on the port, and
-    /// it would stop the server from binding the port.
+    /// A socket that has connected to itself counts as refused. TCP allows a self-connection if no server listens on
+    /// the port. Keeping that connection would stop the server from binding the port.
     package func finishConnecting(to address: SocketAddress) throws(SocketError) {
         var code: Int32 = 0
         var size = socklen_t(MemoryLayout<Int32>.size)
@@ -243,7 +243,7 @@ extension Socket {
         return opened
     }
 
-    /// No SIGPIPE, and no Nagle algorithm, which can delay small writes by 40 ms.
+    /// Disables SIGPIPE, and Nagle's algorithm, which can delay small writes by 40 ms.
     private func configure() throws(SocketError) {
         #if canImport(Darwin)
             try setDescriptorFlags()

@@ -64,7 +64,7 @@ struct ChangeRequest {
         return isCancelled ? .notDone(.cancelled) : last
     }
 
-    /// Resolves a refusal that an earlier successful attempt could explain. Changes are atomic.
+    /// Returns the outcome for a refusal that an earlier, unanswered attempt may have caused by succeeding.
     private func refusedUnlessDone(_ reason: ChangeRefused.Reason) -> Outcome {
         guard mayBeDone else { return .refused(reason) }
         return command.onlyStep == nil ? .unknown : .done

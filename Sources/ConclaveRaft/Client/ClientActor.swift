@@ -12,10 +12,10 @@ enum ClientMessage<Machine: StateMachine>: Sendable {
     case changeEnded(ClientRequests.ID)
 }
 
-/// Completes a request exactly once. If released before `end`, it fails with `OutcomeUnknown`, or with `NotDone` if the
-/// client's actor never took the request.
+/// Completes a request exactly once. If this object is released before `end`, the request fails with `OutcomeUnknown`,
+/// or with `NotDone` if the client's actor never took the request.
 final class ClientCompletion<Value: Sendable>: @unchecked Sendable {
-    // SAFETY: nil once finished; changed by the one actor that holds it at that time, or by its last release.
+    // SAFETY: only the one actor that currently holds the completion, or `deinit`, changes `finish`. Nil once finished.
     private var finish: (@Sendable (Result<Value, any Error>) -> Void)?
     // SAFETY: as `finish`.
     private var isTaken = false
@@ -24,7 +24,7 @@ final class ClientCompletion<Value: Sendable>: @unchecked Sendable {
 
     deinit { finish?(.failure(isTaken ? OutcomeUnknown() : NotDone(.cancelled))) }
 
-    /// From now on the outcome may be unknown.
+    /// Records that the client's actor has taken the request. From now on, the outcome may be unknown.
     func take() { isTaken = true }
 
     func end(_ result: Result<Value, any Error>) { finish.take()?(result) }

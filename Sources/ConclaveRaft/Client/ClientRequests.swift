@@ -98,7 +98,7 @@ struct ClientRequests {
 
     mutating func failed(_ attempt: Attempt, _ error: RaftError) -> [Step] {
         let id = attempt.request
-        // Ignore the failure of an abandoned attempt. A response to one would still count.
+        // Ignore the failure of an abandoned attempt. A successful response to such an attempt would still count.
         guard var request = requests[id], request.attempts == attempt.number else { return [] }
         request.isUnderWay = false
         switch error {

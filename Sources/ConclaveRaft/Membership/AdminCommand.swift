@@ -2,8 +2,8 @@ package import RaftCore
 
 /// An operator request. The leader handles it; other servers forward it once.
 package enum AdminCommand: Hashable, Sendable {
-    /// An atomic change of at most `stepBound` steps: `add`, `promote`, `demote` or `remove`. If its record asks for
-    /// it, an added server is promoted once it has caught up.
+    /// An atomic change of at most `stepBound` steps: `add`, `promote`, `demote` or `remove`. An added server with
+    /// `isToBePromoted` set is promoted once it has caught up.
     case change([ConfigurationStep])
     /// Transfers leadership to this voter. Nil lets the leader choose.
     case transferLeadership(to: NodeID?)
@@ -79,7 +79,7 @@ extension AdminRefusal: CustomStringConvertible {
 
 package typealias AdminResult = Result<Void, AdminError>
 
-/// Awaits an operator request's result. Early release fails with an unknown outcome.
+/// Awaits an operator request's result. Reports an unknown outcome if released unfinished.
 package final class AdminCompletion: @unchecked Sendable {
     // SAFETY: `finish` changes only when the completion is finished or destroyed, by the one actor that holds it at
     // that time; messages pass it on. Nil once finished.

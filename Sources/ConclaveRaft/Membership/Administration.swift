@@ -1,7 +1,7 @@
 import RaftCore
 
-/// One server's pending operator requests, as a pure value. The leader holds a change while it is temporarily blocked,
-/// and replies once it commits. Other servers relay requests to the leader.
+/// One server's pending operator requests, as a pure value. The leader queues changes that are temporarily blocked, and
+/// replies when a change commits. Other servers relay requests to the leader.
 struct Administration<Client> {
     enum Requester {
         case client(Client)
@@ -39,7 +39,7 @@ struct Administration<Client> {
     private var transfer: (target: NodeID, requester: Requester, deadline: UInt64)?
     private var forwarded: [UInt64: (client: Client, leader: NodeID, deadline: UInt64)] = [:]
     private var lastRequest: UInt64
-    /// The last change that this leader initiated itself. Requests wait until it commits.
+    /// The index of the last change that this leader initiated itself. Requests wait until that change commits.
     private var ownChange = LogIndex.zero
 
     /// `process` is random and seeds the request numbers, so a reply from before a restart matches no request.
@@ -86,7 +86,7 @@ struct Administration<Client> {
         var actions: [Action] = []
         settle(core, &actions)
         guard core.role == .leader else {
-            // None of these requests is in the log.
+            // Waiting requests are not in the log yet, so refusing them is safe.
             for request in waiting { actions.append(.answer(request.requester, .failure(.refused(.notLeader)))) }
             waiting = []
             return actions
@@ -115,7 +115,7 @@ struct Administration<Client> {
         case .transferLeadership(let target): return beginTransfer(to: target, request, &core)
         case .change(let wanted): steps = wanted
         }
-        // Skip validation against a joint or uncommitted configuration: it may change, and the core refuses anyway.
+        // Validate only against a settled configuration. Until there is one, the core refuses all changes anyway.
         let isSettled = !core.configuration.isJoint && core.configurationIndex <= core.commitIndex
         if isSettled, let refusal = refusal(of: steps, core.configuration) { return .refused(refusal) }
         switch core.change(steps) {
@@ -186,11 +186,11 @@ struct Administration<Client> {
         guard !committing.isEmpty else { return }
         committing.removeAll { change in
             if core.commitIndex >= change.index {
-                // Any leader completes a joint configuration, but only the current one knows when it is done.
+                // A later leader would complete a joint change, but this server tracks the change only while it leads.
                 let isUnsettled = core.configuration.isJoint || core.configurationIndex > core.commitIndex
                 let isHalfDone = change.isJoint && isUnsettled
                 if isHalfDone, core.role == .leader, core.term == change.term { return false }
-                // Another leader's entry may be at this index. If it was compacted, its term is unknown.
+                // Another leader's entry may be at this index. If the entry was compacted, its term is unknown.
                 let isDone = !isHalfDone && core.term(at: change.index) == change.term
                 actions.append(.answer(change.requester, isDone ? .success(()) : .failure(.request(.timeout))))
                 return true
@@ -203,7 +203,7 @@ struct Administration<Client> {
         }
     }
 
-    // MARK: What happens
+    // MARK: Events
 
     mutating func transferAborted() -> [Action] {
         guard let ended = transfer.take() else { return [] }
@@ -215,7 +215,8 @@ struct Administration<Client> {
         return [.answer(ended.requester, ended.target == leader ? .success(()) : .failure(.refused(.anotherLeads)))]
     }
 
-    /// Gives forwarded requests an unknown outcome. A leader that merely steps down still replies.
+    /// Fails the requests forwarded to `server` with an unknown outcome. A change of leader does not require this,
+    /// because the old leader still replies.
     mutating func linkDown(_ server: NodeID) -> [Action] {
         let lost = forwarded.filter { $0.value.leader == server }.sorted { $0.key < $1.key }
         return lost.map { request, waiting in
@@ -249,7 +250,8 @@ struct Administration<Client> {
 
     // MARK: Housekeeping
 
-    /// Logs the records that connected members reported (`known`), and promotes caught-up learners marked for it.
+    /// Proposes the records that connected members reported (`known`). If the log already has them, promotes a
+    /// caught-up learner that has `isToBePromoted` set.
     mutating func proposeOwnChange(_ known: [NodeID: MemberRecord], _ core: inout RaftCore) {
         guard core.role == .leader, waiting.isEmpty else { return }
         let configuration = core.configuration

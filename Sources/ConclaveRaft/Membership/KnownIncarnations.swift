@@ -1,8 +1,8 @@
 import RaftCore
 import Synchronization
 
-/// The incarnations of the members' data directories, for checking handshakes (rule P28): those in the current
-/// configuration, and those that this server met before they were in it.
+/// The incarnations of the members' data directories, for checking handshakes (rule P28). Each comes from the current
+/// configuration or, until the configuration records it, from an earlier handshake.
 ///
 /// A server whose data directory was wiped rejoins with a new incarnation. It must not vote or acknowledge, because the
 /// others rely on what it had promised.
@@ -10,7 +10,7 @@ import Synchronization
 /// Limitation: a founder that was wiped before this server met it, or before the log recorded it, cannot be detected.
 /// The leader records the incarnations it has met with its next heartbeat.
 ///
-/// This protects the cluster from one wiped server, but not from a wiped majority, which knows no incarnations.
+/// The check protects the cluster from one wiped server, but not from a wiped majority, which knows no incarnations.
 /// Therefore servers without data found a cluster only when all founders are connected and have no data either, or when
 /// the owner says that the cluster is new (`RaftCore.awaitsFounding`).
 final class KnownIncarnations: Sendable {
@@ -38,7 +38,7 @@ final class KnownIncarnations: Sendable {
 
     func follow(_ configuration: Configuration) { known.withLock { $0.follow(configuration) } }
 
-    /// Returns false if `peer` is known with another data directory. If none is known, remembers this one.
+    /// Returns false if `peer` is known with another data directory. Remembers a member's first incarnation.
     /// - Parameter isFounded: false while this server waits for its cluster to be founded. Until then, a founder may
     ///   restart with an empty directory. Otherwise the others would refuse it and wait for it forever.
     func admit(_ peer: NodeID, _ incarnation: UInt64, isFounded: Bool = true) -> Bool {

@@ -5,14 +5,14 @@ enum MembershipMessage: Sendable {
     /// From now on, frames reach this incarnation of a peer.
     case linkUp(NodeID, incarnation: UInt64)
     case introduced(MemberRecord)
-    /// A peer's log is empty. It may ask whether ours is, too.
+    /// A peer reports an empty log. With `isQuestion`, the peer also asks whether this server's log is empty.
     case saidEmpty(NodeID, isQuestion: Bool)
     /// A member reports that this server is not in the committed configuration at this entry.
     case reportedRemoved(of: LogIndex, by: NodeID)
     case asked(AdminCommand, AdminCompletion)
     /// An operator's request that a follower forwards.
     case passedOn(AdminCommand, request: UInt64, from: NodeID)
-    /// The leader's answer to a forwarded request. Nil means that it was successful.
+    /// The leader's answer to a forwarded request. Nil means success.
     case answered(request: UInt64, by: NodeID, AdminError?)
 }
 
@@ -22,7 +22,7 @@ public enum MemberStanding: String, Hashable, Sendable {
     case voter
     /// The server gets all data but has no vote.
     case learner
-    /// The server has not been added to a cluster, or has not learned of it yet.
+    /// The server has not been added to a cluster, or does not know yet that it was added.
     case waiting
     /// The server was removed from the cluster.
     case removed
@@ -47,13 +47,14 @@ struct Membership {
 
     /// This server's record, or nil to skip introductions. Has no address if the transport routes by id.
     private let own: MemberRecord?
-    /// The operator's addresses at startup. May be newer than the log's (all members moved) or older (some did).
+    /// The addresses that the operator gave at startup. They may be newer than those in the log (if the whole cluster
+    /// has moved) or older (if single members have).
     private let operatorRecords: [MemberRecord]
     /// The addresses in the log at startup. Nil until the first link update.
     private var addressesAtStart: [NodeID: String]?
     /// Members that this server contacts at the operator's address instead of the log's.
     private var atOperatorAddress: Set<NodeID> = []
-    /// How long to try one address of an unreachable member before the other, in ticks.
+    /// Ticks to spend on one address of an unreachable member before switching to its other address.
     private let patience: UInt64
     /// When to try the other addresses, in ticks.
     private var nextSwitchAt: UInt64
@@ -101,8 +102,8 @@ struct Membership {
             if core.awaitsFounding { outbox.send(.hasNoLog(isQuestion: true), to: peer) }
         case .introduced(let record): introduce(record, core)
         case .saidEmpty(let peer, let isQuestion):
-            // Only a founder confirms, and only to another founder. A server that waits to be added has an empty log,
-            // too, but it may have the id of a founder that was replaced.
+            // Only founders exchange these confirmations. A joining server also has an empty log, and may reuse the id
+            // of a replaced founder.
             guard core.configuration.voters.contains(peer) else { return }
             if isQuestion, core.hasNoLog { outbox.send(.hasNoLog(isQuestion: false), to: peer) }
             emptyPeers.insert(peer)
@@ -135,7 +136,7 @@ struct Membership {
         follow(core)
     }
 
-    /// Handles a lost link. A non-member's record is removed, unless it only moved to another address.
+    /// Handles a lost link. Removes a non-member's record, unless the peer only moved to another address.
     mutating func linkDown(_ peer: NodeID, hasMoved: Bool, _ core: RaftCore) {
         perform(administration.linkDown(peer))
         incarnationsUp[peer] = nil
@@ -150,7 +151,8 @@ struct Membership {
         follow(core)
     }
 
-    /// Tells a non-member that asks for votes that it was removed (rule P26). It may have been offline at that time.
+    /// Answers a non-member's vote request with a removal notice (rule P26). The sender may have been offline when it
+    /// was removed.
     func answerStranger(_ message: RaftMessage, _ core: RaftCore) {
         switch message.kind {
         case .preVoteRequest, .voteRequest: break

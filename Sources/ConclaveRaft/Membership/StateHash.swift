@@ -6,7 +6,7 @@ package struct StateHash: Hashable, Sendable {
     package let hash: UInt64?
 }
 
-/// Waits for a hash. If released early it gets nil.
+/// Awaits a state hash. Reports nil if released unfinished.
 package final class StateHashCompletion: @unchecked Sendable {
     // SAFETY: `finish` changes only when the completion is finished or destroyed, by the one actor that holds it at
     // that time; messages pass it on. Nil once finished.

@@ -26,7 +26,7 @@ final class NodePublisher: Sendable {
         if event == .diskStalled {
             log(.warning, "a write has taken longer than an election timeout. Check for a failing or overloaded disk")
         }
-        // Only once, because the core repeats it. Relaxed: the flag orders nothing.
+        // The core repeats this event, so log it only once. Relaxed: no other data depends on the flag.
         if event == .foundersAwaited, !hasAwaitedFounders.exchange(true, ordering: .relaxed) {
             log(.info, "the node has no data and waits for all founders. If the cluster is new, start the others")
         }

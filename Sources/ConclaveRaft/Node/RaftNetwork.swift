@@ -20,7 +20,7 @@ public final class RaftNetwork: Sendable {
         var stations: [NodeID: Station] = [:]
         /// Links that were accepted by both nodes.
         var up: Set<Link> = []
-        /// Refused links, from the refused node to the refuser. Reported once until either restarts.
+        /// Refused links, from the refused node to the refusing one. Each is reported once, until either node restarts.
         var refused: Set<Link> = []
         var cut: Set<Link> = []
         var filter: @Sendable (WireMessage, _ from: NodeID, _ to: NodeID) -> Bool = { _, _, _ in true }
@@ -78,7 +78,7 @@ public final class RaftNetwork: Sendable {
         }
     }
 
-    /// The other nodes are notified immediately, as when a kernel closes connections.
+    /// Removes a node and notifies its peers immediately, as when a kernel closes connections.
     fileprivate func disconnect(_ id: NodeID) {
         let others = state.withLock { state in
             state.stations[id] = nil

@@ -34,22 +34,22 @@ public struct RaftNodeOptions: Sendable {
     ///
     /// With a lease, the leader answers queries alone. With nil, the default, a majority confirms each answer.
     ///
-    /// Leases are safe only if no clock runs slower than another by more than this, and if no clock stops while others
-    /// run, as when a machine is suspended. Otherwise an old leader may return stale answers. Failover takes longer,
-    /// because the old lease must expire first.
+    /// Leases are safe only if no clock runs slower than another by more than this percentage, and if no clock stops
+    /// while others run, as when a machine is suspended. Otherwise an old leader may return stale answers. Failover
+    /// takes longer, because the old lease must expire first.
     ///
     /// Use the same value and timing settings on all nodes. Over TCP, nodes with different values refuse each other
-    /// (`RaftNodeEvent.timingDiffers`). Stop all nodes before you change either: a restarted node would follow its new
-    /// options while others still rely on the old ones.
+    /// (`RaftNodeEvent.timingDiffers`). Stop all nodes before you change these settings: a restarted node would follow
+    /// its new options while others still rely on the old ones.
     public var leaseReadDriftPercent: Int?
     /// A snapshot is taken when the log has grown by this many bytes, or by `snapshotAfterEntries`.
     public var snapshotAfterBytes = 128 << 20
     /// A snapshot is taken when the log has grown by this many entries, or by `snapshotAfterBytes`.
     public var snapshotAfterEntries = 500_000
-    /// The most entries before a snapshot that stay in the log; 0 or more. A follower that needs older entries receives
-    /// the whole snapshot.
+    /// The maximum number of entries that the log keeps before a snapshot; 0 or more. A follower that needs older
+    /// entries receives the whole snapshot.
     public var logTailEntries = LogTail().entries
-    /// The most bytes of the entries in `logTailEntries`; 0 or more.
+    /// The maximum total size in bytes of the entries that `logTailEntries` keeps; 0 or more.
     public var logTailBytes = LogTail().bytes
     /// The node's memory limit in bytes, at least 64 MiB; nil (the default) for no limit.
     ///
@@ -123,7 +123,8 @@ public enum RaftNodeEvent: Hashable, Sendable {
     case timingDiffers(from: NodeID)
     /// One node's `electionTimeout` is shorter than two of the other's heartbeats.
     ///
-    /// That node often mistakes a healthy leader for a failed one. Use the same timing settings on both.
+    /// The node with the short timeout often mistakes a healthy leader for a failed one. Use the same timing settings
+    /// on both.
     case timingConflicts(with: NodeID)
 }
 
@@ -174,7 +175,7 @@ public struct RaftNode<Machine: StateMachine>: Sendable {
     let server: RaftServer<Machine>
     /// Problems found in the log at startup, such as a torn last batch or damaged entries; empty if it is intact.
     public let recoveryNotes: [String]
-    /// The node's events. Its sequences end when the node stops. `ActorSystem.onLog` also has those of the start.
+    /// The node's events. Subscriptions end when the node stops. To see startup events too, use `ActorSystem.onLog`.
     public let events: Topic<RaftNodeEvent>
     private let end: Task<ExitReason, Never>
 
@@ -246,7 +247,7 @@ public struct RaftNode<Machine: StateMachine>: Sendable {
         end = Task {
             let reason = await server.terminated()
             publisher.events.finish()
-            // The node stopped before this task could watch it, because of a failure or a shutdown.
+            // The node may have stopped before this task could watch it, because of a failure or a shutdown.
             if let failure = failure.reason { return failure }
             if case .noProcess = reason { return .shutdown }
             return reason

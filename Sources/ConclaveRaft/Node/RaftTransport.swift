@@ -26,7 +26,8 @@ public struct RaftTransport: Sendable {
 }
 
 /// A port on 127.0.0.1 where a node listens for other nodes. It is opened immediately, so that its number can be passed
-/// to the other nodes before any node starts. It is free again when the node has stopped and this value is released.
+/// to the other nodes before any node starts. The port is free again when the node has stopped and this value is
+/// released.
 public struct RaftPort: Sendable {
     let socket: Socket
 

@@ -33,7 +33,8 @@ package struct LeaseTiming: Hashable, Sendable {
         return Duration.nanoseconds(Int64(min(max(electionNanoseconds, 10_000_000), 1_800_000_000_000))) * 2
     }
 
-    /// Whether one server could time out between the other's heartbeats and depose it. False if either is unspecified.
+    /// Whether either server could time out between the other's heartbeats and start a needless election. False if
+    /// either timing is unspecified.
     package func conflicts(with other: LeaseTiming) -> Bool {
         guard electionNanoseconds > 0, other.electionNanoseconds > 0 else { return false }
         return electionNanoseconds / 2 < other.heartbeatNanoseconds

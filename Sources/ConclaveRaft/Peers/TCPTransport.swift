@@ -13,14 +13,15 @@ package final class TCPTransport: Transport {
         package var versions = ProtocolVersion.spoken
         /// The other servers, until `setPeers` is called.
         package var peers: [NodeID: SocketAddress]
-        /// Whether servers outside `peers` may connect, since they may know newer members. The sink can still refuse.
+        /// Whether servers outside `peers` may connect. They may be members that this server does not know yet. The
+        /// sink can still refuse them.
         package var acceptsStrangers = false
         package var codec = FrameCodec()
         package var limits = ConnectionLimits()
         package var backoff = Backoff.links
         package var handshakeTimeout = Duration.seconds(3)
         /// How long a peer may be silent before its connections are closed. Use the longest election timeout, after
-        /// which a silent leader is replaced. A packet and its answer must take less than half of it.
+        /// which a silent leader is replaced. A round trip must take less than half of this time.
         package var patience = Duration.seconds(3)
         /// Maximum inbound connections. Allows several per peer, because a dead one may linger.
         package var maximumConnections = 256
@@ -39,10 +40,10 @@ package final class TCPTransport: Transport {
 
     private struct State {
         var peers: [NodeID: SocketAddress]
-        /// Links are added before they connect and keep their reference across restarts. Cleared on stop: a reference
-        /// retains the closure that created its parent, and with it this transport and its port.
+        /// The link to each peer. A link is added before it connects, and its reference stays valid across restarts.
+        /// Cleared on stop, because each reference retains this transport and its port through its parent's closure.
         var links: [NodeID: ActorRef<PeerLink.Message>] = [:]
-        /// Links created per peer. A re-added peer's old link may still be alive.
+        /// The number of links created per peer. Keeps actor names unique while a re-added peer's old link is alive.
         var linkCounts: [NodeID: Int] = [:]
         /// The supervisor. Nil while it does not run.
         var group: ActorRef<PeerGroup.Message>?

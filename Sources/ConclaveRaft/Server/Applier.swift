@@ -5,9 +5,9 @@ import RaftLog
 enum ApplierMessage: Sendable {
     /// `completions` holds each entry's waiting local client. `reportsTo` is notified once all are applied.
     case apply([Entry], completions: [Completion?], reportsTo: ActorRef<ConsensusMessage>?)
-    /// Answer when `index` is applied. Fail at `deadline`, in ticks.
+    /// Answer the queries once the entry at the given index is applied. Fail them at `deadline`, in ticks.
     case read([Completion], at: LogIndex, deadline: UInt64)
-    /// In ticks of the server's clock.
+    /// Fail the queries whose deadline has passed. `now` is in ticks of the server's clock.
     case expireReads(now: UInt64)
     case takeSnapshot(writer: ActorRef<LogWriterMessage>)
     case hashState(StateHashCompletion)
@@ -58,9 +58,9 @@ struct Applier<Machine: StateMachine>: Behavior {
     private let snapshots: ActorRef<SnapshotMessage>
     private let status: StatusBoard
     private var waiting: [WaitingReads] = []
-    /// The number of announced snapshots from leaders.
+    /// The number of `awaitRestore` messages whose `restore` has not arrived yet.
     private var restoresDue = 0
-    /// Messages since the first announcement, in order.
+    /// Messages that wait for the last `restore`, in arrival order.
     private var postponed: [ApplierMessage] = []
 
     /// - Parameter fresh: a machine that has applied nothing, for restoring later snapshots.
@@ -156,7 +156,7 @@ struct Applier<Machine: StateMachine>: Behavior {
         restoresDue -= 1
         // If another snapshot follows, this state would not be used.
         guard restoresDue == 0 else { return }
-        // Release the old state first, because both may not fit in memory. Releasing is slow too.
+        // Release the old state first, because two states may not fit in memory. Both steps are slow.
         try context.blocking {
             state = AppliedState(machine: fresh, configuration: state.configuration)
             state = try AppliedState(fresh, snapshot: info, from: files)
@@ -196,8 +196,8 @@ struct Applier<Machine: StateMachine>: Behavior {
     }
 
     private func succeed(_ completion: Completion, _ response: Machine.Response) {
-        // Publish a decrease now, because the client may add data right after a deletion. An increase waits for the end
-        // of the batch, since its entries count as unapplied until then.
+        // If the state shrank, publish its size now, because the client may add data right after a deletion. Growth is
+        // published at the end of the batch, because the batch's entries count as unapplied until then.
         status.shrinkState(toBytes: state.memoryBytes)
         unsafeDowncast(completion, to: CommandCompletion<Machine>.self).succeed(response)
     }

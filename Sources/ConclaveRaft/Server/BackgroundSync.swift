@@ -11,7 +11,7 @@ final class BackgroundSync {
     private let events: any SocketEvents
     private var watch: (any SocketWatch)?
 
-    /// Returns nil, and leaves the log as it is, if the disk or the kernel does not support this.
+    /// Returns nil, and leaves the log as it is, if the disk or the kernel does not support background syncs.
     init?(of log: WriteAheadLog, in system: ActorSystem) {
         #if os(Linux)
             // Only epoll reports each signal exactly once.

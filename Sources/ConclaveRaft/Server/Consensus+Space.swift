@@ -12,15 +12,15 @@ extension Consensus {
         case none(RaftError.Refusal)
     }
 
-    /// Checked before appending, because every server must apply a command once it is in the log.
+    /// Whether a command of this size fits. Checked before appending, because servers cannot refuse a logged command.
     private mutating func room(for sizeBytes: Int) -> Room {
         if disk.space != .ample { return .none(.diskFull) }
         // The state of a follower may be old, so only the leader compares it with the limit.
         guard core.role == .leader, let limit = options.memoryLimit?.stateBytes else { return .enough }
-        // A committed deletion may make room. A follower may have applied it, and told its client, before this leader.
-        // A new leader does not know at first which entries are committed.
+        // A committed deletion that this leader has not applied yet may make room, and a follower may already have
+        // confirmed it to the client. Also, a new leader does not know at first which entries are committed.
         let hasAppliedAll = core.hasCommittedInTerm && status.appliedIndex >= core.commitIndex
-        // Read between two reads of the applied index, see `StatusBoard.setApplied`.
+        // The size must be read between the two reads of the applied index. See `StatusBoard.setApplied`.
         let stateBytes = status.stateBytes
         if stateBytes + sizeBytes > limit { return hasAppliedAll ? .none(.outOfMemory) : .uncertain }
         guard stateBytes + core.bytesUnderWay + sizeBytes > limit else { return .enough }
@@ -64,8 +64,8 @@ extension Consensus {
         return .wait
     }
 
-    /// The snapshot policy is not enough: it counts from the end of the last snapshot, but the log in memory also has
-    /// the entries that were appended while that snapshot was written.
+    /// Requests a snapshot to shrink the log in memory. The snapshot policy is not enough, because it does not count
+    /// the entries that were appended while the last snapshot was being written.
     private mutating func askForSnapshot() {
         guard !hasAskedForSnapshot else { return }
         hasAskedForSnapshot = true
@@ -82,7 +82,8 @@ extension Consensus {
         return adds(header.purpose, payload[start...])
     }
 
-    /// Session requests are always accepted: sessions are bounded, expire, and may be needed to delete data.
+    /// Whether a request adds data. Session requests never count: sessions are bounded, expire, and may be needed to
+    /// delete data.
     private func adds(_ purpose: ProposalPurpose, _ command: ArraySlice<UInt8>) -> Bool {
         switch purpose {
         case .command, .sessionCommand: !codec.freesSpace(Array(command))

@@ -161,7 +161,7 @@ struct Consensus: Behavior {
     // MARK: Time
 
     /// Whether leaders may answer reads under a lease. If so, the clock is read for each message and not once per
-    /// batch: a follower's promise must start when it received the message or later, even if the process was paused
+    /// batch: a follower's promise must start no earlier than the message's arrival, even if the process was paused
     /// within the batch (rule P24).
     private var grantsLeases: Bool { options.timing.leaseDriftPercent != nil }
 
@@ -202,7 +202,7 @@ struct Consensus: Behavior {
         sentSnapshots.formIntersection(underWay)
     }
 
-    /// The new snapshot is taken from the applied state, which has everything that the file had.
+    /// Requests a replacement for a damaged snapshot. The applied state still has everything that the file had.
     private mutating func replaceSnapshot(_ position: LogPosition, _ damage: String) {
         guard now >= replacementDueAt else { return }
         replacementDueAt = now + Self.replacementInterval.nanoseconds / options.tick.nanoseconds
@@ -210,7 +210,7 @@ struct Consensus: Behavior {
         announce(.snapshotDamaged(index: position.index, reason: damage))
     }
 
-    /// Sets the timer unless it fires early enough. An idle server wakes only for heartbeats and elections.
+    /// Sets the timer unless it is already due soon enough. An idle server wakes only for heartbeats and elections.
     private mutating func setTimer(_ context: borrowing Context<ConsensusMessage>) {
         let requests = proposals.count + reads.count + remoteRequests.count
         let clientsWait = requests > 0 || applierDeadline > 0 || !membership.isIdle
@@ -294,12 +294,12 @@ struct Consensus: Behavior {
     private func refuse(_ proposal: ForwardedProposal, _ reason: RefusedProposal.Reason, from peer: NodeID) {
         guard let id = ProposalHeader.id(of: proposal.payload) else { return }
         outbox.send(.proposalRefused(RefusedProposal(id: id, term: proposal.term, reason: reason)), to: peer)
-        // Older servers never get the refusal above, so send a fallback. Newer ones ignore it.
+        // Older servers never get the refusal above, so send a fallback. Newer servers ignore the fallback.
         guard reason.since > .v3 else { return }
         outbox.send(.proposalRefused(RefusedProposal(id: id, term: proposal.term, reason: .overloaded)), to: peer)
     }
 
-    /// The command was not applied by this attempt. It waits if another leader may accept it.
+    /// Handles the refusal of a forwarded command. Fails the command, unless a later leader may accept it.
     private mutating func wasRefused(_ refused: RefusedProposal) {
         guard refused.id.process == process, proposals.isProposed(refused.id.sequence, in: refused.term) else { return }
         switch refused.reason {
@@ -312,8 +312,8 @@ struct Consensus: Behavior {
         }
     }
 
-    /// The timestamp for new entries: log time at the election plus monotonic time since, like LogCabin's cluster time.
-    /// Never wall-clock time (rule P40).
+    /// The timestamp for new entries: the log time at this leader's election, plus the monotonic time elapsed since
+    /// then. This is like LogCabin's cluster time, and never uses the wall clock (rule P40).
     private var logTime: UInt64 { leadership.logTime + (now - leadership.since) * options.tick.nanoseconds }
 
     private var hasTooMuchUncommitted: Bool {
@@ -384,7 +384,8 @@ struct Consensus: Behavior {
         writer.send(.write(write))
     }
 
-    /// A leader's snapshot replaces the log and state without revealing which pending commands it includes.
+    /// Prepares for a leader's snapshot. Submitted commands fail with an unknown outcome, because the snapshot does not
+    /// reveal which of them it includes.
     private mutating func beginInstall() {
         applier.send(.awaitRestore)
         for completion in proposals.takeSubmitted() { completion.fail(.unknown(.snapshotReceived)) }

@@ -15,14 +15,14 @@ enum ConsensusMessage: Sendable {
     case hardStatePersisted(Term)
     case applied
     case snapshotTaken(SnapshotMetadata)
-    /// A chunk of a leader's snapshot is stored. After the last chunk, this has the complete snapshot.
+    /// A chunk of a leader's snapshot is stored. After the last chunk, the message carries the complete snapshot.
     case chunkStored(ReceivedChunk, SealedSnapshot?)
     case chunkRefused(ReceivedChunk, lacksSpace: Bool)
     /// `damage` says why the current snapshot is unreadable. Nil if a newer one has replaced it.
     case snapshotUnreadable(SnapshotChunkRequest, damage: String?)
     /// A client request that another server forwards to this leader.
     case request(UInt64, RemoteRequest, from: NodeID)
-    /// The leader's answer to such a request.
+    /// The leader's answer to a client request that this server forwarded.
     case answer(UInt64, RemoteAnswer)
     /// The connection to a peer was lost, or closed by this server because the peer has moved to another address.
     case linkDown(NodeID, hasMoved: Bool)
@@ -38,13 +38,13 @@ package struct ConsensusOptions: Sendable {
     package var requestTimeout = Duration.seconds(5)
     /// Maximum pending commands from local clients. Further commands are refused.
     package var pendingProposals = 65_536
-    /// Their maximum total size. One command always fits.
+    /// Maximum total size of pending commands, in bytes. A single command may exceed this limit.
     package var pendingBytes = 256 << 20
     /// Maximum local queries awaiting a read index. Further queries are refused.
     package var pendingReads = 65_536
     /// Maximum unanswered requests forwarded to the leader. Further requests are not forwarded.
     package var remoteRequests = 65_536
-    /// A leader refuses entries beyond this limit, which it reaches when a quorum responds but cannot write.
+    /// Maximum uncommitted entries before a leader refuses commands. Reached when a quorum responds but cannot write.
     package var uncommittedEntries = 262_144
     /// Nil means no limit.
     package var memoryLimit: MemoryLimit?
@@ -57,7 +57,7 @@ package struct ConsensusOptions: Sendable {
     /// Allowed heartbeat intervals.
     package static let heartbeatRange: ClosedRange<Duration> = .milliseconds(5) ... .seconds(10)
 
-    /// Allowed minimum election timeouts. Any shorter, and one late heartbeat could depose a leader.
+    /// Allowed minimum election timeouts. With a shorter timeout, one late heartbeat could depose a leader.
     package static func electionTimeoutRange(heartbeat: Duration) -> ClosedRange<Duration> {
         heartbeat * 2...heartbeat * 100
     }

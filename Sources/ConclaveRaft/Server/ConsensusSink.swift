@@ -55,7 +55,7 @@ struct ConsensusSink: TransportSink {
         case .adminRequest(let request, let command):
             consensus.send(.membership(.passedOn(command, request: request, from: peer)))
         case .request(let id, let request):
-            // Session registrations have another type of answer and cannot be forwarded in this way.
+            // Only commands may be forwarded in this way, because session requests have a different answer type.
             if case .command(let payload) = request, try !checkCommand(in: payload).hasCommand {
                 throw WireError.badCommand
             }
@@ -66,7 +66,7 @@ struct ConsensusSink: TransportSink {
         }
     }
 
-    /// Rejects a command that cannot be read. In the log, it would stop every server that applies it, at each start.
+    /// Rejects an unreadable command. Once in the log, such a command would stop every server, even after a restart.
     private func checkCommand(in payload: [UInt8]) throws -> ProposalPurpose {
         let (header, commandStart) = try ProposalHeader.decode(payload)
         guard !header.purpose.hasCommand || canApply(payload[commandStart...]) else { throw WireError.badCommand }

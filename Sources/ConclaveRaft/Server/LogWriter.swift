@@ -33,19 +33,19 @@ enum LogWriterMessage: Sendable {
 
 /// Owns the write-ahead log.
 ///
-/// With a `BackgroundSync` it runs on the workers, and declares each step that blocks. Without one, it has a thread of
-/// its own. Either way, it handles no other message during a sync.
+/// With a `BackgroundSync` this actor runs on the workers, and declares each step that blocks. Without one, it has a
+/// thread of its own. Either way, it handles no other message during a sync.
 ///
 /// Group commit without timers: all writes that arrive during a sync form the next batch. If a sync fails, this actor
 /// fails and the server stops. The content of the disk is then unknown, so nothing may be acknowledged (rule P32).
 ///
 /// A full disk is not a failure: writes that do not fit wait, unacknowledged, until there is space. A segment is always
 /// allocated in advance, so that a full disk is noticed while there is still room for deletions. If a snapshot runs out
-/// of space, that segment is released: snapshots free more than they use, and a follower may need one to catch up.
+/// of space, the spare segment is released. Snapshots free more than they use, and a follower may need one to catch up.
 struct LogWriter: Behavior {
     typealias Message = LogWriterMessage
 
-    /// Limits the size of the log.
+    /// The settings and actors that compact the log.
     struct Snapshots {
         var policy: SnapshotPolicy
         var tail: LogTail
@@ -77,9 +77,10 @@ struct LogWriter: Behavior {
     /// Consensus waits for a snapshot. True until one is adopted.
     private var isSnapshotNeeded = false
     private var snapshotWaiters: [AdminCompletion] = []
-    /// The applied index at the last snapshot taken to free space. Another at the same index would free nothing.
+    /// The applied index at the last snapshot taken to free space. A second snapshot at that index would free nothing.
     private var sparingUpTo = LogIndex.zero
-    /// When a snapshot that is short of space last failed or grew, in actor-clock nanoseconds. Nil once adopted.
+    /// When a snapshot that is short of space last failed or grew, in nanoseconds of the actor's clock. Nil once a
+    /// snapshot is adopted.
     private var snapshotLackedSpaceAt: UInt64?
     private var unfinishedSnapshotBytes = 0
 
@@ -255,7 +256,7 @@ struct LogWriter: Behavior {
         return log.needsSnapshot(snapshots.policy, appliedUpTo: applied)
     }
 
-    /// Does not wait for the next batch, because commands may be waiting for the snapshot.
+    /// Schedules a retry on a timer. There may be no next batch, because commands may be waiting for the snapshot.
     private mutating func trySnapshotLater(lacksSpace: Bool, _ context: borrowing Context<LogWriterMessage>) {
         if lacksSpace { return leaveSpaceToSnapshot(context) }
         _ = context.after(Self.snapshotPatience, send: .lookForSpace)
@@ -268,8 +269,8 @@ struct LogWriter: Behavior {
     }
 
     private mutating func adopt(_ sealed: SealedSnapshot, _ metadata: SnapshotMetadata) throws {
-        // A leader's snapshot may have replaced ours or be about to. At an equal position ours replaces the current
-        // one, whose file may be damaged.
+        // Discard this snapshot if a leader's snapshot has superseded it or is about to. Adopt it if it has the same
+        // position as the current snapshot, whose file may be damaged.
         guard sealed.info.position.index >= log.snapshot?.position.index ?? .zero,
             sealed.info.position.index > .zero, postponed.isEmpty
         else {

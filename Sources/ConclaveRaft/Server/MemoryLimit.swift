@@ -3,9 +3,9 @@ import RaftLog
 
 /// The memory limit of one server, and how it is divided.
 ///
-/// Half of it is for the state. The other half is for data that grows and shrinks: the log in memory, old values while
-/// a snapshot is written, commands and messages in progress, and the overhead of `malloc`. A restart needs no more than
-/// that: it reads the snapshot, then the later log.
+/// Half of the limit is for the state. The other half is for data that grows and shrinks: the log in memory, old values
+/// while a snapshot is written, commands and messages in progress, and the overhead of `malloc`. A restart also stays
+/// within the limit, because it reads the snapshot and then the entries after it.
 package struct MemoryLimit: Hashable, Sendable {
     /// The smallest limit with which a server can run.
     package static let minimumBytes = 64 << 20

@@ -4,7 +4,8 @@ package import RaftLog
 
 package struct RaftServerConfiguration: Sendable {
     package var id: NodeID
-    /// The same on all founders; `unknown` on a joining server. A configuration in the log takes precedence.
+    /// The initial configuration: the same on all founders, `unknown` on a joining server. A configuration in the log
+    /// takes precedence.
     package var founders: Configuration
     /// Skips waiting for all founders to confirm that they have no data either (rule P28).
     package var isNewCluster = false
@@ -31,7 +32,7 @@ package struct RaftServerConfiguration: Sendable {
         self.init(id: id, founders: Configuration(voters: voters), seed: seed, process: process)
     }
 
-    /// Throws for a sole founder without data, unless `isNewCluster` is set. It would wait forever (rule P28).
+    /// Throws if a sole founder has no data and `isNewCluster` is not set. Such a server would wait forever (rule P28).
     package func checkFounding(_ recovered: Recovered) throws(UnconfirmedFounder) {
         if !isNewCluster, founders.voters == [id], recovered.isUnused { throw UnconfirmedFounder(id: id) }
     }
@@ -39,7 +40,8 @@ package struct RaftServerConfiguration: Sendable {
 
 /// The only founder of a cluster has no data, and no other server can confirm that the cluster is new.
 ///
-/// Servers that were added later may have the data. If this one founded an empty cluster, its clients would use that.
+/// Servers that were added later may have the data. If the founder started an empty cluster, its clients would use the
+/// empty cluster instead.
 package struct UnconfirmedFounder: Error, Hashable, CustomStringConvertible {
     package let id: NodeID
 
@@ -112,7 +114,7 @@ package struct RaftServer<Machine: StateMachine>: Sendable {
             probe: probe
         )
         let started = Handover<ServerActors<Machine>.References>()
-        // The first four actors are linked to the node, and the fifth must not be restarted: see the type's comment.
+        // No child may restart: the transport must not, and the other four are linked to the node. See `RaftServer`.
         node = try system.spawn("node", options: SpawnOptions(intensity: RestartIntensity(0, per: .seconds(1)))) {
             Supervisor { context in started.put(try actors.start(under: context)) }
         }
@@ -205,8 +207,8 @@ package struct RaftServer<Machine: StateMachine>: Sendable {
     }
 
     /// Proposes a command. `completion` is called once, with the response or an error. Commands that do not free space
-    /// fail with `diskFull` if the disk of this server or the leader is full, and with `outOfMemory` if the leader's
-    /// memory is.
+    /// fail with `diskFull` if the disk of this server or the leader is full, and with `outOfMemory` if the leader has
+    /// reached its memory limit.
     package func propose(_ command: [UInt8], _ completion: CommandCompletion<Machine>) {
         consensus.send(.propose(.command, command, completion))
     }

@@ -24,13 +24,13 @@ struct RequestCodec: Sendable {
     let freesSpace: @Sendable ([UInt8]) -> Bool
     /// Nil if the state machine cannot encode queries.
     let encodeQuery: @Sendable (Completion) -> [UInt8]?
-    /// Creates the query of another server's client. Nil if it cannot be decoded.
+    /// Decodes a query that another server forwarded and creates its completion. Nil if decoding fails.
     let query: @Sendable ([UInt8], _ answer: @escaping @Sendable (RemoteAnswer) -> Void) -> Completion?
-    /// Waits for a command of another server's client.
+    /// Creates the completion for a command that another server forwarded.
     let command: @Sendable (_ answer: @escaping @Sendable (RemoteAnswer) -> Void) -> Completion
-    /// Finishes a query with a response from the leader. Returns false if it cannot be decoded.
+    /// Finishes a query with a response from the leader. Returns false if decoding fails.
     let answerQuery: @Sendable (Completion, [UInt8]) -> Bool
-    /// Finishes a command with a response from the leader. Returns false if it cannot be decoded.
+    /// Finishes a command with a response from the leader. Returns false if decoding fails.
     let answerCommand: @Sendable (Completion, [UInt8]) -> Bool
 
     init<Machine: StateMachine>(_ machine: Machine.Type) {
@@ -116,7 +116,7 @@ struct RemoteRequests<Completion> {
 // MARK: - Asking and answering
 
 extension Consensus {
-    /// The leader, if this server's disk is full, so that it cannot follow the log.
+    /// The leader to forward requests to while this server's disk is too full to store entries. Otherwise nil.
     private var leaderToAsk: NodeID? { disk.space == .none && core.leader != core.id ? core.leader : nil }
 
     /// Forwards a query to the leader if this server cannot answer it. Returns false if this server must handle it.
@@ -184,7 +184,7 @@ extension Consensus {
         for request in remoteRequests.expire(at: now) { fail(request) }
     }
 
-    /// A query may be repeated. The outcome of a command is unknown.
+    /// Fails a query as safe to retry, or a command with an unknown outcome.
     private func fail(_ request: RemoteRequests<Completion>.Request) {
         request.completion.fail(request.isQuery ? .noLeader : .timeout)
     }

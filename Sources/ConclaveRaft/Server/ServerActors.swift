@@ -2,7 +2,7 @@ import Conclave
 import RaftCore
 import RaftLog
 
-/// Starts the actors of a server. `RaftServer` says why none of the first four is restarted.
+/// Starts the actors of a server. `RaftServer` says why they are not restarted individually.
 struct ServerActors<Machine: StateMachine>: Sendable {
     struct References: Sendable {
         let consensus: ActorRef<ConsensusMessage>
@@ -13,7 +13,7 @@ struct ServerActors<Machine: StateMachine>: Sendable {
     let configuration: RaftServerConfiguration
     /// The options of `configuration`, adapted to the memory limit.
     let options: ConsensusOptions
-    /// Has applied nothing.
+    /// A state machine that has not applied any command.
     let machine: Machine
     let core: Handover<RaftCore>
     let log: Handover<WriteAheadLog>

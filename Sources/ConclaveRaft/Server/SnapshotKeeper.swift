@@ -29,7 +29,7 @@ struct SnapshotKeeper: Behavior {
     private let outbox: Outbox
     private var current: SnapshotInfo?
     /// Snapshots that are open for sending: the current one and older ones, whose deleted files still take disk space.
-    /// Each peer gets one at a time, so there are at most as many as peers.
+    /// There is at most one per peer.
     private var readers: [LogPosition: SnapshotReader] = [:]
     private var receiver: SnapshotReceiver?
 
@@ -142,10 +142,10 @@ struct SnapshotStream {
 
     var sizeBytes: Int { Self.headerSizeBytes + info.sizeBytes }
 
-    /// Returns a chunk of the stream. `read` returns bytes of the file, from an offset and at most a number of bytes.
+    /// Returns a chunk of the stream. `read` takes a file offset and a maximum byte count.
     ///
-    /// At or after the end, the chunk is empty and the last one. A receiver with that many bytes has them from an older
-    /// file of the same position. It rejects the whole snapshot and starts again.
+    /// An `offset` at or past the end gives an empty last chunk. This happens if the receiver's bytes came from an
+    /// older file at the same log position. The receiver then rejects the whole snapshot and starts again.
     func chunk(
         at offset: Int,
         upTo count: Int,

@@ -77,7 +77,7 @@ package final class StatusBoard: Sendable {
         return status
     }
 
-    /// For consensus.
+    /// Only the consensus actor calls this.
     func update(_ change: (inout RaftStatus) -> Void) { status.withLock { change(&$0) } }
 
     /// See `RaftCore.latestPlausibleTerm`. From the last tick or change of role, which is precise enough.
@@ -85,7 +85,7 @@ package final class StatusBoard: Sendable {
 
     func setLatestPlausibleTerm(_ term: Term) { plausibleTerm.store(term.rawValue, ordering: .relaxed) }
 
-    /// For the log writer.
+    /// Only the log writer calls this.
     func setLog(sizeBytes: Int, snapshot index: LogIndex) {
         logSize.store(sizeBytes, ordering: .relaxed)
         snapshot.store(index.rawValue, ordering: .relaxed)
@@ -96,10 +96,11 @@ package final class StatusBoard: Sendable {
     /// The memory of state and sessions, in bytes. Growth is published after each batch.
     package var stateBytes: Int { memory.load(ordering: .acquiring) }
 
-    /// Publishes a smaller size before the index, and a larger size after it.
+    /// Publishes the applied index and the state's size. The size comes first if it shrank, and last if it grew.
     ///
     /// Acquire and release: a thread that reads the size and then the index gets at least the index for that size, and
-    /// so counts no entry twice. A thread that reads the index and then the size sees the room that these entries made.
+    /// so counts no entry twice. A thread that reads the index and then the size sees the memory that the applied
+    /// entries freed.
     func setApplied(_ index: LogIndex, sizeBytes: Int) {
         shrinkState(toBytes: sizeBytes)
         applied.store(index.rawValue, ordering: .releasing)

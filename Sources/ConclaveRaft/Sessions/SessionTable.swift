@@ -6,7 +6,7 @@ struct SessionLimits: Hashable, Sendable {
     var sessions: Int
     /// Maximum commands per session, counted from the oldest unanswered one.
     var window: UInt64
-    /// Maximum size of a cached response. A larger one is recorded only as applied.
+    /// Maximum size of a cached response. For a larger one, the table records only that the command was applied.
     var answerBytes: Int
     /// Maximum size of all responses. Beyond this, the least recently active session is evicted.
     var totalBytes: Int
@@ -44,7 +44,7 @@ struct SessionTable: Hashable, Sendable {
 
     private struct Answer: Hashable, Sendable {
         var sequence: UInt64
-        /// Nil if it was too large to store.
+        /// Nil if the response was too large to store.
         var bytes: [UInt8]?
     }
 

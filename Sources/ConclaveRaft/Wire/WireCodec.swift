@@ -43,11 +43,11 @@ package enum WireMessage: Hashable, Sendable {
     case introduction(MemberRecord)
     /// The answer to a server that asks for votes but is not in the committed configuration at this entry.
     case notMember(LogIndex)
-    /// The sender's log is empty. If asked, a receiver with an empty log replies in kind (rule P28).
+    /// The sender's log is empty. With `isQuestion`, the receiver replies if its own log is empty too (rule P28).
     case hasNoLog(isQuestion: Bool)
     /// A follower forwards an operator's request to the leader.
     case adminRequest(UInt64, AdminCommand)
-    /// The answer. Nil means that the request was successful.
+    /// The answer to an `adminRequest`. Nil means success.
     case adminReply(UInt64, AdminError?)
     /// A server asks the leader to handle a request of its client.
     case request(UInt64, RemoteRequest)

@@ -49,7 +49,7 @@ struct WireWriter {
 struct WireReader {
     private let frame: UnsafeRawBufferPointer
     private var position = 0
-    /// The latest term that may follow. Set to the message's own term, because a server has no entries of later terms.
+    /// The highest term that `takeTerm` accepts. Set to the message's term, because the sender has no later entries.
     var latestTerm = Term.latest
 
     init(_ frame: UnsafeRawBufferPointer) { self.frame = frame }

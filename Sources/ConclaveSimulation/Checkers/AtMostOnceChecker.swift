@@ -4,7 +4,7 @@ package struct AtMostOnceChecker: Sendable {
 
     package init() {}
 
-    /// `place` counts the commands with an effect, from 0.
+    /// `place` is the command's zero-based position among the commands that took effect.
     package mutating func applied(_ command: ArraySlice<UInt8>, at place: Int) -> String? {
         let first = places.updateValue(place, forKey: Array(command))
         guard let first, first != place else { return nil }

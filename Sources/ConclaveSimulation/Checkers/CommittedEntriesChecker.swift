@@ -44,8 +44,8 @@ package struct CommittedEntriesChecker: Sendable {
         return nil
     }
 
-    /// Leader completeness (Raft §5.4.3) for what earlier terms committed. Later terms may already have committed more,
-    /// if the candidate was paused before it counted its last vote.
+    /// Checks that a new leader has all entries committed in earlier terms (Raft §5.4.3). Later terms are exempt: they
+    /// may have committed entries while the candidate was paused before counting its last vote.
     package func elected(_ core: some ObservedCore) -> String? {
         var place = Int(core.logStart.index.rawValue)
         while place < terms.count {

@@ -35,9 +35,10 @@ package struct DurabilityChecker: Sendable {
         var written = Terms()
         var pending: [Write] = []
         var commit = LogIndex.zero
-        /// Known losses. The server still counts as holding them, as it elects no leader without them (rule P34).
+        /// Entries that the server knows it has lost. It still counts as holding them, because it never votes for a
+        /// candidate that lacks them (rule P34).
         var lost: ClosedRange<LogIndex>?
-        /// The latest term of these entries.
+        /// The latest term of the entries in `lost`.
         var lostTerm = Term.zero
         /// The end of a running server's log. Later entries may still be on its disk, but they are truncated.
         var last: LogIndex?

@@ -4,16 +4,16 @@ package import RaftCore
 package struct IdentityChecker: Sendable {
     private struct Wiped {
         let server: NodeID
-        /// Servers whose configuration no longer contains it.
+        /// Servers whose configuration no longer contains `server`.
         var freedBy: [NodeID] = []
     }
 
-    /// Few, because this is searched at every step.
+    /// Must stay short, because every step searches this list.
     private var wiped: [Wiped] = []
 
     package init() {}
 
-    /// The server must be replaced by one with another number.
+    /// Records that a server lost its data. Its replacement must have a different id.
     package mutating func wiped(_ server: NodeID) {
         wiped.removeAll { $0.server == server }
         wiped.append(Wiped(server: server))

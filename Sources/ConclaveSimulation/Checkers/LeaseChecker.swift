@@ -4,7 +4,7 @@ package import RaftCore
 /// P24). Times are ticks of each server's own clock.
 package struct LeaseChecker: Sendable {
     private struct Seen {
-        /// When it last heard from its leader, in ticks since its start.
+        /// When the server last heard from its leader, in ticks since its start.
         var heardAt: UInt64 = 0
         var hardState = HardState()
     }

@@ -11,7 +11,7 @@ package struct LogMatchingChecker: Sendable {
         let payload: [UInt8]
     }
 
-    /// By index, from 1.
+    /// The first copy seen of each entry, grouped by log index, starting at index 1.
     private var origins: [[Origin]] = []
 
     package init() {}

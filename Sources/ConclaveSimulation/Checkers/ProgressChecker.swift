@@ -40,7 +40,7 @@ package struct ProgressChecker: Sendable {
                 return "\(name(core)) \(what) \(old) went back to \(new)"
             }
         }
-        // An installed snapshot is the log's start before the state machine has restored it.
+        // An installed snapshot becomes the log's start at once, so it may be ahead of the applied index.
         let isInstalled = now.snapshot == core.logStart.index
         guard core.logStart.index <= now.snapshot, now.snapshot <= applied || isInstalled, applied <= now.commit,
             now.snapshot <= now.commit, now.commit <= core.lastIndex, core.persistedIndex <= core.lastIndex

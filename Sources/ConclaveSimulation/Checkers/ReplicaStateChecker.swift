@@ -6,8 +6,8 @@ package struct ReplicaStateChecker {
 
     package init() {}
 
-    /// Whether states are compared after `count` commands: each one up to 1,024, then every second, from 2,048 every
-    /// fourth, and so on. Hashing a large state may take long.
+    /// Whether to compare states after `count` commands. Hashing a large state is slow, so comparisons thin out: every
+    /// command up to 1,024, every second up to 2,048, then every fourth, and so on.
     package static func compares(after count: Int) -> Bool {
         let steps = max(0, Int.bitWidth - count.leadingZeroBitCount - 10)
         return count & ((1 << steps) - 1) == 0

@@ -144,7 +144,8 @@ extension SimulatedCluster {
 extension SimulatedCluster where Machine: CodableStateMachine {
     /// Encodes a command and applies it through one of the nodes.
     ///
-    /// - Throws: `NotDone` or `OutcomeUnknown`, as for bytes; the error of encoding or decoding the command.
+    /// - Throws: `NotDone` or `OutcomeUnknown`, like the overload that takes bytes; any error from encoding or decoding
+    ///   the command.
     public func submit(_ command: Machine.Command, to node: NodeID) async throws -> Machine.Response {
         try await submit(Machine.encode(command: command), to: node)
     }

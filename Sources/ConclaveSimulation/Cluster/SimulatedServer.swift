@@ -100,7 +100,8 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
             seed: seed,
             process: process
         )
-        // A sole founder has no peer to confirm this. After a wipe, the data is on servers added later.
+        // A sole founder has no peer to confirm that the cluster is new. After a wipe it must not found another
+        // cluster, because servers added later have the data.
         configuration.isNewCluster = founders.voters == [id] && incarnation == firstIncarnation
         configuration.options.requestTimeout = .seconds(2)
         configure(&configuration, incarnation)
@@ -183,14 +184,14 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
     /// Ends the process. The disk keeps all writes. Does nothing if the server is down.
     func kill() { end()?.kill() }
 
-    /// May lose any unsynced write. Does nothing if the server is down.
+    /// Cuts the power, which may lose any unsynced write. Does nothing if the server is down.
     func cutPower() {
         end()?.crash { _ in site.draw { Bool.random(using: &$0) } }
     }
 
     private func end() -> MemoryDisk? {
         guard let machine, machine.isUp else { return nil }
-        // Kept until the machine is down, so that no part of the server is deinitialized earlier.
+        // Retain the server until the machine is down, so that none of its parts is deinitialized earlier.
         let server = state.withLock { $0.server.take() }
         site.network.closeConnections(of: id)
         machine.crash()

@@ -1,5 +1,5 @@
-/// Decides whether a history is linearizable (Herlihy and Wing, 1990): whether one client at a time could have received
-/// the same answers.
+/// Decides whether a history is linearizable (Herlihy and Wing, 1990): whether running the calls one at a time could
+/// have given the same answers.
 ///
 /// Linearizability is local, so each key is checked on its own. The search is by Wing and Gong (1993), with Lowe's
 /// memoisation (2017). Its limits count steps, not seconds, so that the result is the same on every machine.
@@ -68,7 +68,7 @@ public struct LinearizabilityChecker<Model: SequentialModel>: Sendable {
             switch search.run(limits) {
             case .placedAll(let found): (passing, order) = (middle, found)
             case .exhausted: failing = middle
-            // Shows only what is known to fail.
+            // Treat an undecided prefix as passing, so that the reported prefix is known to fail.
             case .limitReached: passing = middle
             }
             if middle == passing, failing - passing <= 1 { break }

@@ -46,7 +46,7 @@ struct LinearizabilitySearch<Model: SequentialModel> {
         var stateBefore: Model.State
         var pendingBefore: Pending?
         var candidates: Candidates
-        /// A read. Placing it as soon as it fits loses no solution, so there is no alternative to try.
+        /// True for a read. Placing a read as soon as it fits loses no solution, so there is no alternative to try.
         var isForced: Bool
     }
 
@@ -102,7 +102,7 @@ struct LinearizabilitySearch<Model: SequentialModel> {
         }
     }
 
-    /// By time. Calls come before returns of the same time.
+    /// The list entries, sorted by time. At equal times, calls come before returns.
     private static func entriesInOrder(_ operations: [RecordedOperation<Model>]) -> [Int] {
         var keys: [(time: UInt64, isReturn: Bool, entry: Int)] = []
         keys.reserveCapacity(2 * operations.count)
@@ -188,7 +188,8 @@ struct LinearizabilitySearch<Model: SequentialModel> {
             repeat {
                 guard let popped = stack.popLast() else { return .exhausted(blocked: blocked ?? 0) }
                 last = popped
-                // This configuration is exhausted. It could not recur earlier, while more operations were placed.
+                // Record the dead end. Doing so earlier would not help: a configuration cannot recur deeper in its own
+                // search, where more operations are placed.
                 if !last.isForced {
                     searched.insert(Configuration(placed: placed, state: state, pending: pending), using: unknown)
                 }
@@ -227,7 +228,7 @@ struct LinearizabilitySearch<Model: SequentialModel> {
         if let expected {
             guard answer == expected else { return nil }
         } else if after == state {
-            return nil  // Without an effect, it needs no place.
+            return nil  // An unknown operation with no effect need not be placed.
         }
         if let pending, !isUseful(pending, before: index, expected, after) { return nil }
         return after
@@ -235,9 +236,9 @@ struct LinearizabilitySearch<Model: SequentialModel> {
 
     /// Whether the pending operation had to be placed right before the operation `index`.
     ///
-    /// A call with an unknown outcome may take effect at any time or never, so it is placed as late as possible. Of all
-    /// orders that explain a history, one has the fewest of these operations, each as late as possible, and neighbours
-    /// that commute in the order of their invocations. It is enough to find that one.
+    /// A call with an unknown outcome may take effect at any time or never, so it is placed as late as possible. The
+    /// search only needs to find one canonical order. That order has as few of these calls as possible, places each as
+    /// late as possible, and keeps commuting neighbours in invocation order.
     private func isUseful(
         _ pending: Pending,
         before index: Int,
@@ -247,10 +248,10 @@ struct LinearizabilitySearch<Model: SequentialModel> {
         var swapped = pending.stateBefore
         let answer = model.apply(operations[index].call, to: &swapped)
         if let expected, answer != expected { return true }
-        if swapped == after { return false }  // It makes no difference.
+        if swapped == after { return false }  // The pending operation makes no difference.
         if expected == nil, index > pending.operation { return true }
         _ = model.apply(operations[pending.operation].call, to: &swapped)
-        return swapped != after  // If equal, it can come later.
+        return swapped != after  // If the states are equal, the pending operation can come later.
     }
 
     private func insert(_ operation: Int, _ placed: inout OperationSet, _ unknown: inout OperationSet) {
@@ -272,7 +273,7 @@ struct LinearizabilitySearch<Model: SequentialModel> {
         }
     }
 
-    /// Must undo the latest `lift` first.
+    /// Undoes `lift`. Operations must be restored in reverse order.
     private mutating func unlift(_ operation: Int) {
         isPlaced[operation] = false
         if !isOpen(operation) {

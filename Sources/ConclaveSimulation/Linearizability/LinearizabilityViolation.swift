@@ -4,7 +4,7 @@ public struct LinearizabilityViolation<Model: SequentialModel>: Sendable {
     public let key: String
     /// The prefix's operations in invocation order; those still pending at its end have an unknown outcome.
     public let operations: [RecordedOperation<Model>]
-    /// The index in `operations` of the one that returned last. Without its return, the prefix is linearizable.
+    /// The index in `operations` of the operation that returned last. Without its return, the prefix is linearizable.
     public let culprit: Int
     /// An order that explains all earlier returns, as indexes in `operations`. Empty if the search reached a limit.
     public let order: [Int]

@@ -106,7 +106,7 @@ extension LinearizabilityViolation {
     }
 }
 
-/// Columns are the ranks of the times. A client has several rows if its calls overlap.
+/// Gives each distinct timestamp one column. A client has several rows if its calls overlap.
 private struct TimelineLayout {
     static let top = 12
     static let rowHeight = 36

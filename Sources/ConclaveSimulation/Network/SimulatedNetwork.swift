@@ -6,10 +6,10 @@ internal import Synchronization
 
 /// The `Transport` of simulated machines, with faults and under virtual time.
 ///
-/// As over TCP, a server has one connection to each other server for what it sends there. The first frame opens it with
-/// a handshake, in which either side can refuse the other. Frames in transit are lost when it closes. After a link is
-/// repaired, its connection stays silent for as long as it was cut, because TCP doubles the time between
-/// retransmissions. If that takes too long, the sender closes it.
+/// As over TCP, a server has one outgoing connection to each peer. The first frame opens the connection with a
+/// handshake, in which either side can refuse the other. Frames in transit are lost when it closes. After a link is
+/// repaired, its connection stays silent for as long as the link was cut, because TCP doubles the time between
+/// retransmissions. If the silence lasts too long, the sender closes the connection.
 package final class SimulatedNetwork: Sendable {
     private struct Link {
         var from: NodeID
@@ -27,7 +27,7 @@ package final class SimulatedNetwork: Sendable {
         var isEnding = false
         /// When the last frame arrives. Later frames arrive after it, unless they may overtake.
         var lastArrival: UInt64 = 0
-        /// When the cut link lost the connection's first frame.
+        /// When the connection first lost a frame because the link was cut.
         var stalledSince: UInt64?
         /// When the connection carries frames again after its link was repaired.
         var carriesAt: UInt64 = 0
@@ -42,7 +42,7 @@ package final class SimulatedNetwork: Sendable {
     }
 
     private struct Connection {
-        /// Unique.
+        /// Unique within the network.
         var number: Int
         var senderGeneration: Int
     }
@@ -204,7 +204,7 @@ package final class SimulatedNetwork: Sendable {
     /// Discards everything that a server has sent. Call this when a server that is down loses its data.
     package func forget(_ peer: NodeID) { state.withLock { $0.endpoints[peer] = nil } }
 
-    /// The sender notices 0.1 ms later, and does not reconnect until then.
+    /// Closes a link's connection. The sender notices 0.1 ms later, and does not reconnect until then.
     private func end(_ link: Link) {
         let ended = state.withLock { state -> Connection? in
             guard let connection = state[link].connection.take() else { return nil }
@@ -266,7 +266,7 @@ package final class SimulatedNetwork: Sendable {
         guard let straggler else { return }
         world.at(world.now + straggler.delay) { [self] in
             let sink = state.withLock { state -> (any TransportSink)? in
-                // After one of the two has lost its data, the frame must not arrive.
+                // Discard the frame if the sender or the receiver has lost its data in the meantime.
                 state.ends(of: link) == straggler.ends ? state.listener(of: link) : nil
             }
             if let sink { hand(frame, link, to: sink) }

@@ -116,7 +116,7 @@ extension ClusterScenario {
     /// Returns the smallest scenario found that fails the same checker. The run ends soon after the failure.
     ///
     /// - Parameters:
-    ///   - budget: the maximum number of runs. Given enough, every remaining fault is necessary.
+    ///   - budget: the maximum number of runs. With a large enough budget, every remaining fault is necessary.
     ///   - onTry: called before each run with its number of faults.
     ///   - goesOn: called before each run. Return false to stop with the smallest scenario so far.
     package static func shrunk(
@@ -155,7 +155,7 @@ extension ClusterScenario {
         return ClusterScenario(seed: failure.seed, options, planted: planted, verdict: last.verdict)
     }
 
-    /// If so, `last` is its failure.
+    /// Whether a run with `options` fails in the same way as `failure`. If so, stores the new failure in `last`.
     private static func fails(
         _ last: inout RaftRunFailure,
         _ options: RaftRunOptions,

@@ -24,8 +24,8 @@ package enum FaultKind: CaseIterable, Sendable {
 package struct FaultKnobs: Hashable, Sendable {
     /// Time between two faults; 100 ms to 2.5 s by default.
     package var interval: ClosedRange<Duration> = .milliseconds(100) ... .milliseconds(2_500)
-    /// Relative frequency of each kind; 0 or absent for never. When drawn, repairs have 4. Two fifths of the other
-    /// kinds have 0, the rest 1 to 3.
+    /// Relative frequency of each kind; 0 or absent for never. Random knobs give repairs a weight of 4. Each other kind
+    /// gets 0 with probability 2/5, and otherwise 1 to 3.
     package var weights: [FaultKind: Int] = [:]
     /// How long a machine pauses; 10 ms to 3 s by default.
     package var pause: ClosedRange<Duration> = .milliseconds(10) ... .seconds(3)

@@ -21,7 +21,7 @@ package enum Fault: Hashable, Sendable {
     case pause(NodeID, Duration)
     /// Ends a server's process. Its disk keeps all writes.
     case kill(NodeID)
-    /// May lose any unsynced write.
+    /// Cuts a server's power, which may lose any unsynced write.
     case powerCut(NodeID)
     case restart(NodeID)
     case clockRate(NodeID, partsPerMillion: Int)
@@ -37,7 +37,7 @@ package enum Fault: Hashable, Sendable {
     case hangDisk(NodeID, Duration)
     case fillDisk(NodeID)
     case freeDisk(NodeID)
-    /// Flips a bit in entries that a server has acknowledged, and restarts it (rule P34).
+    /// Flips a bit in entries that a server has acknowledged, and restarts the server (rule P34).
     case rot(NodeID)
     /// Flips a bit in a server's identity file, and restarts the server.
     case rotIdentity(NodeID)
@@ -54,7 +54,7 @@ package enum Fault: Hashable, Sendable {
 
     /// Restarts a server without its data. The others must refuse it (rule P28), and operators replace it.
     case wipe(NodeID)
-    /// Operators add a server and, when it votes, remove this one.
+    /// Operators add a new server, and remove this one once the new server is a voter.
     case replace(NodeID)
     /// Operators replace two servers in one change, by joint consensus.
     case swap(NodeID, NodeID)

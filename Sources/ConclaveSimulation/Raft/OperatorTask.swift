@@ -44,6 +44,6 @@ struct OperatorTask: Sendable {
 
     var isAboutLoss: Bool { if case .replace(isLost: true, _, _, _) = kind { true } else { false } }
 
-    /// Whether a vote is or may be missing until this is done.
+    /// Whether the task is a demotion. The cluster may be one voter short until such a task ends.
     var isDemotion: Bool { if case .demote = kind { true } else { false } }
 }

@@ -25,7 +25,7 @@ package struct RaftRunOptions: Sendable {
     package var faultPhase = Duration.seconds(30)
     /// After all faults are repaired, a write must be acknowledged within this time; 10 s by default.
     package var livenessBound = Duration.seconds(10)
-    /// After that, logs must be repaired and operators done within this time; 60 s by default.
+    /// Time allowed for log repairs and operator tasks after the write of `livenessBound`; 60 s by default.
     package var settlingBound = Duration.seconds(60)
     /// The number of clients, each with one open call; 4 by default. Every second one uses a session.
     package var clients = 4

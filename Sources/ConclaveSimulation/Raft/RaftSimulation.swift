@@ -3,7 +3,8 @@ internal import ConclaveNet
 internal import ConclaveRaft
 internal import RaftCore
 
-/// Runs one seed: clients under faults, then repairs and progress, then the check of the clients' history.
+/// Runs one seed in three phases: runs clients under faults, repairs the faults and checks for progress, then checks
+/// the clients' history.
 package struct RaftSimulation: Sendable {
     private let seed: UInt64
     private let options: RaftRunOptions

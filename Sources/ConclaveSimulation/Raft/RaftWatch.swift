@@ -8,8 +8,8 @@ internal import Synchronization
 /// Runs all checkers of a simulated cluster after each step of a server, unless nothing that they look at has changed.
 ///
 /// `Checker` in RaftScenario repeats Raft's invariants for scripted scenarios, where it can read all cores and disks
-/// after each step. These checkers only see what running servers write, send and report, and two independent copies do
-/// not share their mistakes.
+/// after each step. The checkers here see only what running servers write, send and report. The two implementations are
+/// independent, so that they do not share bugs.
 final class RaftWatch: Sendable {
     /// What the checkers inspect. The last position stands for the whole log (log matching, Raft §5.3).
     fileprivate struct CheckedState: Equatable {
@@ -62,7 +62,7 @@ final class RaftWatch: Sendable {
     }
 
     private let checkers = Mutex(Checkers())
-    /// For a server that lost data without knowing it: the only server that it may exchange messages with.
+    /// Maps each server with an unnoticed data loss to the only peer that it may exchange messages with.
     private let onlyPartners = Mutex<[NodeID: NodeID]>([:])
     private let onViolation: @Sendable (String) -> Void
     let faultInjection: FaultInjection
@@ -130,8 +130,8 @@ final class RaftWatch: Sendable {
         }
     }
 
-    /// The server's disk has lost a part of its promises, and only `leader` can tell it. Until `reachesAll`, the server
-    /// exchanges messages with the leader only.
+    /// The server's disk has lost a part of its promises, and only `leader` can detect the loss. Until `reachesAll`,
+    /// the server exchanges messages with the leader only.
     func forgot(_ id: NodeID, talkingOnlyTo leader: NodeID) {
         onlyPartners.withLock { $0[id] = leader }
         check { checkers in
@@ -331,11 +331,11 @@ private final class WatchedServer: ServerProbe {
 
     func didWrite() { watch.didWrite(id) }
 
-    /// Every cluster has servers of both kinds.
+    /// True for odd ids, so that a cluster tests both background and blocking syncs.
     var syncsInBackground: Bool { id.rawValue % 2 == 1 }
 }
 
-/// Notes a server's promises when they leave it.
+/// Records the votes and acknowledgements that a server sends.
 final class WatchedTransport: Transport {
     private let id: NodeID
     private let transport: any Transport

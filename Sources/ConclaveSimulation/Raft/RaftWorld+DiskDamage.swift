@@ -5,8 +5,8 @@ internal import RaftCore
 internal import RaftLog
 
 extension RaftWorld {
-    /// Moves one of a server's batches to the wrong place, and restarts the server. The last batch stays: if it is
-    /// missing, it may as well never have been written (see `TornTail`).
+    /// Moves one of a server's batches to the wrong place, and restarts the server. Never moves the last batch, because
+    /// its loss looks like an interrupted write (see `TornTail`).
     func misdirectWrite(_ place: NodeID) {
         let number = number(of: place)
         guard let id = id(place), mayLose(number), hasRoomForTask, let host = host(id) else { return }
@@ -42,7 +42,7 @@ extension RaftWorld {
         let segments = files.filter { $0.hasPrefix("segment-") && $0.hasSuffix(".wal") }
         let batches = segments.map(disk.batches(of:))
         guard let last = batches.lastIndex(where: { !$0.isEmpty }) else { return nil }
-        // If there is a later segment, the last batch of this one was written, too.
+        // A segment's last batch may be moved too, if a later segment proves that the batch was written.
         let choices = batches.indices.flatMap { segment in
             let surplus = segment == last && last == segments.count - 1 ? 1 : 0
             return batches[segment].dropLast(surplus).map { (segment, $0) }
@@ -67,8 +67,9 @@ extension RaftWorld {
         }
     }
 
-    /// Flips a bit in a server's snapshot. Half the time the server restarts at once, if its log is enough for that.
-    /// Otherwise it finds the damage at its next start, or when it must send the snapshot.
+    /// Flips a bit in a server's snapshot. Half the time the server restarts at once, which succeeds only if its log
+    /// can replace the snapshot. Otherwise the server finds the damage at its next start, or when it must send the
+    /// snapshot.
     func rotSnapshot(_ place: NodeID) {
         let number = number(of: place)
         guard let id = id(place), mayLose(number), hasRoomForTask, let host = host(id) else { return }

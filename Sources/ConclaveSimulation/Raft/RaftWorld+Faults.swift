@@ -103,7 +103,7 @@ extension RaftWorld {
 
     // MARK: Losing acknowledged data
 
-    /// Whether a place may lose data. In each run, fewer than half of the places may.
+    /// Whether the server in this place may lose data. Each run limits losses to fewer than half of the places.
     func mayLose(_ place: Int) -> Bool {
         let places = withState { $0.places }
         guard places.indices.contains(place) else { return false }
@@ -125,7 +125,7 @@ extension RaftWorld {
         site.draw { (Int.random(in: 0..<size, using: &$0), Int.random(in: 0..<8, using: &$0)) }
     }
 
-    /// Whether all servers have what they acknowledged. Until then, no other server may lose its vote.
+    /// Whether all servers still have the entries that they acknowledged. If not, no server may be demoted.
     private var isWhole: Bool {
         !withState { $0.operatorTasks.contains(where: \.isAboutLoss) || !$0.unawareOfLoss.isEmpty }
             && quarantined.isEmpty && placesWithoutData.isEmpty
@@ -148,8 +148,8 @@ extension RaftWorld {
         addTask(.replace(number, isLost: true))
     }
 
-    /// Never changes the last complete batch, because damage there looks like an interrupted write (see `TornTail`).
-    /// After a power failure, an incomplete batch may follow it.
+    /// Flips a bit in a server's log. Never changes the last complete batch, because damage there looks like an
+    /// interrupted write (see `TornTail`). After a power failure, an incomplete batch may follow the last complete one.
     private func rot(_ place: NodeID) {
         let number = number(of: place)
         guard let id = id(place), mayLose(number), let host = host(id) else { return }
@@ -175,7 +175,7 @@ extension RaftWorld {
         }
     }
 
-    /// Loses nothing, because the segments have the identity, too.
+    /// Flips a bit in the identity file. No data is lost, because the segments also store the identity.
     private func rotIdentity(_ place: NodeID) {
         guard let id = id(place), let disk = host(id)?.disk else { return }
         crash(id, losesPower: false, isFault: false)
@@ -186,7 +186,8 @@ extension RaftWorld {
         disk.flipBit(of: "IDENTITY", byte: byte, bit: bit)
     }
 
-    /// One of the first 12 reads fails. The server does not treat this as damage: it ends and is restarted.
+    /// Restarts a server and fails one of its first 12 reads. The server does not treat the error as damage: it stops
+    /// and is restarted.
     private func failRead(_ place: NodeID) {
         guard let id = id(place), let host = host(id) else { return }
         countFault()

@@ -5,7 +5,7 @@ internal import ConclaveRaft
 internal import RaftCore
 
 extension RaftWorld {
-    /// Further tasks are ignored.
+    /// Maximum queued tasks. Further tasks are ignored.
     private static let mostTasks = 4
 
     func addTask(_ task: OperatorTask) {
@@ -19,7 +19,7 @@ extension RaftWorld {
     func addReplacement(ofLost id: NodeID) {
         withState { state in
             guard let place = state.places.firstIndex(of: id) else { return }
-            // It may be about to be replaced already.
+            // A task to replace this server may already be queued.
             if !state.operatorTasks.contains(where: { $0.replaces(place) }) {
                 state.operatorTasks.append(.replace(place, isLost: true))
             }
@@ -92,7 +92,7 @@ extension RaftWorld {
             return update(.replace(isLost: isLost, newcomer: newcomer, oldIsRemoved: isLost, newIsAdded: true))
         }
         guard server(newcomer)?.status.current.standing == .voter else {
-            // The change that added the newcomer may be lost with its leader. Then it must be added again.
+            // A leader change may have discarded the entry that added the newcomer. If so, add the newcomer again.
             if let members = leadersMembers, !members.contains(newcomer) {
                 update(.replace(isLost: isLost, newcomer: newcomer, oldIsRemoved: isLost, newIsAdded: false))
             }
@@ -183,7 +183,7 @@ extension RaftWorld {
         withState { _ = $0.retired.insert(id) }
     }
 
-    /// Sends a request to a random server. Returns whether it is done, now or by an earlier request.
+    /// Sends a request to a random server. Returns whether this attempt or an earlier one succeeded.
     private func ask(_ command: AdminCommand, _ random: inout SimulationRandom) async -> Bool {
         guard let id = ids.randomElement(using: &random), let server = server(id) else { return false }
         let result: AdminResult = await withCheckedContinuation { continuation in
@@ -192,7 +192,7 @@ extension RaftWorld {
         simulation.note("\(OperatorText.text(command)) at \(id): \(OperatorText.text(result))")
         guard case .failure(let error) = result else { return true }
         guard case .refused(let refusal) = error, case .change(let steps) = command else { return false }
-        // The steps of a change are applied together, so the first one is enough.
+        // A change is atomic, so checking its first step is enough.
         switch (steps.first, refusal) {
         case (.remove, .unknownServer), (.add, .alreadyMember), (.promote, .alreadyVoter), (.demote, .alreadyLearner):
             return true

@@ -28,8 +28,8 @@ extension RaftWorld {
 
     /// Restarts a follower on a disk that lacks entries it acknowledged. Its recovery detects no damage.
     ///
-    /// The cluster survives that only if the server hears from the leader first (see `Quarantine`). So at first it
-    /// exchanges messages with the leader only. If that leader fails too early, operators replace the server.
+    /// The cluster survives such a loss only if the server hears from the leader first (see `Quarantine`). So at first
+    /// it exchanges messages with the leader only. If that leader fails too early, operators replace the server.
     private func lose(_ place: NodeID, _ change: (MemoryDisk) -> MemoryDisk) {
         let number = number(of: place)
         guard let id = id(place), mayLose(number), hasRoomForTask, let host = host(id), quarantined.isEmpty,
@@ -67,7 +67,7 @@ extension RaftWorld {
             durable.crash { _ in false }
             let found = host.recovery(of: durable)
             let hasAll = found?.last ?? .zero >= last && server(id)?.status.current.commitIndex ?? .zero >= last
-            // Its vote may be lost, too. That is harmless once it has stored the leader's term and a vote in it.
+            // The server may have lost its vote, too. That is harmless once it stores the leader's term and a vote.
             let knowsTerm = found.map { $0.hardState.term >= leader.term && $0.hardState.vote != nil } ?? false
             if knowsTerm, found?.hardState.lost != nil || hasAll {
                 withState { _ = $0.unawareOfLoss.remove(id) }

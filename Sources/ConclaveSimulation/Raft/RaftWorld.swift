@@ -67,7 +67,7 @@ final class RaftWorld: Sendable {
     /// `body` must be short and must not call a server.
     func withState<Result: Sendable>(_ body: (inout State) -> sending Result) -> Result { state.withLock(body) }
 
-    /// For the member's record only. The network finds servers by number.
+    /// A dummy address for the member's record. The simulated network finds servers by id.
     static func address(of id: NodeID) -> String { "127.0.0.1:\(10_000 + id.rawValue % 50_000)" }
 
     // MARK: Servers

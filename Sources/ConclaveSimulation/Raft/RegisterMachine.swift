@@ -58,7 +58,7 @@ struct RegisterMachine: StateMachine {
 
     private func report() { if ReplicaStateChecker.compares(after: place) { onState(stateHash, place) } }
 
-    /// Independent of the order of the keys.
+    /// A hash of the registers that does not depend on the order of the keys.
     private var stateHash: UInt64 {
         var sum: UInt64 = 0
         for (key, value) in registers {

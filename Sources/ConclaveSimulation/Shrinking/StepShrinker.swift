@@ -36,7 +36,7 @@ public struct StepShrinker<Step> {
             if size == 1 { break }
             parts = min(parts * 2, steps.count)
         }
-        // It may fail without any step.
+        // The run may fail even with no steps.
         if steps.count == 1, budget > 0, fails([]) { return [] }
         return steps
     }

@@ -5,7 +5,7 @@ struct MachineClock {
     /// Relative to the world's clock. Negative is slower.
     private var partsPerMillion: Int64 = 0
 
-    /// `world` must not be before the last change.
+    /// This clock's reading at world time `world`, which must not precede the last rate change or jump.
     func own(at world: UInt64) -> UInt64 {
         let passed = Int64(clamping: world - worldBase)
         // Multiplied in two parts, so that no product overflows.
@@ -13,7 +13,7 @@ struct MachineClock {
         return ownBase &+ UInt64(bitPattern: passed &+ ahead)
     }
 
-    /// The first world time at which this clock shows `own` or more; `.max` if it is centuries ahead.
+    /// The first world time at which this clock shows `own` or more; `.max` if that time is centuries ahead.
     func world(at own: UInt64) -> UInt64 {
         guard own > ownBase else { return worldBase }
         let wanted = own - ownBase
@@ -26,7 +26,7 @@ struct MachineClock {
         let distance = divisor.dividingFullWidth(product).quotient
         guard distance < 1 << 62, wanted < 1 << 62 else { return .max }
         var world = worldBase + distance
-        // Rounding may have made it a few nanoseconds too early.
+        // Rounding may have made `world` a few nanoseconds too early.
         while self.own(at: world) < own { world += 1 }
         return world
     }

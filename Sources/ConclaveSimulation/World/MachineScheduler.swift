@@ -16,7 +16,8 @@ final class MachineScheduler: Scheduler {
 
     func schedule(_ job: RunnableJob) { world.add(.job(job, machine: machine)) }
 
-    /// Messages to a running actor do not go through `schedule`, and would arrive at a different time in the next run.
+    /// Detects messages from threads outside the simulation, whose timing is not repeatable. Checking in `schedule` is
+    /// not enough, because messages to a running actor bypass it.
     var onOutsider: (@Sendable () -> Void)? { world.noteOutsider }
 
     func shutdown() async {}

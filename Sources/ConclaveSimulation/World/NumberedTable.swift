@@ -40,7 +40,7 @@ package struct NumberedTable<Key: SmallNumber, Value> {
         return places[Int(key.number)]
     }
 
-    /// Ascending.
+    /// The keys in ascending order.
     package var keys: [Key] {
         places.indices.compactMap { places[$0] == nil ? nil : Key(UInt64($0)) }
     }

@@ -1,10 +1,11 @@
 /// How a simulation picks the next actor among those that are ready.
 public enum SchedulePolicy: Hashable, Sendable {
-    /// Any of them, with equal probability.
+    /// Any ready actor, with equal probability.
     case random
     /// The actor with the highest priority. Priorities are random. At `changePoints` random steps among the first
     /// `expectedSteps`, the actor that would run gets the lowest priority instead. If a bug needs `changePoints` + 1
-    /// ordering constraints, this finds it with a known minimum probability (PCT: Burckhardt and others, 2010).
+    /// ordering constraints, this policy finds the bug with a known minimum probability (PCT: Burckhardt and others,
+    /// 2010).
     case priorities(changePoints: Int, expectedSteps: Int)
     /// First in, first out, like one worker in production. Finds few bugs; meant for comparison.
     case inOrder
@@ -13,7 +14,7 @@ public enum SchedulePolicy: Hashable, Sendable {
 struct PrioritySchedule {
     private let salt: UInt64
     private var changePoints: [Int]
-    /// Each of these has a lower priority than the one before.
+    /// Lowered priorities, by actor path. Each newly lowered actor ranks below all earlier ones.
     private var lowered: [String: UInt64] = [:]
     private var nextLowest = UInt64.max >> 32
 

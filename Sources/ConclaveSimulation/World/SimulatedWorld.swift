@@ -10,7 +10,8 @@ internal import Synchronization
 
 /// The loop of a simulation, and all state that its machines share.
 ///
-/// One thread at a time runs it. A message from another thread meanwhile is interference, which fails the run.
+/// Only one thread at a time runs the loop. A message from any other thread during a run is interference, which fails
+/// the run.
 final class SimulatedWorld: @unchecked Sendable {
     private struct Guarded {
         var state: WorldState
@@ -45,7 +46,7 @@ final class SimulatedWorld: @unchecked Sendable {
         lock.withLock { _ in body(&guarded.state) }
     }
 
-    /// For calls from actors, tasks and timers.
+    /// Like `locked`, but also detects calls from outside threads. Used for calls from actors, tasks and timers.
     private func lockedBySeam(_ body: (inout WorldState) -> Void) {
         lock.withLock { _ in
             guarded.noteThread()
@@ -111,7 +112,7 @@ final class SimulatedWorld: @unchecked Sendable {
             return guarded.homeThread
         }
         let isOutermost = simulation_enter(crashNotice) != 0
-        // The caller may start tasks between two calls.
+        // Tasks that the caller started between two calls into the simulation are not interference.
         if outer == nil { _ = simulation_take_escape() }
         SimulatedThread.enter(messagesPerBatch: messagesPerBatch)
         defer {
@@ -143,7 +144,7 @@ final class SimulatedWorld: @unchecked Sendable {
     private func run(_ runnable: Runnable) {
         switch runnable {
         case .actor(let cell, let machine, _):
-            // Read first, because the actor may be gone after the batch.
+            // Read the path first, because the actor may be gone after the batch.
             let path = keepsTrace ? cell.path : ""
             let yields = cell.runBatch()
             if keepsTrace { locked { $0.record(yields ? .runAndYield : .run, machine, path) } }
@@ -154,7 +155,7 @@ final class SimulatedWorld: @unchecked Sendable {
         }
     }
 
-    /// Frames in transit would keep the network, and with it this world, alive.
+    /// Discards pending events. Otherwise frames in transit would retain the network, which retains this world.
     func forgetEvents() {
         // Released outside of the lock, because a deinitializer may ask for the time.
         withExtendedLifetime(locked { $0.takeEvents() }) {}
@@ -167,7 +168,6 @@ final class SimulatedWorld: @unchecked Sendable {
         locked { $0.beginEnd(of: machine) }
         while let next = locked({ $0.takeReady(on: machine) }) {
             switch next {
-            // Added without the disk's delay.
             case .actor(let cell, _, _): if cell.runBatch() { locked { $0.addOnEnd(next) } }
             case .job(let job, _): job.run()
             }

@@ -27,7 +27,7 @@ public final class Simulation: Sendable {
         public var messagesPerBatch = 1
         /// In how many of 1,000 steps a timer may fire before ready actors run, as on a busy machine; 5 by default.
         public var earlyAlarmsPerMille = 5
-        /// How far in the future such a timer may be; 1 ms by default.
+        /// How far ahead of its deadline a timer may overtake ready actors; 1 ms by default.
         public var earlyAlarmWindow = Duration.milliseconds(1)
         /// Maximum steps without time advancing before the run fails as a livelock; 1,000,000 by default.
         public var stepsWithoutTime = 1_000_000
@@ -111,7 +111,7 @@ public final class Simulation: Sendable {
             let end = world.now + deadline.nanoseconds
             while true {
                 if let result = box.value {
-                    // A virtual timeout fires before a reply from another thread can arrive.
+                    // A timeout may hide interference: virtual time runs out before another thread can reply.
                     var isLate = false
                     if case .failure(let error as AskError) = result, case .timeout = error { isLate = true }
                     if let failure = isLate ? world.awaitInterference() : world.currentFailure { throw failure }
@@ -143,7 +143,7 @@ public final class Simulation: Sendable {
 
     /// Waits for this much virtual time. For the body of `run` and its child tasks; `Task.sleep` waits for real time.
     public func sleep(for duration: Duration) async {
-        // Unsafe: if the simulation ends first, the task never resumes. A checked continuation would report that.
+        // The task never resumes if the simulation ends first. A checked continuation would report that as a leak.
         await withUnsafeContinuation { continuation in
             world.at(world.now + duration.nanoseconds) { continuation.resume() }
         }

@@ -36,7 +36,7 @@ struct WorldState {
 
     private struct Machine {
         let name: String
-        /// World time; `.max` for never.
+        /// When the alarm fires, in world time; `.max` for never.
         var alarm = UInt64.max
         /// `alarm` on the machine's own clock.
         var ownAlarm: UInt64 = 0
@@ -61,8 +61,8 @@ struct WorldState {
         let order: Int
         let isPause: Bool
 
-        /// `other` must belong to a machine with a lower number, which comes first if both are due at the same moment
-        /// and one is the end of a pause.
+        /// Whether this is due before `other`, which must belong to a machine with a lower number. At equal deadlines,
+        /// the end of a pause does not overtake `other`.
         func isBefore(_ other: Due) -> Bool {
             isPause ? deadline < other.deadline : (deadline, order) < (other.deadline, other.order)
         }
@@ -73,21 +73,21 @@ struct WorldState {
     private var priorities: PrioritySchedule?
     private var ready: [Runnable] = []
     private var held: [Runnable] = []
-    /// The latest first.
+    /// Pending events, sorted so that the next one due is last.
     private var events: [Event] = []
-    /// With the order of the event that ends the wait.
+    /// Actors that wait for a disk, each with the `order` of the event that ends its wait.
     private var waitingForDisk: [(order: Int, Runnable)] = []
     private var nextOrder = 0
     private(set) var clock: UInt64
     private(set) var stepCount = 0
     private var stepsAtThisMoment = 0
     private var machines: [Machine] = []
-    /// The earliest of all machines; nil if it must be found again.
+    /// Caches the earliest `Due` of all machines. Nil if it must be recomputed.
     private var due: Due?
     private(set) var trace: SimulationTrace
     private(set) var failure: SimulationError?
 
-    /// Not zero, so that a zero is never mistaken for a time.
+    /// The initial time in nanoseconds. It is not zero, so that a zero is never mistaken for a valid time.
     static let start: UInt64 = 1_000_000_000
 
     init(_ configuration: Simulation.Configuration, _ random: SimulationRandom) {
@@ -225,7 +225,7 @@ extension WorldState {
         switch event.what {
         case .call(let handler): return .call(handler)
         case .diskDone:
-            // Removed if the machine has crashed.
+            // The actor is no longer in the list if its machine has crashed.
             if let index = waitingForDisk.firstIndex(where: { $0.order == event.order }) {
                 makeReady(waitingForDisk.remove(at: index).1)
             }
@@ -238,7 +238,7 @@ extension WorldState {
         clock = moment
     }
 
-    /// Nothing may be due before `moment`.
+    /// Advances the clock to `moment`. No event or alarm may be due before then.
     mutating func passTime(to moment: UInt64) { if moment > clock { setClock(moment) } }
 
     private mutating func takeReady() -> Runnable {
@@ -280,7 +280,7 @@ extension WorldState {
 
     func now(on machine: Int) -> UInt64 { machines[machine].clock?.own(at: clock) ?? clock }
 
-    /// Prepares a crash. What waits for the disk or the end of a pause becomes ready.
+    /// Prepares a machine for a crash. Work that waits for the disk or for the end of a pause becomes ready.
     mutating func beginEnd(of machine: Int) {
         forgetAlarm(of: machine)
         resume(machine)
@@ -288,12 +288,12 @@ extension WorldState {
         waitingForDisk.removeAll { $0.1.machine == machine }
     }
 
-    /// Ignores the schedule.
+    /// Removes and returns the machine's first ready actor or job, ignoring the schedule policy.
     mutating func takeReady(on machine: Int) -> Runnable? {
         ready.firstIndex { $0.machine == machine }.map { ready.remove(at: $0) }
     }
 
-    /// Ignores the disk's delay.
+    /// Makes work ready on a crashing machine, ignoring the disk's delay.
     mutating func addOnEnd(_ runnable: Runnable) { ready.append(runnable) }
 
     mutating func forgetAlarm(of machine: Int) {

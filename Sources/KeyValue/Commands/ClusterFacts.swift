@@ -61,7 +61,7 @@ package struct ClusterFacts: Sendable {
         case .voter, .learner: if status.leader == nil { errors.append("no leader is known") }
         }
         errors += shortages
-        // A full disk also makes writes wait.
+        // A full disk also stalls writes, so report a stall only if there is no shortage.
         if status.isDiskStalled, shortages.isEmpty { errors.append("the disk does not respond") }
         if status.isQuarantined {
             errors.append(

@@ -108,7 +108,8 @@ extension Command {
         }
     }
 
-    /// Valid in CLIENT INFO: printable ASCII without spaces, at most 1024 bytes because the connection stores it.
+    /// Checks that a word can appear in CLIENT INFO: printable ASCII without spaces. The limit is 1024 bytes, because
+    /// the connection stores the word.
     private static func plainWord(_ word: Bytes, _ what: String) throws(ReplyError) -> Bytes {
         guard word.count <= 1024 else { throw ReplyError(message: "\(what) cannot be longer than 1024 bytes") }
         guard word.allSatisfy({ (0x21...0x7E).contains($0) }) else {

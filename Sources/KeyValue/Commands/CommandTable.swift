@@ -17,7 +17,7 @@ extension Command.Table {
     }
 }
 
-/// Built once and shared by all replies, because one command can ask for a million of them.
+/// The entries are built once and shared by all replies, because one command can ask for a million entries.
 extension CommandName {
     fileprivate static let tableEntries = specifications.map(\.tableEntry)
     fileprivate static let documentations = specifications.map(\.documentation)

@@ -11,7 +11,7 @@ extension ArraySlice<UInt8> {
     /// The bytes decoded as UTF-8. Invalid bytes are replaced.
     package var text: String { String(decoding: self, as: UTF8.self) }
 
-    /// Compares with `word`, which is lower-case ASCII, in any letter case.
+    /// Compares with `word`, ignoring case. `word` must be lower-case ASCII.
     func isWord(_ word: StaticString) -> Bool {
         guard count == word.utf8CodeUnitCount else { return false }
         return withUnsafeBytes { mine in

@@ -19,7 +19,7 @@ package enum RESPError: Error, Hashable, Sendable {
     /// A reply that is nested deeper than `RESPLimits.depth`.
     case tooDeep
 
-    /// Matches Redis 7's message, if it has one.
+    /// The error text, which matches Redis 7 wherever Redis has the same error.
     package var message: String {
         switch self {
         case .invalidMultibulkLength: "Protocol error: invalid multibulk length"

@@ -15,7 +15,7 @@ extension RESPReply {
         var seen: Set<UnsafeRawPointer> = []
         var sizeBytes = 0
         for case .bulk(let content) in elements {
-            // The address only identifies the value.
+            // The address is only compared, never dereferenced.
             let address = content.withUnsafeBytes { $0.baseAddress }
             if let address, seen.insert(address).inserted { sizeBytes += content.count }
         }

@@ -104,7 +104,7 @@ extension RESPWriter {
             bytes.append(UInt8(ascii: " "))
             bytes.append(contentsOf: error.message.utf8)
         }
-        // The text may quote line ends from the client's command. They would end the reply early.
+        // Replace line ends quoted from the client's command, because they would end the reply early.
         for index in start..<bytes.count where bytes[index] == 0x0D || bytes[index] == 0x0A {
             bytes[index] = UInt8(ascii: " ")
         }

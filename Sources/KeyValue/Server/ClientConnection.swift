@@ -16,7 +16,7 @@ enum ClientConnectionMessage: Sendable {
 ///
 /// Consecutive writes become one proposal, consecutive reads one query. Only one such group is in progress at a time,
 /// so commands take effect in the order in which the client sent them. The next command is parsed only after earlier
-/// replies are sent. So a client that does not read its replies uses no more memory for them.
+/// replies are sent. So replies do not pile up for a client that stops reading.
 ///
 /// When the client closes its sending side, the commands that have arrived are still executed and answered.
 struct ClientConnection: Behavior {
@@ -34,7 +34,7 @@ struct ClientConnection: Behavior {
 
     /// The writes of a proposal that was refused for lack of space.
     private struct RefusedWrites {
-        /// In reverse order.
+        /// In reverse order, so that the next write is last.
         var writes: [KeyValueWrite]
         var version: RESPVersion
     }
@@ -167,8 +167,8 @@ extension ClientConnection {
         }
     }
 
-    /// Disconnects a client whose buffered input grows while the others' total exceeds the limit. Pausing would not
-    /// help: they may never complete their commands.
+    /// Disconnects this client if its buffered input grows while the other clients' total exceeds the limit. Pausing
+    /// would not help, because the other clients may never complete their commands.
     private mutating func countInput(_ io: ConnectionIO) {
         let bytes = io.received.count + parser.unusedCount
         // Clients with little input are not counted, to avoid contention on the shared counter.
@@ -273,7 +273,7 @@ extension ClientConnection {
 
     private mutating func propose(_ first: KeyValueWrite, _ io: ConnectionIO, _ myself: ActorRef<Message>) {
         let version = state.version
-        // Enough for a typical write, and for those that have arrived behind it.
+        // Reserve room for a typical write plus the input that is waiting in the parser.
         var batch = WriteBatch(reservingBytes: 384 + parser.unusedCount)
         batch.append(first)
         var oldValues = first.returnsOldValue ? 1 : 0
@@ -377,7 +377,7 @@ extension ClientConnection {
                 unanswered = group
             }
         case .failure(let error) where !group.mixedWrites.isEmpty && [.diskFull, .outOfMemory].contains(error):
-            // No write was applied. Deletions must work when space is short.
+            // No write was applied. Retry the deletions separately, because they must work when space is short.
             refused = RefusedWrites(writes: WriteBatch.writes(in: group.mixedWrites).reversed(), version: group.version)
         case .failure(let error):
             replies.add([RESPReply](repeating: error.reply, count: group.count), group.version)

@@ -16,7 +16,8 @@ package final class KeyCount: Sendable {
 
 /// Memory that another thread frees.
 ///
-/// A dispatched block must not own the memory. If it ends before `async` returns, the calling thread frees its content.
+/// A dispatched block must not capture the tables directly. If the block finished before `async` returned, the calling
+/// thread would hold the last reference and free them.
 private final class Garbage: Sendable {
     private let tables: Mutex<[[PairTable]]>
 
@@ -53,7 +54,7 @@ package struct KeyValueMachine: StateMachine {
     package static func encode(_ response: [RESPReply]) -> [UInt8] {
         var writer = RESPWriter(version: .three)
         for reply in response {
-            // An MGET that repeats a large value would take gigabytes, and would fit in no message.
+            // An MGET that repeats a large value would take gigabytes, and would not fit in a message.
             let isTooLarge = reply.memoryBytes > 4 * KeyValueStore.valueSizeBytesLimit
             writer.write(isTooLarge ? RaftError.notDone(.answerTooLarge).reply : reply)
         }
@@ -68,7 +69,7 @@ package struct KeyValueMachine: StateMachine {
         return replies
     }
 
-    /// Encodes the reads as the Redis commands for them.
+    /// Encodes the reads as Redis commands.
     package static func encode(query: [KeyValueRead]) -> [UInt8]? {
         var writer = RESPWriter()
         for read in query { writer.write(command: read.words.map { [UInt8]($0) }) }

@@ -3,7 +3,8 @@ package import ConclaveNet
 package import ConclaveRaft
 import Synchronization
 
-/// Accepts the clients of a server, holds what their connections share, and ends them when the server stops.
+/// Accepts the clients of a server, holds what their connections share, and closes the connections when the server
+/// stops.
 ///
 /// Each client has a `ClientConnection`, which executes its commands on `server`.
 package final class KeyValueService: Sendable {
@@ -59,7 +60,8 @@ package final class KeyValueService: Sendable {
     }
 
     /// Stops reading from clients, answers the commands that have arrived, then closes the connections.
-    /// - Parameter limit: the longest time to wait. Commands that take longer, as without a leader, are not answered.
+    /// - Parameter limit: the longest time to wait. Commands that take longer, for example without a leader, are not
+    ///   answered.
     package func finish(within limit: Duration) async {
         let (noneIsLeft, end) = AsyncStream.makeStream(of: Void.self)
         let connected = clients.withLock { clients in

@@ -70,7 +70,7 @@ struct PairRecord: Sendable {
     }
 
     mutating func appendToValue(_ suffix: Bytes) {
-        // An array doubles its capacity when it grows. `memoryBytes` could then be too low by half.
+        // Grow by only an eighth. If the array doubled its capacity, `memoryBytes` could be too low by half.
         let count = bytes.count + suffix.count
         if bytes.capacity < count { bytes.reserveCapacity(count + count / 8) }
         bytes.append(contentsOf: suffix)

@@ -8,7 +8,7 @@ struct PairTable: Sendable {
     private var records: [PairRecord] = []
     private(set) var count = 0
 
-    /// Excludes the pairs.
+    /// The size of the table's slots, excluding the pairs' own allocations.
     var memoryBytes: Int { tags.count * (MemoryLayout<UInt32>.stride + MemoryLayout<PairRecord>.stride) }
 
     /// A slot that holds a pair. Valid until the next insertion or removal.

@@ -1,17 +1,16 @@
 /// A flat directory of files. Servers use `PosixDisk`, tests and the simulator `MemoryDisk`.
 ///
-/// After a crash, these are certain to remain: bytes written before a `sync` of their file that returned, and names
-/// changed before a `syncDirectory` that returned. Of later changes, any combination may remain; of a write, any of its
-/// 512-byte sectors.
+/// Written bytes survive a crash once `sync` has returned for their file. Name changes survive once `syncDirectory` has
+/// returned. A crash may keep any subset of the unsynced changes, down to single 512-byte sectors of a write.
 ///
 /// Calls may block. No failed call is retried, except system calls that a signal interrupted.
 package protocol Disk: AnyObject, Sendable {
-    /// For error messages.
+    /// The directory's name in error messages.
     var location: String { get }
 
     /// Locks the directory until the returned handle is closed or the process ends.
     func lock() throws(DiskError) -> DiskFile
-    /// Sorted.
+    /// Returns the file names, sorted.
     func list() throws(DiskError) -> [String]
     func open(_ name: String) throws(DiskError) -> DiskFile
     /// Creates and opens an empty file. Empties an existing one.

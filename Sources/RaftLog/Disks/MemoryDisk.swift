@@ -136,7 +136,7 @@ extension MemoryDisk {
         }
     }
 
-    /// Ends only the process. Everything written stays visible, but not durable.
+    /// Simulates a process crash. Unsynced writes stay visible but do not become durable.
     package func kill() {
         state.withLock { state in
             state.handles = [:]
@@ -169,7 +169,7 @@ extension MemoryDisk {
         return MemoryDisk(copying: copied, location: location)
     }
 
-    /// Omits trailing zeros that were never written.
+    /// Returns a file's bytes, without trailing zeros that were never written.
     package func contents(of name: String) -> [UInt8]? {
         state.withLock { state in state.names[name].flatMap { state.inodes[$0]?.current.bytes } }
     }
@@ -184,7 +184,7 @@ extension MemoryDisk {
         }
     }
 
-    /// Flips one bit of a file, including its durable content if that is long enough.
+    /// Flips one bit of a file. Also flips the bit in the durable content, if that content includes the byte.
     package func flipBit(of name: String, byte: Int, bit: Int) {
         state.withLock { state in
             guard let inode = state.names[name] else { preconditionFailure("no file \(name)") }

@@ -1,9 +1,9 @@
 /// A fault for tests: the disk acknowledged a batch but wrote it to the wrong place.
 package struct MisdirectedWrite: Hashable, Sendable, CustomStringConvertible {
-    /// The correct place.
+    /// Where the batch should have been written.
     package var segment: String
     package var batch: Range<Int>
-    /// The actual place.
+    /// Where the batch was actually written.
     package var file: String
     package var offset: Int
 
@@ -65,8 +65,8 @@ extension MemoryDisk {
         }
     }
 
-    /// Changes the files as if the disk had misdirected this batch, and then written the segment's later ones. The
-    /// wrong file must not be newer than the segment.
+    /// Changes the files as if the disk had misdirected this batch, and then written the segment's later ones.
+    /// `write.file` must not be newer than the segment.
     package func misdirect(_ write: MisdirectedWrite) {
         let later = write.batch.upperBound..<max(write.batch.upperBound, endOfNewestBatch(of: write.segment))
         let (bytes, laterBytes) = (read(write.segment, write.batch), read(write.segment, later))

@@ -220,5 +220,5 @@ extension PosixDisk {
 
 /// `close(2)`. Inside the class, the method with the same name hides it.
 private func posixClose(_ descriptor: Int32) -> Int32 { close(descriptor) }
-/// `open(2)`, likewise.
+/// `open(2)`. Inside the class, the method with the same name hides it.
 private func posixOpen(_ path: String, _ flags: Int32) -> Int32 { open(path, flags) }

@@ -92,16 +92,16 @@ extension FrameHeader {
         return damaged.isEmpty ? .sound : .payloadsDamaged(damaged)
     }
 
-    /// The table must be intact.
+    /// The position of the snapshot that the frame records. The table must be intact.
     func snapshot(in frame: UnsafeRawBufferPointer) -> LogPosition { frame.position(at: Self.sizeBytes) }
 
-    /// The table must be intact.
+    /// The index of the frame's first entry. The table must be intact.
     func firstIndex(in frame: UnsafeRawBufferPointer) -> LogIndex {
         purpose == .repair ? LogIndex(frame.integer(at: Self.sizeBytes)) : base.index.next
     }
 
     /// Calls `body` for each entry, in order. The table must be intact. Entries at `damaged` positions have no payload,
-    /// and come with the checksum that it should have.
+    /// and come with the checksum of the lost payload.
     func forEachEntry(
         in frame: UnsafeRawBufferPointer,
         damaged: Set<Int>,

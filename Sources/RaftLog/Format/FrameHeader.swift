@@ -13,12 +13,14 @@ import RaftCore
 /// Flags: bit 0, there is a vote; bit 1, records a snapshot; bit 2, that snapshot replaces the whole log; bit 3,
 /// contains repaired entries.
 ///
-/// Then comes the table. In a record or a repair it starts with 16 bytes: the snapshot's index and term, or the first
-/// repaired index and zero. Each entry has 16 bytes: term, payload length in the low 24 bits and kind in the high 8,
-/// payload checksum. Then come the payloads, and zeros up to a multiple of 8 bytes or to the end of a sector.
+/// Then comes the table. In a snapshot record or a repair, the table starts with 16 bytes: the snapshot's index and
+/// term, or the first repaired index and zero. Each entry has 16 bytes: term, payload length in the low 24 bits and
+/// kind in the high 8, payload checksum. Then come the payloads, and zeros up to a multiple of 8 bytes or to the end of
+/// a sector.
 ///
-/// The header's checksum covers the table's, which covers those of the payloads. It is seeded with the segment
-/// header's, so a frame from an earlier use of the file, or one that a client sent as a value, is not accepted.
+/// The header checksum covers the table checksum, which covers the payload checksums. The segment header's checksum
+/// seeds the header checksum, so a frame from an earlier use of the file, or one that a client sent as a value, is not
+/// accepted.
 ///
 /// Each header has the whole hard state and the position before its entries. So after the loss of an earlier batch, the
 /// vote is still known, and so are the indexes of the missing entries.
@@ -53,7 +55,7 @@ struct FrameHeader: Hashable {
     var entryCount: Int
     var tableChecksum: UInt32
     var previousChecksum: UInt32
-    /// The index of the previous frame's `base`, after which it truncated the log.
+    /// The index of the previous frame's `base`. That frame truncated the log after this index.
     var previousBase: LogIndex
     var checksum: UInt32
 

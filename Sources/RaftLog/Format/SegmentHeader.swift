@@ -46,7 +46,7 @@ struct SegmentHeader: Hashable {
         case damaged
     }
 
-    /// Returns the checksum, which seeds those of the segment's batches.
+    /// Returns the header's checksum, which seeds the checksums of the segment's batches.
     func encode(into page: UnsafeMutableRawBufferPointer) -> UInt32 {
         page.store(Self.magic, at: 0)
         page.store(Self.formatVersion, at: 8)

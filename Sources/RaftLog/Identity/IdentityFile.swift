@@ -2,8 +2,8 @@ import RaftCore
 
 /// The file `IDENTITY`: a few readable lines that name the owner of the directory (rule P28).
 ///
-/// If it exists and the log does not, the log was lost, and an empty one must not replace it. If it is damaged or
-/// missing beside an intact log, it is written again from the segments' headers.
+/// If the file exists without a log, the log was lost and must not be replaced by an empty one. If the log is intact, a
+/// damaged or missing file is rebuilt from the segments' headers.
 enum IdentityFile {
     static let name = "IDENTITY"
     private static let temporaryName = "IDENTITY.tmp"

@@ -1,9 +1,10 @@
-/// The intact frames after an unreadable one, in write order. Only misdirected writes make that differ from file order.
+/// The intact frames after an unreadable one, in write order. Write order differs from file order only after a
+/// misdirected write.
 struct LaterFrames {
     typealias Frame = (offset: Int, header: FrameHeader)
 
-    /// In ascending sequence. Invariant: the newest frame has the highest offset. The log continues after it, so frames
-    /// there are ignored unless they were read before.
+    /// Sorted by sequence. Invariant: the newest frame has the highest offset. Older frames beyond that offset are left
+    /// out, because new batches will overwrite them.
     private let frames: [Frame]
     private var passed = 0
     private var isBatchMissing = false
@@ -21,8 +22,7 @@ struct LaterFrames {
 
     func hasFrame(after sequence: UInt64) -> Bool { frames.last.map { $0.header.sequence > sequence } ?? false }
 
-    /// The frame to continue with if the expected one is not at `offset`: the first later one. Returns each frame at
-    /// most once.
+    /// Returns the next frame to replay when the expected frame is not at `offset`. Returns each frame at most once.
     ///
     /// Returns the expected frame only if it, or one before it, was written to the wrong place. Otherwise it may be a
     /// remnant of a torn write.

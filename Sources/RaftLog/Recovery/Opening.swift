@@ -124,7 +124,7 @@ private struct OpenedLog {
     func finish() throws(LogError) -> Recovered {
         if needsNextSegment { try log.files.startNextSegment() }
         if needsRecord, let snapshot = log.snapshot { try log.record(snapshot.position, replacingLog: true) }
-        // Written last. If a crash intervenes, the next open adds it.
+        // The identity file is written last. After a crash at this point, the next `open` adds the file.
         if needsIdentity {
             do { try IdentityFile.write(recovered.identity, log.disk) } catch {
                 throw error.isShortage ? .diskFull(error) : .io(error)
@@ -151,7 +151,7 @@ private struct Opening {
 
     func run() throws(LogError) -> OpenedLog {
         var recovery = Recovery(disk: disk, expected: expected)
-        // A crash during the removal of old segments may leave any of them. Those before a gap are not needed.
+        // A crash while removing old segments may leave any subset of them. Segments before a gap are not needed.
         var first = ids.count - 1
         while first > 0, ids[first - 1] + 1 == ids[first] { first -= 1 }
         var tail = try recovery.run(ids[first...])
@@ -178,9 +178,9 @@ private struct Opening {
         try refuseDamage(&recovery)
 
         let torn = try recovery.tornTail(&tail)
-        // The torn batch proves that the damaged data before it was synced. Without it, the next open would mistake the
-        // damage for a torn batch and forget acknowledged entries and votes. A new segment gives the same proof and
-        // appears atomically.
+        // The torn batch proves that the damaged data before it was synced. If the torn batch were erased, the next
+        // open would mistake the damage for a torn batch and forget acknowledged entries and votes. A new segment gives
+        // the same proof and appears atomically.
         let needsNextSegment = torn != nil && recovery.corruptions.contains { $0.file == tail.reader.file.name }
         if let torn, !needsNextSegment { try recovery.remove(torn, tail) }
         try survey.complete(disk)
@@ -239,7 +239,7 @@ private struct Opening {
             )
         }
         guard let snapshot = survey.best?.position else { return false }
-        // Snapshots hold only committed entries. A log without the last of them has no later committed entries.
+        // Snapshots hold only committed entries. A log that lacks the snapshot's last entry has no later commits.
         guard recovery.replay.contains(snapshot) else {
             recovery.replaceLog(by: snapshot)
             return true

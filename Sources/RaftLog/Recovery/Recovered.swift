@@ -14,7 +14,7 @@ package struct Recovered: Sendable {
     /// Acknowledged entries whose content is lost, ascending. Empty without `IfDamaged.quarantine`. Until all are
     /// repaired (`WriteAheadLog.repair`), the server must not campaign or deny having them (rule P34).
     package var damaged: [DamagedEntry] = []
-    /// For error messages.
+    /// The damage that recovery found, for error messages.
     package var corruptions: [Corruption] = []
 
     /// The entries before the first damaged one. A server in quarantine may use only these.
@@ -34,8 +34,8 @@ package struct Recovered: Sendable {
         damaged.first.map { $0.index...(start.index + entries.count) }
     }
 
-    /// The term of the last entry in `lost`. It is known even if that entry is damaged: only a later batch proves the
-    /// damage, and its header states the position before it.
+    /// The term of the last entry in `lost`. The term is known even if that entry is damaged: damage is reported only
+    /// if a later batch exists, and that batch's header records the preceding position.
     package var lostTerm: Term? { lost == nil ? nil : entries.last?.term }
 }
 
@@ -70,7 +70,7 @@ package struct DamagedEntry: Hashable, Sendable, CustomStringConvertible {
 package struct TornTail: Hashable, Sendable, CustomStringConvertible {
     package var file: String
     package var offset: Int
-    /// Up to the last byte that is not zero; in a recycled file, the length of the batch.
+    /// The length up to the last nonzero byte. In a recycled file, the length of the batch.
     package var lengthBytes: Int
     /// Nil if the batch's header is unreadable.
     package var entries: ClosedRange<LogIndex>?

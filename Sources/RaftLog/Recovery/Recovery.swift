@@ -21,9 +21,9 @@ struct Recovery {
         var offset = SegmentHeader.batchesOffset
         /// The last batch that was applied.
         var lastFrame: Range<Int>?
-        /// The highest index of the segment's entries and the position before them.
+        /// The highest index in the segment, including its base position.
         var highestIndex: LogIndex
-        /// The header at `offset`, if it is intact and the expected one, but the rest of its batch is not.
+        /// The header at `offset`, if it is intact and in sequence but the rest of its batch is damaged.
         var header: FrameHeader?
     }
 
@@ -72,7 +72,7 @@ struct Recovery {
         if needsIt, snapshot.index > replay.start.index { replay.drop(upTo: snapshot) }
     }
 
-    /// Replaces the log by a snapshot that it does not reach or that contradicts it.
+    /// Replaces the log with a snapshot that is ahead of the log or conflicts with it.
     mutating func replaceLog(by snapshot: LogPosition) {
         replay.reset(to: snapshot)
         // A snapshot is renamed only after its term is logged, so the disk has lost that term and perhaps a vote.
@@ -132,7 +132,7 @@ extension Recovery {
             replay.learn(header.base)
             return
         }
-        // A segment is created only after everything before it is synced. So what is missing there was acknowledged.
+        // A segment is created only after all earlier batches are synced, so the missing batches were acknowledged.
         corruptions.append(corruption(SegmentHeader.fileName(last.id), last.stop.offset, last.stop.header))
         guard header.firstSequence >= replay.nextSequence, replay.skipLostBatches(before: header) else {
             throw discontinuity(name, 0)
@@ -157,14 +157,14 @@ extension Recovery {
     ///
     /// Each batch is synced before the next is written. So an unreadable batch before a readable one was acknowledged.
     /// It is noted as corruption, and reading continues. In all segments but the last, `endsBefore` is the first
-    /// sequence of the next one, which proves the same.
+    /// sequence of the next segment, whose existence proves that all earlier batches were synced.
     private mutating func scan(
         _ reader: inout SegmentReader,
         seed: UInt32,
         endsBefore: UInt64?
     ) throws(LogError) -> Stop {
         var stop = Stop(highestIndex: replay.last.index)
-        /// The highest end of an applied batch. A misdirected write may have put the last batch into an earlier one.
+        /// The highest end offset of any applied batch. A misdirected write may have put the last batch inside another.
         var end = stop.offset
         var later: LaterFrames?
         while replay.nextSequence != endsBefore {

@@ -4,8 +4,8 @@ import RaftCore
 extension Recovery {
     /// The torn batch after the last intact one, if there is one. Call it only if no later batch exists.
     ///
-    /// In a new file, this is everything that is not zero. In a recycled file, it is only the torn batch: old batches
-    /// fail this segment's checksums anyway.
+    /// In a new file, the result covers all remaining nonzero bytes. In a recycled file, it covers only the torn batch:
+    /// old batches fail this segment's checksums anyway.
     func tornTail(_ tail: inout Tail) throws(LogError) -> TornTail? {
         let garbage = tail.header.isRecycled ? try tornBatchRange(&tail) : try nonZeroRange(&tail)
         guard let garbage else { return nil }
@@ -65,7 +65,7 @@ extension Recovery {
 
     /// Makes the last batch durable, because the process may have been killed before it synced that batch.
     ///
-    /// Writes it again first: after a failed sync, the operating system may treat its pages as clean although they
+    /// Rewrites the batch first: after a failed sync, the operating system may treat its pages as clean although they
     /// never reached the disk (rule P32).
     func makeDurable(_ tail: inout Tail) throws(LogError) {
         let file = tail.reader.file

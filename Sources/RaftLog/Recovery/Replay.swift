@@ -59,7 +59,7 @@ extension Replay {
         nextSequence = header.sequence + 1
         previousChecksum = header.checksum
         previousBase = header.base.index
-        // Known even if the table is damaged, because the base of such a record is the snapshot's position.
+        // This works even if the table is damaged, because the header's `base` is the snapshot's position.
         if header.purpose == .replacingSnapshot { reset(to: header.base) }
         guard truncate(toBase: header.base) else { return false }
         let hasTable = verdict != .tableDamaged
@@ -98,8 +98,8 @@ extension Replay {
         return term == position.term || damaged[position.index] != nil || position.index <= possiblyReplacedUpTo
     }
 
-    /// Whether `position` was in a segment that is removed, but not in a snapshot when this log was written. A batch
-    /// may then replace the entries after it.
+    /// Whether `position` lies in a removed segment, at or after the last snapshot replayed so far. A batch may replace
+    /// the entries after such a position.
     private func isInRemovedSegment(_ position: LogPosition) -> Bool {
         position.index < start.index && position.index >= snapshot.index
     }
@@ -199,8 +199,8 @@ extension Replay {
         if base.index > last.index {
             // Terms never decrease along a log. So all entries between two of the same term have that term.
             let known = last.term == base.term ? base.term : nil
-            // Earlier lost batches may have replaced more, unless our last entry has the current term or that of a
-            // later entry (log matching), or is in a snapshot.
+            // Earlier lost batches may have replaced more entries. That is ruled out if the last known entry has the
+            // current term, shares its term with a later entry (log matching), or is in a snapshot.
             if lost > 1, known == nil, last.term < hardState.term, last.index > snapshot.index {
                 possiblyReplacedUpTo = last.index
             }

@@ -18,7 +18,7 @@ struct ActiveSegment {
     /// The header's checksum. It seeds the checksums of the batches.
     let seed: UInt32
     let sizeBytes: Int
-    /// The limit for batches with payload. The rest has room for about 3,000 changes of the hard state (in 64 MiB), so
+    /// The offset limit for batches with payload. The rest of a 64 MiB segment holds about 3,000 hard state changes, so
     /// that a server with a full disk can still follow a new leader.
     var payloadEnd: Int { sizeBytes - (sizeBytes / 256 & ~1023) }
     /// The offset of the next batch.

@@ -33,7 +33,7 @@ struct SegmentFiles {
 
     /// The unit in which file systems allocate space.
     private static let blockBytes = 4096
-    /// Longer batches are written through the page cache. A thread switch is cheap compared with them.
+    /// Longer batches are written through the page cache. For such batches, a thread switch costs relatively little.
     private static let backgroundBytes = 512 << 10
 
     struct EncodedBatch {
@@ -98,7 +98,8 @@ extension SegmentFiles {
             try disk.write(active.file, at: active.end, UnsafeRawBufferPointer(buffer.bytes).part(0, padded))
             try disk.sync(active.file)
         } catch {
-            // Copy-on-write file systems can run out of space even in allocated blocks. A retry overwrites this.
+            // Copy-on-write file systems can run out of space even in allocated blocks. A retry overwrites the partial
+            // batch.
             throw error.cause == .noSpace && error.operation == .write ? .diskFull(error) : .failed(error)
         }
         noteDurable(encoded)
@@ -142,7 +143,7 @@ extension SegmentFiles {
         return end <= active.payloadEnd ? end - active.end : nil
     }
 
-    /// A direct write makes its caller wait if it covers only part of a never-written block.
+    /// The alignment for a batch. Never-written blocks need whole-block writes, because a partial direct write waits.
     private func alignment(_ length: Int, _ background: any BackgroundWriter) -> Int {
         length <= options.smallBatchBytes || active.end + length <= active.zeroedEnd
             ? background.sectorBytes : Self.blockBytes

@@ -1,9 +1,9 @@
 /// Files for future segments: new ones with allocated space, and old segments that a snapshot covers. Syncs are faster
-/// in old ones, because the file system has no metadata to record.
+/// in recycled files, because the file system has no metadata to record.
 ///
 /// With a spare, a full disk is noticed one segment before the log has to stop.
 struct SpareSegments {
-    /// Allocated, but never contained a batch.
+    /// Marks files that are allocated but have never contained a batch.
     private static let freshPrefix = "fresh-"
     private static let usedPrefix = "spare-"
 
@@ -30,7 +30,7 @@ struct SpareSegments {
 
     mutating func add(_ name: String) { names.append(name) }
 
-    /// Prefers old segments.
+    /// Removes and returns a spare, preferring recycled segments.
     mutating func take() -> String? {
         guard let place = names.firstIndex(where: Self.isRecycled) ?? names.indices.first else { return nil }
         return names.remove(at: place)

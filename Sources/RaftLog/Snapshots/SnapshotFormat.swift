@@ -4,7 +4,7 @@ package import RaftCore
 package struct SnapshotInfo: Hashable, Sendable {
     package var position: LogPosition
     package var sizeBytes: Int
-    /// The trailer's checksum. Files with the same one have the same content.
+    /// The trailer's checksum. Files with the same checksum have the same content.
     package var checksum: UInt32
 
     package init(position: LogPosition, sizeBytes: Int, checksum: UInt32) {
@@ -31,9 +31,8 @@ package struct SnapshotInfo: Hashable, Sendable {
 /// The size of the header and the offsets of its version and checksum must never change. So an old build can tell a
 /// newer format from damage.
 ///
-/// Chunks of kind 1 contain the state machine's state, the next ones, of kind 2, the configuration, and the last ones,
-/// of kind 3, the client sessions. Because of seed and number, a chunk from another snapshot or another place is not
-/// accepted.
+/// Chunks come in this order: the state machine's state (kind 1), the configuration (kind 2), the client sessions (kind
+/// 3). The checksum seed and the chunk number expose a chunk that is misplaced or from another snapshot.
 enum SnapshotFormat {
     static let headerMagic: UInt64 = 0x504e_534c_434e_4f43
     static let trailerMagic: UInt64 = 0x444e_454c_434e_4f43
@@ -105,7 +104,7 @@ struct SnapshotTrailer: Hashable {
     var configurationBytes = 0
     var sessionsBytes = 0
     var chunkCount = 0
-    /// Of all bytes before the trailer.
+    /// The checksum of all bytes before the trailer.
     var totalChecksum: UInt32 = 0
 
     var offsets: (configuration: Int, sessions: Int, trailer: Int) {

@@ -1,4 +1,4 @@
-/// A snapshot is due at the first of these limits, counted from the last snapshot.
+/// A snapshot is due when the log's growth since the last snapshot reaches either limit.
 package struct SnapshotPolicy: Hashable, Sendable {
     package var logBytes = 128 << 20
     package var entries = 500_000

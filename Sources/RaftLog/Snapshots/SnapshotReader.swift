@@ -14,7 +14,7 @@ package final class SnapshotReader {
     /// The chunk in `storage`. Invariant: its checksum was checked.
     private var loaded: SnapshotTrailer.Chunk?
 
-    /// Checks the header and the trailer. With `expected`, the file must be exactly that one.
+    /// Opens a snapshot and checks its header and trailer. The file must match `expected`, if given.
     init(_ disk: any Disk, _ cluster: ClusterID, name: String, expected: SnapshotInfo? = nil) throws(LogError) {
         self.disk = disk
         path = "\(disk.location)/\(name)"

@@ -44,8 +44,8 @@ package final class SnapshotReceiver {
         }
     }
 
-    /// Checks the file and makes it durable, for `WriteAheadLog.adopt`. Throws `LogError.snapshotDamaged` and removes
-    /// it if it is not the announced one.
+    /// Checks the file and makes it durable, for `WriteAheadLog.adopt`. If the file does not match `info`, removes it
+    /// and throws `LogError.snapshotDamaged`.
     package func finish() throws(LogError) -> SealedSnapshot {
         precondition(receivedBytes == info.sizeBytes, "\(receivedBytes) of \(info.sizeBytes) bytes have arrived")
         do throws(LogError) {

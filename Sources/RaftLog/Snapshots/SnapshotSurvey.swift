@@ -34,7 +34,7 @@ struct SnapshotSurvey {
         for info in complete where info != best && names.contains(info.fileName) { stale.append(info.fileName) }
     }
 
-    /// Renames the snapshot if a crash prevented that.
+    /// Gives the snapshot its final name, if a crash prevented the rename.
     func complete(_ disk: any Disk) throws(LogError) {
         guard let unfinished, let best else { return }
         try io { () throws(DiskError) in
