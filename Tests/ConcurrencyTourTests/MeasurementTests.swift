@@ -11,6 +11,8 @@ struct MeasurementTests {
     // Fails with the thread sanitizer, whose own memory is copied too.
     @Test("a child copies objects that it reads, but not plain data")
     func copyOnWrite() async throws {
+        // Enough data to outweigh the 40 to 50 page faults that the code of a debug build causes.
+        let size = Size(numbers: 0, transfers: 500_000, conversations: 0)
         let copied = try await Question.copyOnWrite.measure(size).rows.map { $0.values[0].amount }
         let (plain, objects, marked, table) = (copied[0], copied[1], copied[2], copied[3])
         #expect(objects > 10 * plain)

@@ -3,7 +3,7 @@
 internal import ConclavePlatform
 internal import Synchronization
 
-/// Threads of Swift's global executor that run actors now, in the whole process.
+/// A process-wide count of the threads of Swift's global executor that are currently running actors.
 private enum TaskThreads {
     private static let lent = Atomic<Int>(0)
 

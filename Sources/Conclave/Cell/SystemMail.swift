@@ -38,7 +38,7 @@ enum SystemMail {
     /// Whether the mail is for the handler that runs in this memory, not for the actor.
     var isJob: Bool { if case .job = self { true } else { false } }
 
-    /// Whether handling the mail runs code of the actor.
+    /// Whether handling the mail runs the actor's code.
     var runsCode: Bool {
         switch self {
         case .job, .restart, .backoffOver: true

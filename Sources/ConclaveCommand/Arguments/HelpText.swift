@@ -47,7 +47,7 @@ enum HelpText {
         and log in DIR/node-<id>/. Ctrl-C stops all servers; a second Ctrl-C kills them. Run the same command again to
         resume with the same data.
 
-        With nohup, the cluster keeps running after the terminal closes. If the disk behind the output is full, lines
+        With nohup, the cluster keeps running after the terminal closes. If the output goes to a full disk, lines
         are lost but the cluster keeps running. If the program that reads the output exits, the cluster stops with exit
         code 74.
 
@@ -67,7 +67,7 @@ enum HelpText {
     private static let timeNotes = """
         A follower that gets no message from the leader starts an election after one to two times --election-timeout. A
         leader that gets no reply from a majority for --election-timeout steps down. The timeout must be longer than a
-        message and its reply take, and longer than a server may pause. With 250 ms in each direction, use --heartbeat
+        round trip, and longer than any server pause. With 250 ms in each direction, use --heartbeat
         500. Start all servers with the same values: they log a warning if the values contradict each other.
         """
 
@@ -76,8 +76,8 @@ enum HelpText {
         other servers. This is faster, but safe only if no server's clock runs more than 5 percent slower than
         another's, and if no clock stops while the others run, as when a machine is suspended. Otherwise an old leader
         may return overwritten values. Start either all servers with this option or none. Stop all servers before you
-        change it or the times. A failed leader is replaced only after its lease has expired. During a leadership
-        transfer, reads ask a majority.
+        change it or the timing options. A failed leader is replaced only after its lease has expired. During a
+        leadership transfer, reads ask a majority.
         """
 
     private static let nodeNotes = """
@@ -88,7 +88,7 @@ enum HelpText {
           conclave node --id 2 --peers $PEERS --client-port 7002 --data ./by-hand/node-2
           conclave node --id 3 --peers $PEERS --client-port 7003 --data ./by-hand/node-3
 
-        A new cluster begins when all of them run. A server without data waits for this, because it cannot know whether
+        A new cluster starts once all three are up. A server without data waits for this, because it cannot know whether
         the cluster is new or its own data is lost. With --new-cluster a majority is enough. Use it only for the first
         start. A single server needs it for its first start, because no other server can confirm that the cluster is
         new.
@@ -98,8 +98,8 @@ enum HelpText {
           {"event":"role","id":1,"role":"leader","term":3,"leader":1}       on each change
           {"event":"quarantined","id":1,"firstEntry":12,"lastEntry":40}     these entries of its log are damaged
           {"event":"repaired","id":1}                                       the log is complete again
-        The log for people goes to standard error. Exit codes: 0 stopped by SIGTERM or SIGINT, 64 wrong arguments, 65
-        data that is corrupt or of another cluster, 69 a port is in use, 74 a file cannot be read or written.
+        The human-readable log goes to standard error. Exit codes: 0 stopped by SIGTERM or SIGINT, 64 wrong arguments,
+        65 data that is corrupt or from another cluster, 69 a port is in use, 74 a file cannot be read or written.
 
         A server that finds its log damaged starts in quarantine and logs this. It does not campaign, votes only as it
         could with an intact log, and gets the damaged entries from the leader. INFO shows raft_quarantined:1 until it
@@ -116,7 +116,7 @@ enum HelpText {
         \(connectionNotes)
 
         \(ResourceOptions.notes)
-        By default a server may use its share of three quarters of the machine's memory, divided by the servers in
+        By default a server may use three quarters of the machine's memory divided by the number of servers in
         --peers, but no more than its container, service or ulimit allows. If several servers share a container, pass
         --memory.
 
@@ -139,8 +139,8 @@ enum HelpText {
 
         While a client does not read its replies, its further commands are not executed. The server receives up to 64 MB
         of them, or 1/32 of --memory if that is less. A client that sends longer pipelines must read replies while it
-        sends. A reply with more than 512 MB of different values is an error. If all clients together have sent more
-        than 1/8 of --memory ahead, clients with long commands are disconnected.
+        sends. A reply with more than 512 MB of different values is an error. If buffered input from all clients
+        exceeds 1/8 of --memory, clients with long commands are disconnected.
 
         A connection that sends HTTP is closed, because a web page could otherwise run commands. This is logged, at most
         once a minute.
@@ -159,8 +159,8 @@ enum HelpText {
                   all    both, and servers that are wiped, replaced, demoted for a while or asked to lead
 
         The run ends at the first seed that fails. Its faults are reduced to those that are needed, and written to a
-        scenario file, with a trace and, for a history, an HTML timeline. --scenario runs this file again and writes a
-        new trace and timeline next to it. Its exit code is that of the failure.
+        scenario file, with a trace and, if the history is not linearizable, an HTML timeline. --scenario runs this file
+        again and writes a new trace and timeline next to it. Its exit code is that of the failure.
 
         With --planted, known bugs of real implementations are planted in the servers, one at a time. The table shows
         how many seeds it took to catch each bug, which checker caught it, and how many lines its scenario has. The exit

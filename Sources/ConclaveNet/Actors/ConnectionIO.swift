@@ -185,7 +185,7 @@ extension ConnectionIO {
 
     private static var readAtLeastBytes: Int { 2048 }
 
-    /// Notifies the owner again if there is more to read, after other actors had their turn.
+    /// Notifies the owner again if there is more to read, after other actors have had their turn.
     private func readAgain() {
         if inputWaits { watch?.again(.readable) } else { rearm() }
     }

@@ -49,7 +49,7 @@ package enum WireMessage: Hashable, Sendable {
     case adminRequest(UInt64, AdminCommand)
     /// The answer to an `adminRequest`. Nil means success.
     case adminReply(UInt64, AdminError?)
-    /// A server asks the leader to handle a request of its client.
+    /// A server asks the leader to handle a request from one of its clients.
     case request(UInt64, RemoteRequest)
     case answer(UInt64, RemoteAnswer)
 }
@@ -78,7 +78,7 @@ package enum WireError: Error, Hashable, Sendable {
     case badConfiguration
     /// An index or term so large that it could overflow, or an entry with a later term than its sender's.
     case numberOutOfRange(UInt64)
-    /// The payload of this size is too large for a log entry.
+    /// A payload of this size is too large for a log entry.
     case payloadTooLarge(Int)
     case badSessions
     case badRecord
@@ -88,8 +88,8 @@ package enum WireError: Error, Hashable, Sendable {
 }
 
 /// The encoding, little endian: kind (1), from (8), to (8), term (8), then the fields of the kind in order. An optional
-/// starts with a byte 0 or 1. Entries are their count (4), then for each the term (8), kind (1), size (4) and payload.
-/// Their indexes follow from the previous position.
+/// starts with a byte that is 0 or 1. Entries are encoded as a count (4), then each entry's term (8), kind (1),
+/// size (4) and payload. Their indexes follow from the previous position.
 package enum WireCodec {
     private enum Kind {
         static let preVoteRequest: UInt8 = 1
