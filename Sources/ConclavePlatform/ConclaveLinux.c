@@ -10,6 +10,7 @@
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
 #include <sys/socket.h>
+#include <sys/timerfd.h>
 #include <unistd.h>
 
 int conclave_accept(int descriptor) {
@@ -31,6 +32,20 @@ void conclave_eventfd_clear(int descriptor) {
     uint64_t count;
     ssize_t ignored = read(descriptor, &count, sizeof count);
     (void)ignored;
+}
+
+int conclave_timerfd_create(void) { return timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK); }
+
+void conclave_timerfd_set(int descriptor, uint64_t deadline) {
+    // For the kernel, the time 0 means "cancel".
+    uint64_t time = deadline == UINT64_MAX ? 0 : deadline + 1;
+    struct itimerspec setting = {.it_value = {.tv_sec = time / 1000000000, .tv_nsec = time % 1000000000}};
+    timerfd_settime(descriptor, TFD_TIMER_ABSTIME, &setting, NULL);
+}
+
+int conclave_timerfd_take(int descriptor) {
+    uint64_t count;
+    return read(descriptor, &count, sizeof count) > 0;
 }
 
 static int control(int epoll, int operation, int descriptor, int writing, uint64_t token) {

@@ -25,6 +25,10 @@ extension DispatchScheduler {
         /// Whether a check is scheduled. Checks run only while a worker is busy, so that an idle system uses no CPU.
         private(set) var isOn = false
         var onBlocked: @Sendable (BlockedWorker) -> Void = { _ in }
+        /// Checks that were cancelled in the period that began at `since`.
+        private var cancelled = (count: 0, since: UInt64(0))
+        /// A check costs about as much as cancelling and rescheduling it this many times.
+        private static let cancellationsPerPeriod = 8
 
         init(patience: Duration?) {
             precondition(
@@ -38,6 +42,16 @@ extension DispatchScheduler {
         mutating func begin() -> Bool {
             if isOn || period == nil { return false }
             isOn = true
+            return true
+        }
+
+        /// Called when the last worker parks. Returns true if the caller must cancel the next check.
+        mutating func endEarly(now: UInt64) -> Bool {
+            guard isOn, let period else { return false }
+            if now - cancelled.since > period { cancelled = (0, now) }
+            guard cancelled.count < Self.cancellationsPerPeriod else { return false }
+            cancelled.count += 1
+            end()
             return true
         }
 
@@ -55,9 +69,23 @@ extension DispatchScheduler {
     /// - Parameter isWave: a worker is stuck and more may follow, so the check runs after half the period.
     func scheduleCheck(isWave: Bool = false) {
         guard let period = watchPeriod else { return }
-        Self.watchQueue.asyncAfter(deadline: .now() + .nanoseconds(isWave ? period / 2 : period)) { [weak self] in
-            self?.check()
+        let delay = isWave ? period / 2 : period
+        let check: @Sendable () -> Void = { [weak self] in self?.check() }
+        if let alarm = attachedPoller?.watchdogAlarm {
+            alarm.setAlarm(at: MonotonicClock.now + UInt64(delay), check)
+        } else {
+            Self.watchQueue.asyncAfter(deadline: .now() + .nanoseconds(delay), execute: check)
         }
+    }
+
+    /// Cancels the next check if no worker is busy, so that a rare event does not also wake the watchdog.
+    ///
+    /// The caller holds the lock. Otherwise this could cancel the check of a worker that has just become busy.
+    func cancelCheckIfIdle() {
+        guard awake.load(ordering: .relaxed) == 0, let alarm = polling.poller?.watchdogAlarm,
+            !seats.contains(where: { $0.occupancy == .stuck }), watch.endEarly(now: MonotonicClock.now)
+        else { return }
+        alarm.setAlarm(at: nil) {}
     }
 
     /// Shared by all systems, since a check is short.

@@ -128,6 +128,7 @@ extension DispatchScheduler {
         parked.append(seat)
         let poller = claimPolling(seat)
         awake.subtract(1, ordering: .sequentiallyConsistent)
+        cancelCheckIfIdle()
         lock.unlock()
         searching.subtract(1, ordering: .sequentiallyConsistent)
         if isWorkQueued, unpark(seat, to: .running) {

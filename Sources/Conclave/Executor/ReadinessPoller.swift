@@ -12,6 +12,11 @@ package protocol ReadinessPoller: AnyObject, Sendable {
     func deliver()
     /// Ends the `wait` in progress, or else the next one. May be called from any thread.
     func interrupt()
+
+    /// An alarm whose handler `deliver` calls, so that a timer wakes only one thread. It also fires if no worker polls.
+    var timerAlarm: (any Alarm)? { get }
+    /// An alarm that has its own thread, and that wakes no thread when it is set or cancelled.
+    var watchdogAlarm: (any Alarm)? { get }
 }
 
 extension ActorSystem {
@@ -22,7 +27,10 @@ extension ActorSystem {
     ) throws(Failure) -> Poller? {
         guard let scheduler = scheduler as? DispatchScheduler else { return nil }
         var attached = scheduler.attachedPoller
-        if attached == nil { attached = scheduler.attach(try make()) }
+        if attached == nil {
+            attached = scheduler.attach(try make())
+            if let alarm = attached?.timerAlarm { (timers.source as? DispatchTimeSource)?.use(alarm) }
+        }
         guard let attached else { return nil }
         guard let poller = attached as? Poller else { preconditionFailure("a system has only one kind of poller") }
         return poller

@@ -1,18 +1,25 @@
 internal import Dispatch
 
-/// Tells the time and wakes the timer service. A simulation provides its own.
-package protocol TimeSource: AnyObject, Sendable {
-    /// Nanoseconds of monotonic time.
-    var now: UInt64 { get }
-    /// Calls `handler` once, at `deadline` or soon after. Replaces the previous alarm. Nil cancels it.
+/// Calls a handler at a point in monotonic time, in nanoseconds.
+package protocol Alarm: AnyObject, Sendable {
+    /// Calls `handler` at `deadline` or soon after. Replaces the previous alarm. Nil cancels it.
+    ///
+    /// The handler must tolerate extra calls, for example from an alarm that expired while it was being replaced.
     func setAlarm(at deadline: UInt64?, _ handler: @escaping @Sendable () -> Void)
 }
 
-/// Uses one Dispatch timer for the earliest deadline.
+/// Tells the time and wakes the timer service. A simulation provides its own.
+package protocol TimeSource: Alarm {
+    /// Nanoseconds of monotonic time.
+    var now: UInt64 { get }
+}
+
+/// Uses one Dispatch timer for the earliest deadline, until the system has a poller with a cheaper alarm.
 package final class DispatchTimeSource: TimeSource, @unchecked Sendable {
-    // SAFETY: `timer` is only accessed under `lock`.
+    // SAFETY: `timer` and `polledAlarm` are only accessed under `lock`.
     private let lock = SpinLock()
     private var timer: (any DispatchSourceTimer)?
+    private var polledAlarm: (any Alarm)?
     private let queue = DispatchQueue(label: "conclave.timers", qos: .userInteractive)
 
     package init() {}
@@ -21,13 +28,21 @@ package final class DispatchTimeSource: TimeSource, @unchecked Sendable {
 
     package var now: UInt64 { MonotonicClock.now }
 
+    /// Uses `alarm` for later deadlines, until the alarm is cancelled when the system stops.
+    func use(_ alarm: any Alarm) { lock.withLock { polledAlarm = alarm } }
+
     package func setAlarm(at deadline: UInt64?, _ handler: @escaping @Sendable () -> Void) {
         lock.lock()
         defer { lock.unlock() }
         guard let deadline else {
             timer?.cancel()
             timer = nil
+            polledAlarm.take()?.setAlarm(at: nil, handler)
             return
+        }
+        if let polledAlarm {
+            // Two threads can call the handler. The queue runs one call at a time, so that timers fire in order.
+            return polledAlarm.setAlarm(at: deadline) { [queue] in queue.sync(execute: handler) }
         }
         let timer = self.timer ?? makeTimer(handler)
         self.timer = timer

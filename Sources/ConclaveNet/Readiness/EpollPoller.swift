@@ -9,15 +9,16 @@
     /// Thousands of sockets may become ready at once, for example when all clients disconnect. Their owners are woken
     /// in groups, with other actors in between. Urgent sockets do not wait for the others.
     final class EpollPoller: ReadinessPoller, @unchecked Sendable {
-        // SAFETY: `events` and `found` are only accessed by the thread that may poll, see `ReadinessPoller`. The rest
-        // is constant.
+        // SAFETY: `events`, `found` and `isAlarmDue` are only accessed by the thread that may poll, see
+        // `ReadinessPoller`. The rest is constant.
 
         /// Tokens for events that do not come from a socket.
         private enum Token {
             static let interruption: UInt64 = 0
             static let ordinary: UInt64 = 1
+            static let alarm: UInt64 = 2
         }
-        static var lastOwnToken: UInt64 { Token.ordinary }
+        static var lastOwnToken: UInt64 { Token.alarm }
 
         /// The most events that a busy worker takes per poll. The worker runs many more batches than this between two
         /// polls, so the queue of ready actors shrinks.
@@ -25,6 +26,10 @@
 
         let urgent: EpollSocketEvents
         let ordinary: EpollSocketEvents
+        let watchdogAlarm: (any Alarm)?
+        var timerAlarm: (any Alarm)? { alarm }
+        private let alarm: PolledAlarm
+        private var isAlarmDue = false
         private let wakeUp: Int32
         private var events = [conclave_epoll_event](
             repeating: conclave_epoll_event(),
@@ -35,8 +40,11 @@
         init() throws(SocketError) {
             urgent = try EpollSocketEvents()
             ordinary = try EpollSocketEvents()
+            watchdogAlarm = try KernelAlarm()
+            alarm = try PolledAlarm()
             wakeUp = conclave_eventfd_create()
             guard wakeUp >= 0, conclave_epoll_add(urgent.epoll, wakeUp, 0, Token.interruption) == 0,
+                conclave_epoll_add(urgent.epoll, alarm.timer, 0, Token.alarm) == 0,
                 conclave_epoll_nest(urgent.epoll, ordinary.epoll, Token.ordinary) == 0
             else { throw .last(.watch) }
         }
@@ -49,7 +57,7 @@
 
         private func read(_ limit: Int, timeout: Int32) -> Bool {
             if read(urgent, limit, timeout: timeout) { _ = read(ordinary, limit, timeout: 0) }
-            return !found.isEmpty
+            return !found.isEmpty || isAlarmDue
         }
 
         /// Returns whether the ordinary set has events.
@@ -57,12 +65,14 @@
             let count = Int(conclave_epoll_wait(set.epoll, &events, Int32(limit), timeout))
             precondition(count >= 0, "epoll_wait failed: \(SocketError.last(.watch))")
             set.find(events[..<count], &found)
+            if events[..<count].contains(where: { $0.token == Token.alarm }) { isAlarmDue = true }
             return events[..<count].contains { $0.token == Token.ordinary }
         }
 
         func deliver() {
             for (watch, readiness) in found { watch.deliver(readiness) }
             found.removeAll(keepingCapacity: true)
+            if exchange(&isAlarmDue, with: false) { alarm.fire() }
         }
 
         /// The epoll set reports each signal only once, so the eventfd never needs to be read.

@@ -1,4 +1,4 @@
-// Linux calls that Swift does not import: accept4, epoll (a packed structure), eventfd and sched_getaffinity.
+// Linux calls that Swift does not import: accept4, epoll (a packed structure), eventfd, timerfd and sched_getaffinity.
 #ifndef CONCLAVE_LINUX_H
 #define CONCLAVE_LINUX_H
 
@@ -26,6 +26,12 @@ int conclave_accept(int descriptor);
 // Each returns a new descriptor that is closed on exec, or -1 with errno set.
 int conclave_epoll_create(void);
 int conclave_eventfd_create(void);
+int conclave_timerfd_create(void);
+
+// Sets a timerfd to expire once, at `deadline` nanoseconds of CLOCK_MONOTONIC. UINT64_MAX cancels it.
+void conclave_timerfd_set(int timerfd, uint64_t deadline);
+// Returns nonzero if the timer has expired since it was set or taken.
+int conclave_timerfd_take(int timerfd);
 
 // Increments or resets the counter of an eventfd.
 void conclave_eventfd_signal(int eventfd);

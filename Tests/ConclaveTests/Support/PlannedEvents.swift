@@ -7,6 +7,8 @@ final class PlannedEvents: ReadinessPoller, @unchecked Sendable {
 
     typealias Event = @Sendable () -> Void
 
+    let timerAlarm: (any Alarm)? = nil
+    let watchdogAlarm: (any Alarm)? = nil
     private let waiting = Guarded<[Event]>([])
     private let signal = DispatchSemaphore(value: 0)
     private let looking: @Sendable () -> Void

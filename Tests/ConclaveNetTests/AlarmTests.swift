@@ -1,0 +1,68 @@
+#if os(Linux)
+    import Dispatch
+    import Testing
+
+    @testable import Conclave
+    @testable import ConclaveNet
+
+    @Suite("Timers and the watchdog of a system with sockets", .timeLimit(.minutes(2)))
+    struct AlarmTests {
+        private func system(watchdog: Duration) throws -> ActorSystem {
+            let system = ActorSystem("alarms", workers: 1, watchdog: watchdog)
+            _ = try #require(try system.poller(EpollPoller.init))
+            return system
+        }
+
+        private func add(to system: ActorSystem, at deadline: UInt64, _ action: @escaping @Sendable () -> Void) {
+            system.timers.add(TimerCallback { _ in action() }, deadline: deadline)
+        }
+
+        @Test("an idle worker fires timers itself")
+        func onWorker() async throws {
+            let system = try system(watchdog: .seconds(1000))
+            // The fallback fires a timer if the worker gets no processor for a millisecond.
+            var isOnWorker = false
+            while !isOnWorker, !Task.isCancelled {
+                isOnWorker = await withCheckedContinuation { result in
+                    add(to: system, at: system.timers.deadline(after: .milliseconds(1))) {
+                        result.resume(returning: ThreadState.current.pointee.worker != nil)
+                    }
+                }
+            }
+            await system.shutdown()
+        }
+
+        @Test("timers fire in order and not early, also if the worker blocks", arguments: [false, true])
+        func order(isBlocked: Bool) async throws {
+            let system = try system(watchdog: .seconds(1000))
+            let gate = DispatchSemaphore(value: 0)
+            if isBlocked { Agent(0, in: system).send { _ in gate.wait() } }
+            let (fired, sink) = AsyncStream<UInt64>.makeStream()
+            let start = system.timers.now
+            let deadlines = (1...200).map { start + $0 * 100_000 }
+            for deadline in deadlines { add(to: system, at: deadline) { sink.yield(min(deadline, system.timers.now)) } }
+            #expect(await fired.prefix(deadlines.count).reduce(into: []) { $0.append($1) } == deadlines)
+            gate.signal()
+            await system.shutdown()
+        }
+
+        @Test("a blocked worker is replaced after any number of cancelled checks")
+        func watchdog() async throws {
+            let system = try system(watchdog: .milliseconds(10))
+            let (blocked, other) = (Agent(0, in: system), Agent(0, in: system))
+            for wakeUps in 0..<12 {
+                for _ in 0..<wakeUps { await other.settled() }
+                let gate = DispatchSemaphore(value: 0)
+                await withCheckedContinuation { began in
+                    blocked.send { _ in
+                        began.resume()
+                        gate.wait()
+                    }
+                }
+                other.send { _ in gate.signal() }
+                #expect(await blocked.settled())
+            }
+            await system.shutdown()
+        }
+    }
+#endif
