@@ -56,11 +56,11 @@ struct ReplicatedAgentDemo {
     func lendBooks(_ demo: Demo) async throws {
         demo.part("Two readers ask for one book at the same time, through different nodes")
         let (here, there) = (try RaftClient([nodes[NodeID(1)]!.node], in: nodes[NodeID(1)]!.system), try client())
-        async let ann = here.submit(try ReplicatedLibrary.command(Lend(book: "Emma", reader: "Ann")))
-        async let bob = there.submit(try ReplicatedLibrary.command(Lend(book: "Emma", reader: "Bob")))
+        async let ann = here.submit(try ReplicatedLibrary.command(Lend(book: "Emma", reader: "Ann")), timeout: patience)
+        async let bob = there.submit(try ReplicatedLibrary.command(Lend(book: "Emma", reader: "Bob")), timeout: patience)
         let answers = try await [ann, bob]
         for answer in answers { print("   \(answer)") }
-        let reader = try await there.query("Emma")
+        let reader = try await there.query("Emma", timeout: patience)
         demo.expect(
             answers.contains("\(reader) has Emma"),
             "one of them got it, and all nodes agree that it is \(reader)"
@@ -74,13 +74,16 @@ struct ReplicatedAgentDemo {
         let client = try client()
         let clock = ContinuousClock()
         let stoppedAt = clock.now
-        print("   \(try await client.submit(try ReplicatedLibrary.command(Return(book: "Emma"))))")
+        print("   \(try await client.submit(try ReplicatedLibrary.command(Return(book: "Emma")), timeout: patience))")
         demo.expect(true, "the next action was applied after \((clock.now - stoppedAt).text)")
 
         demo.part("\(leader) restarts from its directory and receives what it missed")
         try start(leader)
         guard let returned = nodes[leader] else { return }
-        let answer = try await RaftClient([returned.node], in: returned.system).query("Emma", timeout: .seconds(10))
+        let answer = try await RaftClient([returned.node], in: returned.system).query("Emma", timeout: patience)
         demo.expect(answer == "no reader", "asked through it, Emma is with \(answer)")
     }
 }
+
+/// How long a request may take. It includes elections and disk syncs, which are slow on a busy machine.
+private let patience = Duration.seconds(60)

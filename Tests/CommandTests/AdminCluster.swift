@@ -86,7 +86,7 @@ final class AdminCluster: Sendable {
         configuration.isNewCluster = founders.count == 1
         configuration.options.memoryLimit = memoryLimits[id]
         // Slow enough that no leader is deposed on a busy machine.
-        configuration.options.tick = .milliseconds(60)
+        configuration.options.tick = .milliseconds(memoryLimits.isEmpty ? 60 : 150)
         configuration.own = MemberRecord(
             id,
             peerAddress: peerAddress(id),

@@ -94,6 +94,8 @@ struct AdminTests {
         #expect(promoted.code == .success && promoted.output == "{\"done\":true}\n", "\(promoted)")
         #expect(await order("promote", "4").error.contains("already a voter"))
         #expect(await order("transfer", "4").code == .success)
+        // The new leader tells the other servers before it publishes its own status.
+        while cluster.status(NodeID(4)).role == .candidate { await Task.yield() }
         #expect(cluster.status(NodeID(4)).role == .leader)
         #expect(await order("transfer").code == .success)
         #expect(cluster.status(NodeID(4)).role != .leader)

@@ -68,7 +68,8 @@ struct ClockTests {
         for _ in 1...2 {
             for id in cluster.ids { answers.append(await cluster.insist { await cluster.propose(late, 8, on: id) }) }
         }
-        let afterwards = answers.drop { $0 == .success(1) }
+        // The jump also times out a command from that batch.
+        let afterwards = answers.drop { $0 == .success(1) || $0 == .failure(.timeout) }
         #expect(afterwards.allSatisfy { $0 == .failure(.session(.unknownSession)) }, "\(answers)")
         var times: Set<UInt64> = []
         for id in cluster.ids {

@@ -21,7 +21,7 @@ struct ClusterTests {
 
     @Test("P20: an isolated leader never reports success, and does not apply new commands")
     func isolatedLeader() async throws {
-        let cluster = try TestCluster(3, requestTimeout: .milliseconds(300))
+        let cluster = try TestCluster(3, requestTimeout: .seconds(2))
         let old = await cluster.leader()
         #expect(await cluster.insist { await cluster.propose(1, on: old) } == .success(1))
         cluster.network.isolate(old)
@@ -49,7 +49,7 @@ struct ClusterTests {
 
     @Test("P37: commands are applied at most once when leaders change")
     func onceOverLeaderChanges() async throws {
-        let cluster = try TestCluster(3, requestTimeout: .seconds(2))
+        let cluster = try TestCluster(3, electsOften: true, requestTimeout: .seconds(2))
         _ = await cluster.leader()
         let clients = cluster.ids.flatMap { id in (0..<4).map { (id, UInt8($0) + 4 * UInt8(id.rawValue)) } }
         let tallies = await withTaskGroup(of: (UInt8, done: Int, unknown: Int).self) { group in

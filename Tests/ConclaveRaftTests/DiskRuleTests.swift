@@ -40,7 +40,7 @@ struct DiskRuleTests {
         let disk = try #require(cluster.disks[id])
         let tally = Tally()
         var snapshots: Set<String> = []
-        for round in 1...25 {
+        for round in 1...200 where round <= 25 || snapshots.count <= 10 {
             _ = await cluster.leader()
             disk.cutPower(atOperation: disk.operationCount + generator.below(60))
             while cluster.board.facts.failures[id] != round {
@@ -139,7 +139,7 @@ struct DiskRuleTests {
 
     @Test("P35: if all servers lose power at once, no acknowledged command is lost")
     func powerCutEverywhere() async throws {
-        let cluster = try TestCluster(3, requestTimeout: .milliseconds(300)) { options in
+        let cluster = try TestCluster(3, electsOften: true, requestTimeout: .milliseconds(300)) { options in
             options.snapshotPolicy.entries = 50
             options.logTail = .none
         }
@@ -182,29 +182,22 @@ struct DiskRuleTests {
         await cluster.shutdown()
     }
 
-    @Test("P36: a leader whose disk hangs is replaced within two election timeouts")
+    // HandoverRuleTests checks how soon, in virtual time.
+    @Test("P36: a leader whose disk hangs is replaced")
     func hungDisk() async throws {
-        // The clock of production.
-        let timing = RaftTiming()
-        let tick = ConsensusOptions().tick
-        let cluster = try TestCluster(3) { $0.tick = tick }
+        let cluster = try TestCluster(3)
         let leader = await cluster.leader()
         #expect(await cluster.insist { await cluster.propose(1, on: leader) } == .success(1))
         let isReleased = DispatchSemaphore(value: 0)
-        let hungSince = Mutex<ContinuousClock.Instant?>(nil)
         cluster.disks[leader]?.setFaults { operation, _, _ in
             guard operation == .sync else { return nil }
-            hungSince.withLock { $0 = $0 ?? .now }
-            _ = isReleased.wait(timeout: .now() + 10)
+            _ = isReleased.wait(timeout: .now() + 60)
             isReleased.signal()
             return nil
         }
         // The other servers have written it, so it may be acknowledged.
         async let first = cluster.propose(1, on: leader)
         await cluster.board.wait { facts in facts.roles.contains { $0.key != leader && $0.value == .leader } }
-        let since = try #require(hungSince.withLock { $0 })
-        let taken = ContinuousClock.now - since
-        #expect(taken <= tick * Int(timing.electionTicks.upperBound) * 2, "took \(taken)")
         let next = try #require(cluster.board.facts.roles.first { $0.key != leader && $0.value == .leader }?.key)
         guard case .success = await cluster.insist({ await cluster.propose(1, on: next) }) else {
             Issue.record("no write after the disk of the leader hung")

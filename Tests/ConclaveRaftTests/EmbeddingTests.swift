@@ -19,6 +19,7 @@ private final class Embedded {
         let system = ActorSystem("embedded-\(id)", workers: 2)
         var options = RaftNodeOptions(cluster: "embedded", id: id, members: Set(ids))
         options.heartbeat = .milliseconds(25)
+        options.electionTimeout = .milliseconds(750)
         systems[id] = system
         nodes[id] = try RaftNode(
             options,
@@ -86,7 +87,7 @@ private final class Embedded {
             return append.entries.isEmpty
         }
         let onLeader = try RaftClient([try #require(cluster.nodes[leader])], in: system)
-        await #expect(throws: OutcomeUnknown.self) { try await client.submit([1], timeout: .milliseconds(200)) }
+        await #expect(throws: OutcomeUnknown.self) { try await client.submit([1], timeout: .seconds(1)) }
         for id in cluster.ids where id != leader { await cluster.stop(id) }
         while cluster.nodes[leader]?.status.leader != nil { await Task.yield() }
         await #expect(throws: NotDone.self) { try await onLeader.query(1, timeout: .milliseconds(100)) }

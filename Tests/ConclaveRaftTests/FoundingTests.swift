@@ -18,7 +18,7 @@ struct FoundingTests {
 
     @Test("P28: two of three servers without data do not found an empty cluster")
     func twoWiped() async throws {
-        let cluster = try TestCluster(3)
+        let cluster = try TestCluster(3, electsOften: true)
         _ = await cluster.leader()
         guard case .success = await cluster.insist({ await cluster.propose([9], on: cluster.ids[0]) }) else { return }
         for id in cluster.ids { #expect(await cluster.insist { await cluster.read(9, on: id) } == .success(1)) }
@@ -38,7 +38,7 @@ struct FoundingTests {
 
     @Test("P28: a server that waits to be added confirms nothing to wiped founders")
     func replacedFounder() async throws {
-        let cluster = try TestCluster(3)
+        let cluster = try TestCluster(3, electsOften: true)
         _ = await cluster.leader()
         for id in cluster.ids { await cluster.stop(id) }
         // The third one was replaced before, by a fourth that has the data and does not run.
@@ -54,7 +54,7 @@ struct FoundingTests {
 
     @Test("P28: an only founder without data waits, whatever strangers say of their logs")
     func onlyFounder() async throws {
-        let cluster = try TestCluster(1, isNew: false)
+        let cluster = try TestCluster(1, isNew: false, electsOften: true)
         await waitInVain(cluster.ids, cluster)
         cluster.network.deliver(.hasNoLog(isQuestion: true), from: NodeID(2), to: cluster.ids[0])
         await waitInVain(cluster.ids, cluster)
@@ -64,20 +64,20 @@ struct FoundingTests {
 
     @Test("P28: a cluster is founded when its last founder starts or it is declared new")
     func lateFounder() async throws {
-        let cluster = try TestCluster(3, starting: 2)
+        let cluster = try TestCluster(3, starting: 2, electsOften: true)
         await waitInVain(Array(cluster.ids[..<2]), cluster)
         try cluster.start(cluster.ids[2])
         _ = await cluster.leader()
         await cluster.shutdown()
 
-        let declared = try TestCluster(3, starting: 2, isNew: true)
+        let declared = try TestCluster(3, starting: 2, isNew: true, electsOften: true)
         _ = await declared.leader(among: Array(declared.ids[..<2]))
         await declared.shutdown()
     }
 
     @Test("P28: servers that have all lost their data found a new cluster")
     func allWiped() async throws {
-        let cluster = try TestCluster(3)
+        let cluster = try TestCluster(3, electsOften: true)
         _ = await cluster.leader()
         for id in cluster.ids { await cluster.stop(id) }
         for id in cluster.ids {

@@ -80,7 +80,7 @@ struct MemoryLimitTests {
     @Test("the leader's limit applies to commands that its followers forward")
     func forwarded() async throws {
         // Long ticks: a busy machine must not cause an election, because the other servers have no limit.
-        let cluster = try TestCluster(3, memoryLimits: [NodeID(1): Self.limit]) { $0.tick = .milliseconds(50) }
+        let cluster = try TestCluster(3, memoryLimits: [NodeID(1): Self.limit]) { $0.tick = .milliseconds(10) }
         while await cluster.leader() != NodeID(1) {
             let leader = await cluster.leader()
             await withCheckedContinuation { continuation in
@@ -90,6 +90,8 @@ struct MemoryLimitTests {
         }
         let count = await fill(cluster, on: NodeID(2))
         #expect((Self.expectedCount - 1...Self.expectedCount).contains(count))
+        // Waits until server 3 has caught up. A snapshot would make the outcome of its command unknown.
+        _ = await cluster.insist { await cluster.read(1, on: NodeID(3)) }
         #expect(await cluster.propose(255, on: NodeID(3)) == .success(1))
         let result = await cluster.insist { await cluster.propose(Self.large, on: NodeID(3)) }
         #expect(result == .success(count + 1))
@@ -98,11 +100,7 @@ struct MemoryLimitTests {
 
     @Test("near the limit, commands that replace values wait instead of failing")
     func overwrites() async throws {
-        // Long ticks: a busy machine must not cause an election.
-        let cluster = try TestCluster(3) {
-            $0.memoryLimit = Self.limit
-            $0.tick = .milliseconds(50)
-        }
+        let cluster = try TestCluster(3) { $0.memoryLimit = Self.limit }
         let leader = await cluster.leader()
         for _ in 0..<Self.expectedCount - 15 {
             _ = await cluster.insist { await cluster.propose(Self.large, on: leader) }

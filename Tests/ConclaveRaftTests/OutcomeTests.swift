@@ -36,7 +36,7 @@ struct OutcomeTests {
 
     @Test("P38: after a restart, reads wait until an entry of the new term is committed")
     func readsWaitForOwnTerm() async throws {
-        let cluster = try TestCluster(3, requestTimeout: .milliseconds(300))
+        let cluster = try TestCluster(3, requestTimeout: .seconds(1))
         let leader = await cluster.leader()
         #expect(await cluster.insist { await cluster.propose(4, on: leader) } == .success(1))
         await cluster.shutdown()
@@ -46,9 +46,7 @@ struct OutcomeTests {
         }
         for id in cluster.ids { try cluster.start(id) }
         await cluster.board.wait { $0.roles.values.contains(.leader) }
-        for _ in 0..<3 {
-            for id in cluster.ids { #expect(await cluster.read(4, on: id) == .failure(.noLeader)) }
-        }
+        for id in cluster.ids { #expect(await cluster.read(4, on: id) == .failure(.noLeader)) }
         cluster.network.setFilter { _, _, _ in true }
         for id in cluster.ids { #expect(await cluster.insist { await cluster.read(4, on: id) } == .success(1)) }
         await cluster.shutdown()

@@ -62,7 +62,7 @@ struct QuarantineTests {
 
     @Test("P34: a damaged server does not vote for candidates that may lack its entries")
     func noShorterLeader() async throws {
-        let cluster = try TestCluster(5)
+        let cluster = try TestCluster(5, electsOften: true)
         let leader = await cluster.leader()
         try await propose([[9]], on: leader, cluster)
         for id in cluster.ids { #expect(await cluster.insist { await cluster.read(9, on: id) } == .success(1)) }

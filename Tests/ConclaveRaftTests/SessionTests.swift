@@ -25,7 +25,7 @@ struct SessionTests {
 
     @Test("P37: counters of clients that retry are exact when leaders change")
     func exactOverLeaderChanges() async throws {
-        let cluster = try TestCluster(3, requestTimeout: .milliseconds(200))
+        let cluster = try TestCluster(3, electsOften: true, requestTimeout: .milliseconds(200))
         _ = await cluster.leader()
         let counts = await withTaskGroup(of: (UInt8, Int).self) { group in
             for client in 0..<6 as Range<UInt8> {

@@ -40,6 +40,7 @@ final class TCPCluster: Sendable {
         if let known = addresses.withLock({ $0[id] }) { return known }
         let socket = try Socket.listen(on: .loopback(port: 0))
         guard let address = socket.localAddress else { throw SocketError(.listen, code: 0) }
+        if addresses.withLock({ $0.values.contains { $0.port == address.port } }) { return try reserveAddress(id) }
         addresses.withLock { $0[id] = address }
         return address
     }

@@ -3,6 +3,7 @@ import ConclaveNet
 import RaftCore
 import RaftLog
 import Synchronization
+import Testing
 
 @testable import ConclaveRaft
 
@@ -105,7 +106,17 @@ final class EventBoard: Sendable {
 
     var facts: Facts { state.withLock { $0.facts } }
 
+    /// Crashes at the test's time limit. The test could not continue without the event, and must not hang.
     func wait(until condition: @escaping @Sendable (Facts) -> Bool) async {
+        let test = Test.current?.name ?? "a test"
+        await withTaskCancellationHandler {
+            await waitWithoutLimit(until: condition)
+        } onCancel: {
+            fatalError("\(test) timed out with \(facts)")
+        }
+    }
+
+    private func waitWithoutLimit(until condition: @escaping @Sendable (Facts) -> Bool) async {
         await withCheckedContinuation { continuation in
             let isTrue = state.withLock { state in
                 if condition(state.facts) { return true }
@@ -130,16 +141,17 @@ final class TestCluster: Sendable {
     private let diskTable: Mutex<[NodeID: MemoryDisk]>
     private let options: ConsensusOptions
     private let isNew: Bool
-    /// The clock offsets of servers that do not use the machine's clock.
+    /// The clocks of servers that do not use the machine's clock.
     private let clocks: [NodeID: any TimeSource]
-    /// The clocks of servers that have their own.
     private let memoryLimits: [NodeID: MemoryLimit]
     private let nodes = Mutex<[NodeID: Node]>([:])
 
+    /// - Parameter electsOften: uses an election timeout of 75 ms, which a busy machine can exceed at any time.
     init(
         _ count: Int,
         starting started: Int? = nil,
         isNew: Bool? = nil,
+        electsOften: Bool = false,
         requestTimeout: Duration = .seconds(20),
         clocks: [NodeID: any TimeSource] = [:],
         memoryLimits: [NodeID: MemoryLimit] = [:],
@@ -154,6 +166,7 @@ final class TestCluster: Sendable {
         var options = ConsensusOptions()
         options.tick = .milliseconds(5)
         options.requestTimeout = requestTimeout
+        if !electsOften { options.timing.electionTicks = 150..<250 }
         change(&options)
         self.options = options
         for id in ids.prefix(started ?? count) { try start(id) }

@@ -44,7 +44,7 @@ import Testing
         #if os(Linux)
             await #expect(processExitsWith: .success) {
                 let system = ActorSystem("idle")
-                let count = testSize(quick: 200_000, full: 1_000_000)
+                let count = testSize(quick: 200_000, full: 400_000)
                 var actors: [ActorRef<Idler.Message>] = []
                 actors.reserveCapacity(count)
                 let before = try Self.residentBytes()

@@ -134,9 +134,11 @@ private func currentThread() -> UInt { UInt(bitPattern: pthread_self().hashValue
         events.add {
             Self.rally(ping, pong) {
                 if busy.count == 0 { events.add { notified.note(currentThread()) } }
+                // After the event, the other worker may take a turn too.
+                guard notified.count == 0 else { return false }
                 busy.note(currentThread())
                 usleep(10_000)
-                return notified.count == 0
+                return true
             }
         }
         let thread = try #require(await notified.first(1).first)

@@ -185,13 +185,19 @@ import Testing
         #expect(try await Self.prove(actor))
         #expect(try await Self.prove(other))
         let blocked = Task {
-            try await actor.ask { reply in
-                .act { _ in
-                    other.act { _ in gate.signal() }
-                    for _ in 0..<2 { gate.wait() }
-                    reply(withUnsafeCurrentTask { $0 != nil })
+            // A worker takes an ask whenever this thread has used up its time slice.
+            var wasInline = false
+            while !wasInline, try await Self.prove(actor) {
+                wasInline = try await actor.ask { reply in
+                    .act { _ in
+                        guard withUnsafeCurrentTask(body: { $0 != nil }) else { return reply(false) }
+                        other.act { _ in gate.signal() }
+                        for _ in 0..<2 { gate.wait() }
+                        reply(true)
+                    }
                 }
             }
+            return wasInline
         }
         let reports = await events.first(1)
         #expect(reports.map(\.actor) == ["/culprit"])

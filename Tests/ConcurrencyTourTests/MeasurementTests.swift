@@ -20,9 +20,11 @@ struct MeasurementTests {
         #expect(marked > 3 * table)
     }
 
-    @Test("a condition variable takes less of a core than polling without a pause")
+    // CPU time cannot be compared here: on a busy machine, a polling thread that yields gets almost none.
+    @Test("a thread that waits on a condition variable wakes only for work")
     func polling() async throws {
-        let loads = try await Question.polling.measure(size).rows.map { $0.values[0].amount }
-        #expect(loads[0] > 2 * loads[3])
+        let row = try #require(try await Question.polling.measure(size).rows.last)
+        // Once for each signal, with room for spurious wake-ups.
+        #expect(row.name == "Condition variable" && row.values[2].amount <= 2)
     }
 }

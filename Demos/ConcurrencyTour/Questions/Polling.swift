@@ -9,17 +9,18 @@ extension Question {
         heading: "Locking primitives",
         measure: { size in
             let results = try Waiting.all.map { try $0.measure(events: size.transfers / 5_000) }
-            let texts = results.map { load, delay in
+            let texts = results.map { load, delay, _ in
                 "\(number(load))% of a core and notices a change after \(number(delay)) ms"
             }
             return Finding(
-                columns: ["A thread waits for work", "CPU", "Delay"],
+                columns: ["A thread waits for work", "CPU", "Delay", "Waits per item"],
                 rows: zip(Waiting.all, results).map { waiting, result in
                     Finding.Row(
                         name: waiting.name,
                         values: [
                             Finding.Value(amount: result.load, unit: "%"),
                             Finding.Value(amount: result.delay, unit: "ms"),
+                            Finding.Value(amount: result.waits, unit: ""),
                         ]
                     )
                 },
@@ -64,8 +65,11 @@ private struct Waiting {
         condition.lock()
     }
 
-    /// The waiting thread's share of a core in percent, and the median time until it took its work in milliseconds.
-    func measure(events: Int) throws -> (load: Double, delay: Double) {
+    /// The waiting thread's share of a core in percent, the median time until it took its work in milliseconds, and
+    /// how often it waited for each piece of work.
+    typealias Costs = (load: Double, delay: Double, waits: Double)
+
+    func measure(events: Int) throws -> Costs {
         let inbox = Inbox()
         let results = try onThreads([true, false]) { isWaiting in
             if isWaiting { return takeWork(events, from: inbox) }
@@ -76,24 +80,28 @@ private struct Waiting {
                 inbox.condition.withLock { inbox.work.append(time) }
                 inbox.condition.signal()
             }
-            return (0, 0)
+            return (0, 0, 0)
         }
         return results[0]
     }
 
-    private func takeWork(_ count: Int, from inbox: Inbox) -> (load: Double, delay: Double) {
+    private func takeWork(_ count: Int, from inbox: Inbox) -> Costs {
         let (start, startOfCPU) = (ContinuousClock.now, threadSeconds())
         var delays: [Double] = []
+        var waits = 0.0
         while delays.count < count {
             inbox.condition.lock()
-            while inbox.work.isEmpty { wait(inbox.condition) }
+            while inbox.work.isEmpty {
+                wait(inbox.condition)
+                waits += 1
+            }
             let now = ContinuousClock.now
             delays += inbox.work.map { (now - $0) / .milliseconds(1) }
             inbox.work = []
             inbox.condition.unlock()
         }
         let load = (threadSeconds() - startOfCPU) / ((ContinuousClock.now - start) / .seconds(1))
-        return (100 * load, delays.sorted()[count / 2])
+        return (100 * load, delays.sorted()[count / 2], waits / Double(count))
     }
 }
 

@@ -29,7 +29,7 @@ extension Loopback {
 
         @Test("a link closes when its peer is silent on an open connection")
         func silentPeer() async throws {
-            let (a, accepted) = try await Self.linked(.milliseconds(40))
+            let (a, accepted) = try await Self.linked(.seconds(1))
             let failure = await a.events.first { if case .linkFailed(_, let failure, _) = $0 { failure } else { nil } }
             guard case .silent = failure else {
                 Issue.record("unexpected: \(failure)")
@@ -42,11 +42,11 @@ extension Loopback {
 
         @Test("a link stays open while its peer answers keepalive frames")
         func answeringPeer() async throws {
-            let (a, accepted) = try await Self.linked(.seconds(1))
+            let (a, accepted) = try await Self.linked(.seconds(2))
             // More often than the link would wait for an answer.
             for _ in 0..<6 {
                 #expect(blockUntilReady(accepted, for: .readable))
-                #expect(receive(99, on: accepted).1 == Self.keepalive)
+                #expect(receive(Self.keepalive.count, on: accepted).1 == Self.keepalive)
                 #expect(send(Self.keepalive, on: accepted) == .bytes(Self.keepalive.count))
             }
             a.send([7], to: 2)

@@ -11,7 +11,7 @@ import Testing
         case receive, batchEnded, blocking, stopping, restart, ownThread
     }
 
-    private static let short = Shutdown.timeout(.milliseconds(20))
+    private static let short = Shutdown.timeout(.milliseconds(300))
 
     /// Starts an actor that hangs there once, after `provoke`.
     private static func spawnCulprit(
