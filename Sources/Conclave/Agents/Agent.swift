@@ -107,7 +107,9 @@ extension Context {
 extension Agent {
     /// Runs `action`, which must not block, on the state, using one of the system's workers.
     @inlinable
-    public func send(_ action: @escaping @Sendable (inout State) -> Void) { submit(.run(action)) }
+    public func send(_ action: consuming @escaping @Sendable (inout State) -> Void) {
+        submit(.run(consume action))  // without `consume`, the function is retained and released
+    }
 
     /// Runs an action that may throw; see `Agent` for what happens to the state then.
     ///

@@ -70,11 +70,15 @@ struct AgentBehavior<State: Sendable>: Behavior {
 
     @inlinable
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) throws {
-        if !isOpen { return try receiveOther(message, context) }
-        switch consume message {
-        case .run(let action): run(action)
-        case let other: try receiveOther(other, context)
-        }
+        if !runIfPlain(message) { try receiveOther(message, context) }
+    }
+
+    /// Not inlined: the compiler would then retain and release the function, which costs more than a call.
+    @inlinable @inline(never)
+    mutating func runIfPlain(_ message: Message) -> Bool {
+        guard isOpen, case .run(let action) = message else { return false }
+        run(action)
+        return true
     }
 
     @inlinable
