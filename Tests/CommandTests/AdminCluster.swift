@@ -97,10 +97,10 @@ final class AdminCluster: Sendable {
         var transport = TCPTransport.Configuration(handshake: handshake, peers: [:])
         transport.acceptsStrangers = true
         let system = ActorSystem("\(id)", workers: 2)
-        let keyCount = KeyCount()
+        let store = StoreBoard()
         let server = try RaftServer(
             configuration,
-            machine: KeyValueMachine(keyCount: keyCount),
+            machine: KeyValueMachine(board: store),
             log: log,
             recovered: recovered,
             transport: TCPTransport(
@@ -113,7 +113,7 @@ final class AdminCluster: Sendable {
         )
         let information = ServerInformation(
             of: server,
-            keyCount: keyCount,
+            store: store,
             clientPort: Int(sockets.clients.localAddress?.port ?? 0),
             conclaveVersion: conclaveVersion,
             clusterID: "\(cluster)",

@@ -38,7 +38,7 @@ struct BlockedOutputTests {
         configuration.onEvent = { reporter.send(.changed($0)) }
         let server = try RaftServer(
             configuration,
-            machine: KeyValueMachine(keyCount: KeyCount()),
+            machine: KeyValueMachine(),
             log: log,
             recovered: recovered,
             transport: RaftNetwork().transport(of: Handshake(cluster: 1, node: id, incarnation: 3)),

@@ -31,7 +31,7 @@ struct ServerLogTests {
         }
         let server = try RaftServer(
             configuration,
-            machine: KeyValueMachine(keyCount: KeyCount()),
+            machine: KeyValueMachine(),
             log: log,
             recovered: recovered,
             transport: RaftNetwork().transport(of: Handshake(cluster: 1, node: id, incarnation: 3)),

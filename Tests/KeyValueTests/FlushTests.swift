@@ -17,7 +17,7 @@ struct FlushTests {
     }
 
     private static func fullMachine() throws -> KeyValueMachine {
-        var machine = KeyValueMachine(keyCount: KeyCount())
+        var machine = KeyValueMachine()
         try apply((0..<keyCount).map { .set(key: Bytes(text: "key \($0)"), value: "value", .init()) }, to: &machine)
         return machine
     }

@@ -133,7 +133,7 @@ struct KeyValueStoreTests {
 
     @Test("a query returns only as many answers as fit in the limit")
     func longAnswers() throws {
-        var machine = KeyValueMachine(keyCount: KeyCount())
+        var machine = KeyValueMachine()
         let value = Bytes(repeating: 0x76, count: 600_000)
         let batch = WriteBatch([.set(key: "k", value: value, .init())]).bytes
         _ = try machine.apply(batch[...], wantsResponse: false)

@@ -27,7 +27,7 @@ struct StoreSnapshotTests {
     func roundTrip() throws {
         var random = TestRandom.seeded()
         for round in 0..<testSize(quick: 15, full: 60) {
-            var machine = KeyValueMachine(keyCount: KeyCount())
+            var machine = KeyValueMachine()
             let writes = (0..<random.below(400)).map { _ in
                 KeyValueWrite.set(key: random.bytes(upTo: 20)[...], value: random.bytes(upTo: 300)[...], .init())
             }

@@ -10,7 +10,7 @@ extension RESPReply {
         case .failure(let error): Array((error.message.isEmpty ? error.code : "\(error.code) \(error.message)").utf8)
         case .integer(let value): Array("\(value)".utf8)
         case .bulk(let content): Array(content)
-        case .null: []
+        case .null, .nullArray: []
         case .boolean(let value): Array(value ? "(true)".utf8 : "(false)".utf8)
         case .double(let value): Array("\(value)".utf8)
         case .verbatim(_, let text): Array(text)

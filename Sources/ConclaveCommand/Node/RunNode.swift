@@ -99,10 +99,10 @@ private func startNode(
     configuration.onEvent = { reporter.send(.changed($0)) }
     if let lost = recovered.missing { reporter.send(.tell(.quarantined(id: options.id, entries: lost))) }
     configuration.onStanding = { reporter.send(.standing($0)) }
-    let keyCount = KeyCount()
+    let store = StoreBoard()
     let server = try RaftServer(
         configuration,
-        machine: KeyValueMachine(keyCount: keyCount),
+        machine: KeyValueMachine(board: store),
         log: log,
         recovered: recovered,
         transport: transport,
@@ -111,7 +111,7 @@ private func startNode(
     )
     let information = ServerInformation(
         of: server,
-        keyCount: keyCount,
+        store: store,
         clientPort: Int(clientPort),
         conclaveVersion: conclaveVersion,
         clusterID: "\(cluster)",

@@ -177,7 +177,7 @@ private struct Survivor {
             let (log, found) = try WriteAheadLog.open(disk: disk, identity: new, ifMissing: .refuse)
             let server = try RaftServer(
                 RaftServerConfiguration(id: new.node, founders: alone, seed: 1, process: new.incarnation),
-                machine: KeyValueMachine(keyCount: KeyCount()),
+                machine: KeyValueMachine(),
                 log: log,
                 recovered: found,
                 transport: RaftNetwork().transport(

@@ -18,7 +18,7 @@ extension Command {
         case .client: return try parseClient(request)
         case .command: return try parseTable(request)
         case .config: return try parseConfig(request)
-        default: preconditionFailure("\(name) is about the store")
+        default: throw .unknownCommand(request)
         }
     }
 

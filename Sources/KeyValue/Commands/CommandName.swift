@@ -1,14 +1,18 @@
 /// The supported commands. The raw value is the index in `specifications`.
 package enum CommandName: Int, CaseIterable, Sendable {
-    case append, auth, client, command, config, dbsize, decr, decrby, del, echo, exists, flushall, get, hello, incr,
-        incrby
-    case info, mget, mset, ping, quit, raftHash, raftInfo, raftNode, raftOnce, raftSession, raftSnapshot,
-        raftTransferLeader, reset, select, set, strlen, type, unlink
+    case append, auth, client, command, config, copy, dbsize, decr, decrby, del, delex, discard, echo, exec
+    case exists, expire, expireat, expiretime, flushall, flushdb, get, getdel, getex, getrange, getset, hello
+    case incr, incrby, incrbyfloat, info, keys, mget, mset, msetnx, multi, persist, pexpire, pexpireat
+    case pexpiretime, ping, psetex, pttl, publish, quit, raftHash, raftInfo, raftNode, raftOnce, raftSession
+    case raftSnapshot, raftTransferLeader, randomkey, rename, renamenx, reset, scan, select, set, setex, setnx
+    case setrange, strlen, substr, touch, ttl, type, unlink, unwatch, watch
 
     package init?(_ name: Bytes) {
         guard let packed = Self.pack(name), let found = Self.find(packed) else { return nil }
-        // For a long name, `packed` has only the last eight letters.
-        if name.count > Self.longestPacked, name.map(ASCII.lowercased) != Array(found.word.utf8) { return nil }
+        // Different long names may be packed into the same word.
+        if name.count > 8, !name.lazy.map(ASCII.lowercased).elementsEqual(Self.words[found.rawValue].utf8) {
+            return nil
+        }
         self = found
     }
 
@@ -22,16 +26,15 @@ package enum CommandName: Int, CaseIterable, Sendable {
         return "raft." + words.dropFirst()
     }
 
-    /// Packs a name into one word, so that comparing takes one instruction. Redis names have at most eight letters. A
-    /// `raft.` name sets the top bit instead of the prefix, and keeps only the last eight letters.
-    private static func pack(_ name: Bytes) -> UInt64? {
-        if name.count <= 8 { return letters(name) }
-        guard name.count <= prefix.count + 16, letters(name.prefix(prefix.count)) == letters(prefix) else { return nil }
-        return letters(name.dropFirst(prefix.count)) | 1 << 63
-    }
+    private static let words = allCases.map(\.word)
 
-    private static let prefix = Bytes(text: "raft.")
-    private static let longestPacked = prefix.count + 8
+    /// Packs a name into one word, so that comparing takes one instruction. A name with more than eight letters is
+    /// represented by its length and its last seven letters, with the top bit set.
+    private static func pack(_ name: Bytes) -> UInt64? {
+        guard let first = name.first, (1..<0x80).contains(first), name.count < 0x80 else { return nil }
+        if name.count <= 8 { return letters(name) }
+        return letters(name.suffix(7)) | UInt64(0x80 | name.count) << 56
+    }
 
     private static func letters(_ name: Bytes) -> UInt64 {
         name.withUnsafeBytes { $0.reduce(0) { $0 << 8 | UInt64(ASCII.lowercased($1)) } }

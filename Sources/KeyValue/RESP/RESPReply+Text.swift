@@ -10,7 +10,7 @@ extension RESPReply {
             error.message.isEmpty ? "(error) \(error.code)" : "(error) \(error.code) \(error.message)"
         case .integer(let value): "(integer) \(value)"
         case .bulk(let content): Self.quoted(content)
-        case .null: "(nil)"
+        case .null, .nullArray: "(nil)"
         case .boolean(let value): value ? "(true)" : "(false)"
         case .double(let value): "(double) \(value)"
         case .verbatim(_, let text): text.text

@@ -8,6 +8,8 @@ package enum RESPReply: Hashable, Sendable {
     case bulk(Bytes)
     /// No value. In RESP2 a bulk of length -1.
     case null
+    /// No list. In RESP2 an array of length -1. `RESPReplyParser` returns it as `null`.
+    case nullArray
     case array([RESPReply])
     /// Pairs in the given order. In RESP2 an array of twice the length.
     case map([Pair])

@@ -33,6 +33,8 @@ package struct RESPWriter: Sendable {
             write(bulk: content)
         case .null:
             bytes.append(contentsOf: (version == .two ? "$-1\r\n" : "_\r\n").utf8)
+        case .nullArray:
+            bytes.append(contentsOf: (version == .two ? "*-1\r\n" : "_\r\n").utf8)
         case .array(let elements):
             write(elements, marker: "*")
         case .set(let elements):

@@ -2,18 +2,6 @@ import ConclaveRaft
 import Dispatch
 import Synchronization
 
-/// The number of keys. INFO reads it without a message to the state machine.
-package final class KeyCount: Sendable {
-    private let count = Atomic<Int>(0)
-
-    package init() {}
-
-    package fileprivate(set) var value: Int {
-        get { count.load(ordering: .relaxed) }
-        set { count.store(newValue, ordering: .relaxed) }
-    }
-}
-
 /// Memory that another thread frees.
 ///
 /// A dispatched block must not capture the tables directly. If the block finished before `async` returned, the calling
@@ -32,17 +20,17 @@ private final class Garbage: Sendable {
 /// Replicates a `KeyValueStore`. A command is a `WriteBatch`, a query is a list of reads.
 package struct KeyValueMachine: StateMachine {
     private var store = KeyValueStore()
-    private let keyCount: KeyCount
+    private let board: StoreBoard
 
-    /// - Parameter keyCount: updated after each batch.
-    package init(keyCount: KeyCount) { self.keyCount = keyCount }
+    /// - Parameter board: updated after each batch.
+    package init(board: StoreBoard = StoreBoard()) { self.board = board }
 
     package mutating func apply(_ command: ArraySlice<UInt8>, wantsResponse: Bool) throws -> [RESPReply] {
         try store.apply(batch: command, wantsReplies: wantsResponse)
     }
 
     package mutating func batchEnded() {
-        keyCount.value = store.count
+        board.publish(store)
         guard store.hasDeletedTables else { return }
         let garbage = Garbage(store.takeDeletedTables())
         Self.release.async { garbage.free() }
@@ -95,7 +83,7 @@ package struct KeyValueMachine: StateMachine {
         var reader = StoreSnapshotReader()
         try read { try reader.take($0) }
         store = try reader.finish()
-        keyCount.value = store.count
+        board.publish(store)
     }
 
     package static func canApply(_ command: ArraySlice<UInt8>) -> Bool {

@@ -10,7 +10,7 @@ import RaftCore
 /// What a server tells its clients about itself: the replies to INFO, CONFIG GET and the RAFT commands.
 package struct ServerInformation: Sendable {
     private let server: RaftServer<KeyValueMachine>
-    private let keyCount: KeyCount
+    let store: StoreBoard
     private let clientPort: Int
     private let conclaveVersion: String
     private let clusterID: String
@@ -19,14 +19,14 @@ package struct ServerInformation: Sendable {
 
     package init(
         of server: RaftServer<KeyValueMachine>,
-        keyCount: KeyCount,
+        store: StoreBoard,
         clientPort: Int,
         conclaveVersion: String,
         clusterID: String,
         incarnation: UInt64
     ) {
         self.server = server
-        self.keyCount = keyCount
+        self.store = store
         self.clientPort = clientPort
         self.conclaveVersion = conclaveVersion
         self.clusterID = clusterID
@@ -66,7 +66,7 @@ package struct ServerInformation: Sendable {
             clientPort: clientPort,
             uptime: ContinuousClock.now - startedAt,
             clientCount: clientCount,
-            keyCount: keyCount.value,
+            keyCount: store.keyCount,
             memory: ServerFacts.Memory(
                 usedBytes: server.status.stateBytes,
                 maximumBytes: server.memoryLimit?.stateBytes

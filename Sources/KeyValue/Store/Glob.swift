@@ -1,0 +1,65 @@
+/// A pattern as in KEYS. `*` matches any bytes, `?` one byte, and `[a-c]` or `[^ab]` one byte of a set. A backslash
+/// escapes the next byte.
+struct Glob: Hashable, Sendable {
+    let pattern: Bytes
+
+    /// Whether the pattern matches all of `text`. A mismatch retries only the last `*`, so the time is at most the
+    /// product of the lengths.
+    func matches(_ text: Bytes) -> Bool {
+        var position = text.startIndex
+        var index = pattern.startIndex
+        var retry: (position: Int, index: Int)?
+        while position < text.endIndex {
+            if has("*", at: index) {
+                index += 1
+                if index == pattern.endIndex { return true }
+                retry = (position, index)
+            } else if let next = match(text[position], at: index) {
+                index = next
+                position += 1
+            } else if let last = retry {
+                position = last.position + 1
+                index = last.index
+                retry = (position, index)
+            } else {
+                return false
+            }
+        }
+        return pattern[index...].allSatisfy { $0 == UInt8(ascii: "*") }
+    }
+
+    /// Returns the index after the element at `index`, or nil if the element does not match.
+    private func match(_ byte: UInt8, at index: Int) -> Int? {
+        guard index < pattern.endIndex else { return nil }
+        if has("?", at: index) { return index + 1 }
+        if has("[", at: index) { return match(byte, inSetAt: index + 1) }
+        let literal = isEscape(at: index) ? index + 1 : index
+        return pattern[literal] == byte ? literal + 1 : nil
+    }
+
+    /// A set without `]` ends with the pattern.
+    private func match(_ byte: UInt8, inSetAt start: Int) -> Int? {
+        let isNegated = has("^", at: start)
+        var index = isNegated ? start + 1 : start
+        var isMember = false
+        while index < pattern.endIndex, !has("]", at: index) {
+            var first = pattern[index]
+            if isEscape(at: index) {
+                index += 1
+                first = pattern[index]
+            } else if has("-", at: index + 1), index + 2 < pattern.endIndex {
+                index += 2
+            }
+            let last = pattern[index]
+            if (min(first, last)...max(first, last)).contains(byte) { isMember = true }
+            index += 1
+        }
+        return isMember == isNegated ? nil : min(index + 1, pattern.endIndex)
+    }
+
+    private func isEscape(at index: Int) -> Bool { has("\\", at: index) && index + 1 < pattern.endIndex }
+
+    private func has(_ character: UnicodeScalar, at index: Int) -> Bool {
+        index < pattern.endIndex && pattern[index] == UInt8(ascii: character)
+    }
+}
