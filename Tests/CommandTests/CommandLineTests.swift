@@ -1,3 +1,4 @@
+import ConclaveNet
 import RaftCore
 import RaftLog
 import TestSupport
@@ -54,7 +55,7 @@ struct CommandLineTests {
     func readsNode() throws {
         let text = "node --id 2 --peers 2=127.0.0.1:9002,1=127.0.0.1:9001 --client-port 8002 --data d"
         let request = try CommandLineRequest(arguments: text.split(separator: " ").map(String.init))
-        let peers = [(1, 9001), (2, 9002)].map { NodePeer(id: NodeID($0.0), host: "127.0.0.1", port: $0.1) }
+        let peers = [(1, 9001), (2, 9002)].map { NodePeer(id: NodeID($0.0), address: .loopback(port: $0.1)) }
         #expect(
             request
                 == .node(
@@ -86,7 +87,7 @@ struct CommandLineTests {
             ("cluster --nodes 99999999999999999999", "use one from 1 to 9"),
             ("cluster --json --json", "given twice"),
             ("cluster --json=yes", "takes no value"),
-            ("cluster --host 0.0.0.0", "no passwords"),
+            ("cluster --host 0.0.0.0", "--password-file FILE and --cluster-secret-file FILE"),
             ("cluster --lease-reads 0", "use one from 1 to 50"),
             ("cluster --lease-reads", "needs a value: --lease-reads PERCENT"),
             ("cluster --heartbeat 4", "use one from 5 to 10000"),
@@ -102,7 +103,10 @@ struct CommandLineTests {
                 "node --id 1 --peers 1=127.0.0.1:1 --peer-port 3 --client-port 2 --data d",
                 "--peer-port is 3, but --peers says port 1 for server 1"
             ),
-            ("node --id 1 --peers 1=127.0.0.1:1 --client-port 2 --data d --host ::", "no passwords"),
+            (
+                "node --id 1 --peers 1=127.0.0.1:1 --client-port 2 --data d --host ::",
+                "--password-file FILE and --cluster-secret-file FILE"
+            ),
             ("node --id 1 --peers 1=127.0.0.1:1 --client-port 2 --data d --cluster-id zz", "32 hexadecimal"),
             (
                 "node --id 1 --peers 1=127.0.0.1:1 --client-port 2 --data d --adopt-term -1",
@@ -110,7 +114,7 @@ struct CommandLineTests {
             ),
             ("node --id 1 --peers 1", "form ID=HOST:PORT"),
             ("node --id 1 --peers 1=127.0.0.1:1,", "form ID=HOST:PORT"),
-            ("node --id 1 --peers 1=10.0.0.1:1", "127.0.0.1 only, not on '10.0.0.1'"),
+            ("node --id 1 --peers 1=10.0.0.1:1", "with the address 10.0.0.1"),
             ("node --id 1 --peers 1=127.0.0.1:0", "use one from 1 to 65535"),
             ("node --id 1 --peers 0=127.0.0.1:1", "the id in '0=127.0.0.1:1'"),
             ("node --id 1 --peers 1=127.0.0.1:1,1=127.0.0.1:2", "lists server 1 twice"),

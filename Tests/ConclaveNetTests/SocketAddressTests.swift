@@ -26,7 +26,7 @@ struct SocketAddressTests {
         let error = #expect(throws: SocketAddressError.self) { try SocketAddress(host: host, port: 7001) }
         #expect(error == .notLoopback(host))
         #expect(
-            error?.description.contains("everything binds to loopback because there is no authentication yet") == true
+            error?.description.contains("only loopback is allowed here") == true
         )
     }
 

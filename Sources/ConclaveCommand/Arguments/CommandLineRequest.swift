@@ -3,7 +3,7 @@ import ConclaveSimulation
 import RaftCore
 import RaftLog
 
-/// The parsed and checked arguments. Parsing has no side effects.
+/// The parsed and checked arguments. Parsing reads the files with secrets, and changes nothing.
 enum CommandLineRequest: Equatable {
     /// Nil means the overview.
     case help(Verb?)
@@ -78,7 +78,7 @@ extension ServerTimes {
 extension ClusterOptions {
     fileprivate init(_ arguments: ScannedArguments) throws(UsageError) {
         self.init()
-        try refuseOpenAddress(arguments.values["--host"], what: "--host", verb: .cluster)
+        access = try AccessOptions(arguments)
         nodes = try arguments.integer("--nodes", in: Self.nodeRange) ?? nodes
         let highestBase = portRange.upperBound - Self.peerPortOffset - nodes + 1
         basePort = try arguments.integer("--port", in: 1...highestBase) ?? basePort
@@ -96,11 +96,12 @@ extension NodeOptions {
         let number = try arguments.integer("--id", in: 1...Int(Int32.max))!
         let id = NodeID(UInt64(number))
         let (peers, join) = try Self.parseCluster(arguments, id)
-        try refuseOpenAddress(arguments.values["--host"], what: "--host", verb: .node)
+        let ownAddress = peers.first { $0.id == id }?.address
+        let access = try AccessOptions(arguments, own: ownAddress, contacts: join.map { [$0] } ?? peers.map(\.address))
         _ = try arguments.required("--client-port")
         let clientPort = UInt16(try arguments.integer("--client-port", in: portRange)!)
         if join != nil { _ = try arguments.required("--peer-port") }
-        let own = peers.first { $0.id == id }?.port
+        let own = ownAddress?.port
         let peerPort = try arguments.integer("--peer-port", in: portRange).map(UInt16.init) ?? own ?? 0
         if let own, own != peerPort {
             throw UsageError(
@@ -122,6 +123,7 @@ extension NodeOptions {
             dataDirectory: try arguments.required("--data")
         )
         self.join = join
+        self.access = access
         if let text = arguments.values["--cluster-id"] {
             guard let parsed = ClusterID(hex: text) else {
                 throw UsageError(message: "--cluster-id: '\(text)' is not 32 hexadecimal digits", verb: .node)
@@ -177,8 +179,11 @@ extension NodeOptions {
             if peers.contains(where: { $0.id == peer.id }) {
                 throw UsageError(message: "--peers lists server \(peer.id.rawValue) twice", verb: .node)
             }
-            if peers.contains(where: { $0.port == peer.port }) {
-                throw UsageError(message: "--peers gives port \(peer.port) to two servers", verb: .node)
+            if peers.contains(where: { $0.address == peer.address }) {
+                throw UsageError(
+                    message: "--peers gives port \(peer.address.port) to two servers on one host",
+                    verb: .node
+                )
             }
             peers.append(peer)
         }
@@ -201,11 +206,9 @@ extension NodeOptions {
             )
         }
         let id = try parseInteger(sides[0], in: 1...Int(Int32.max), what: "--peers, the id in '\(item)'", verb: .node)
-        let host = String(sides[1][..<colon])
-        try refuseOpenAddress(host, what: "--peers", verb: .node)
         let portText = sides[1][sides[1].index(after: colon)...]
-        let port = try parseInteger(portText, in: portRange, what: "--peers, the port in '\(item)'", verb: .node)
-        return NodePeer(id: NodeID(UInt64(id)), host: host, port: UInt16(port))
+        _ = try parseInteger(portText, in: portRange, what: "--peers, the port in '\(item)'", verb: .node)
+        return NodePeer(id: NodeID(UInt64(id)), address: try parseAddress(sides[1], what: "--peers", verb: .node))
     }
 }
 
@@ -215,6 +218,7 @@ extension ClientOptions {
         host = arguments.values["--host"] ?? host
         port = try arguments.integer("--port", in: portRange).map(UInt16.init) ?? port
         resp3 = arguments.has("--resp3")
+        password = try SecretFile("--password-file", in: arguments)?.secret
         command = arguments.words
     }
 }
@@ -257,21 +261,15 @@ extension SimulateOptions {
 }
 
 func parseAddress(_ text: some StringProtocol, what: String, verb: Verb) throws(UsageError) -> SocketAddress {
-    do {
-        return try SocketAddress(String(text))
-    } catch {
+    let address: SocketAddress
+    do { address = try SocketAddress(String(text), loopbackOnly: false) } catch {
         throw UsageError(message: "\(what): \(error)", verb: verb)
     }
-}
-
-/// There is no authentication yet: any client that reaches a port can read and change all data.
-private func refuseOpenAddress(_ host: String?, what: String, verb: Verb) throws(UsageError) {
-    guard let host, host != "127.0.0.1" else { return }
-    throw UsageError(
-        message: """
-            \(what): servers listen on 127.0.0.1 only, not on '\(host)'. There are no passwords and no encryption yet, \
-            so on any other address anyone on the network could read and change the data
-            """,
-        verb: verb
-    )
+    guard !address.isWildcard else {
+        throw UsageError(
+            message: "\(what): \(address.host) is only for --host; use the server's own address",
+            verb: verb
+        )
+    }
+    return address
 }

@@ -54,7 +54,7 @@ enum HelpText {
         If the conclave program is replaced while it runs, restarted servers run the new version, and the output says
         so. To upgrade the launcher too, stop it and run the command again.
 
-        All servers listen on 127.0.0.1 only.
+        \(AccessOptions.notes)
 
         \(ResourceOptions.notes)
         By default the servers share three quarters of the machine's memory, or the container's limit, in equal parts.
@@ -113,12 +113,14 @@ enum HelpText {
         A full disk does not stop a server: it accepts only reads and deletions (-MISCONF otherwise) until there is
         space. If it cannot store anything, the leader answers these requests for it. 'conclave health' reports this.
 
+        \(AccessOptions.notes)
+
         \(connectionNotes)
 
         \(ResourceOptions.notes)
-        By default a server may use three quarters of the machine's memory divided by the number of servers in
-        --peers, but no more than its container, service or ulimit allows. If several servers share a container, pass
-        --memory.
+        By default a server may use three quarters of the machine's memory divided by the number of servers on its
+        host in --peers, but no more than its container, service or ulimit allows. If several servers share a container,
+        pass --memory.
 
         Servers can talk to servers of the previous and the next release. To upgrade a cluster without downtime, restart
         one server at a time, and continue when 'conclave health' reports that all servers are healthy.

@@ -14,6 +14,7 @@ struct ClusterOptions: Equatable {
     var leaseDriftPercent: Int?
     var resources = ResourceOptions()
     var times = ServerTimes()
+    var access = AccessOptions()
     var json = false
 }
 
@@ -44,9 +45,9 @@ struct NodeOptions: Equatable {
     var peers: [NodePeer]
     /// The client address of a server in the cluster to join.
     var join: SocketAddress?
-    /// The port for clients, on 127.0.0.1.
+    /// The port for clients.
     var clientPort: UInt16
-    /// The port for other servers, on 127.0.0.1. Must match this server's entry in `peers`.
+    /// The port for other servers. Must match this server's entry in `peers`.
     var peerPort: UInt16
     /// This server's own directory. The files `pid` and `log` in it belong to the launcher.
     var dataDirectory: String
@@ -58,6 +59,7 @@ struct NodeOptions: Equatable {
     var leaseDriftPercent: Int?
     var resources = ResourceOptions()
     var times = ServerTimes()
+    var access = AccessOptions()
     /// Raises the term on disk to at least this. Always safe: any message with a later term does the same.
     var adoptedTerm: Term?
     /// Write one JSON object per event to standard output, see `NodeEvent`.
@@ -68,9 +70,7 @@ struct NodeOptions: Equatable {
 
 struct NodePeer: Equatable {
     var id: NodeID
-    /// Always 127.0.0.1 for now.
-    var host: String
-    var port: UInt16
+    var address: SocketAddress
 }
 
 struct ClientOptions: Equatable {
@@ -78,6 +78,7 @@ struct ClientOptions: Equatable {
     var port: UInt16 = 7001
     var resp3 = false
     var patienceSeconds = 60
+    var password: Secret?
     /// The command with its arguments. Empty for a prompt, or to read commands from standard input.
     var command: [String] = []
 }

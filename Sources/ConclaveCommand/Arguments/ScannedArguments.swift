@@ -4,7 +4,7 @@ struct ScannedArguments: Equatable {
     private(set) var values: [String: String] = [:]
     /// The arguments that are not options, in order.
     private(set) var words: [String] = []
-    private let verb: Verb
+    let verb: Verb
 
     /// Splits arguments into options and words.
     ///

@@ -59,8 +59,8 @@ enum Verb: String, CaseIterable {
     var options: [OptionSpec] {
         let help = OptionSpec(name: "--help", short: self == .client ? nil : "-h", help: "print this text")
         return switch self {
-        case .cluster: Self.clusterOptions + ResourceOptions.specifications + [help]
-        case .node: Self.nodeOptions + ResourceOptions.specifications + [help]
+        case .cluster: Self.clusterOptions + AccessOptions.specifications + ResourceOptions.specifications + [help]
+        case .node: Self.nodeOptions + AccessOptions.specifications + ResourceOptions.specifications + [help]
         case .client: Self.clientOptions + [help]
         case .sim: Self.simulateOptions + [help]
         case .recover: Self.recoverOptions + [help]
@@ -109,7 +109,6 @@ enum Verb: String, CaseIterable {
         heartbeat,
         electionTimeout,
         OptionSpec(name: "--json", help: "print each event as a JSON object on one line"),
-        OptionSpec(name: "--host", placeholder: "HOST", help: "only 127.0.0.1 for now: there are no passwords yet"),
     ]
 
     private static let nodeOptions = [
@@ -154,7 +153,6 @@ enum Verb: String, CaseIterable {
         ),
         OptionSpec(name: "--json", help: "print each event as a JSON object on one line"),
         OptionSpec(name: "--until-stdin-closes", help: "stop when standard input ends (for launchers)"),
-        OptionSpec(name: "--host", placeholder: "HOST", help: "only 127.0.0.1 for now: there are no passwords yet"),
     ]
 
     private static let simulateOptions = [
@@ -192,6 +190,7 @@ enum Verb: String, CaseIterable {
     private static let clientOptions = [
         OptionSpec(name: "--host", short: "-h", placeholder: "HOST", help: "the server's address (default 127.0.0.1)"),
         OptionSpec(name: "--port", short: "-p", placeholder: "PORT", help: "the server's client port (default 7001)"),
+        AccessOptions.passwordSpecification,
         OptionSpec(name: "--resp3", help: "use version 3 of the protocol (default: 2)"),
     ]
 }

@@ -1,3 +1,4 @@
+import ConclaveNet
 import KeyValue
 
 #if canImport(Glibc)
@@ -30,17 +31,30 @@ struct RESPClient: ~Copyable {
 
     deinit { close(descriptor) }
 
-    /// Connects and selects the protocol version.
+    /// Connects, sends the password and selects the protocol version.
     /// - Throws: `.unavailable` if no server listens there or the host is unknown, `.errorReply` if the server refuses
-    ///   the version.
+    ///   the password or the version.
     static func open(_ options: ClientOptions) throws(CommandFailure) -> RESPClient {
         var connection = RESPClient(
             descriptor: try connect(host: options.host, port: options.port, patienceSeconds: options.patienceSeconds),
             patienceSeconds: options.patienceSeconds
         )
+        if let password = options.password,
+            case .failure(let error) = try connection.ask([Array("AUTH".utf8), password.revealed])
+        {
+            // Do not print the server's text: a program that does not know AUTH may quote the arguments.
+            let reason = error.code == "WRONGPASS" ? "refuses the password" : "has no password, or accepts no clients"
+            throw CommandFailure(code: .errorReply, message: "the server \(reason): check --password-file")
+        }
         if options.resp3 {
             let answer = try connection.ask(["HELLO", "3"])
             if case .failure(let error) = answer {
+                guard error.code != "NOAUTH" else {
+                    throw CommandFailure(
+                        code: .errorReply,
+                        message: "the server needs a password: pass --password-file FILE"
+                    )
+                }
                 throw CommandFailure(code: .errorReply, message: "HELLO 3 is refused: \(error.code) \(error.message)")
             }
         }

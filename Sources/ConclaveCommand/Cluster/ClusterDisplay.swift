@@ -1,3 +1,5 @@
+import ConclaveNet
+
 #if canImport(Glibc)
     import Glibc
 #else
@@ -26,14 +28,19 @@ struct ClusterDisplay {
     static func introduction(_ plan: ClusterPlan, _ options: ClusterOptions, program: String) -> String {
         let first = plan.servers[0].clientPort
         let last = plan.servers[plan.servers.count - 1].clientPort
-        let ports = first == last ? "server on 127.0.0.1:\(first)" : "servers on 127.0.0.1:\(first)-\(last)"
+        let (address, local) = (plan.access.host.with(port: first), plan.access.localAddress(port: first))
+        let host = local == .loopback(port: first) ? "" : " -h \(local.host)"
+        let file = plan.access.passwordFile?.path
+        let redis = (file.map { "REDISCLI_AUTH=$(cat \($0)) " } ?? "") + "redis-cli\(host)"
+        let client = "\(program) client\(host)" + (file.map { " --password-file \($0)" } ?? "")
+        let ports = first == last ? "server on \(address)" : "servers on \(address)-\(last)"
         return """
             Conclave \(conclaveVersion): \(plan.servers.count) \(ports), data and logs in \(options.dataDirectory). Ctrl-C stops.
             Next, in another terminal:
-              redis-cli -p \(first) SET greeting hello
-              redis-cli -p \(last) GET greeting
+              \(redis) -p \(first) SET greeting hello
+              \(redis) -p \(last) GET greeting
             or, without redis-cli:
-              \(program) client -p \(first) SET greeting hello
+              \(client) -p \(first) SET greeting hello
 
             """
     }

@@ -1,3 +1,4 @@
+import ConclaveNet
 import RaftCore
 import RaftLog
 
@@ -6,6 +7,7 @@ struct ClusterPlan: Equatable {
     var leaseDriftPercent: Int?
     var resources: ResourceOptions
     var times: ServerTimes
+    var access: AccessOptions
     var isNewCluster = false
     var servers: [ServerPlan]
 
@@ -14,6 +16,7 @@ struct ClusterPlan: Equatable {
         leaseDriftPercent = options.leaseDriftPercent
         resources = options.resources
         times = options.times
+        access = options.access
         servers = (0..<options.nodes).map { offset in
             ServerPlan(
                 id: NodeID(UInt64(offset + 1)),
@@ -24,15 +27,18 @@ struct ClusterPlan: Equatable {
         }
     }
 
+    func peerAddress(of server: ServerPlan) -> SocketAddress { access.advertisedHost.with(port: server.peerPort) }
+
     func arguments(for server: ServerPlan) -> [String] {
-        let peers = servers.map { "\($0.id.rawValue)=127.0.0.1:\($0.peerPort)" }.joined(separator: ",")
+        let peers = servers.map { "\($0.id.rawValue)=\(peerAddress(of: $0))" }.joined(separator: ",")
         let members =
-            server.joins.map { ["--join", "127.0.0.1:\($0)", "--peer-port", "\(server.peerPort)"] }
+            server.joins.map { ["--join", "\(access.localAddress(port: $0))", "--peer-port", "\(server.peerPort)"] }
             ?? ["--peers", peers]
-        let own = [
-            "--client-port", "\(server.clientPort)", "--data=\(server.directory)", "--cluster-id", "\(clusterID)",
-            "--json", "--until-stdin-closes",
-        ]
+        let own: [String] =
+            [
+                "--client-port", "\(server.clientPort)", "--data=\(server.directory)", "--cluster-id", "\(clusterID)",
+                "--json", "--until-stdin-closes",
+            ] + access.arguments
         return ["node", "--id", "\(server.id.rawValue)"] + members + own + (isNewCluster ? ["--new-cluster"] : [])
             + times.arguments + (leaseDriftPercent.map { ["--lease-reads", "\($0)"] } ?? []) + resources.arguments
     }

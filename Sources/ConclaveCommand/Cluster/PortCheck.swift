@@ -5,10 +5,14 @@ enum PortCheck {
     /// - Throws: `CommandFailure` with `.unavailable` that lists the ports in use and says how to choose others.
     static func requireFree(_ plan: ClusterPlan) throws(CommandFailure) {
         let ports = plan.servers.map(\.clientPort) + plan.servers.map(\.peerPort)
-        let taken = ports.filter { !isFree($0) }
+        let host = plan.access.host
+        do { _ = try Socket.listen(on: host) } catch {
+            throw CommandFailure(code: .unavailable, message: "--host: \(error)")
+        }
+        let taken = ports.filter { !isFree($0, on: host) }
         guard let first = taken.first else { return }
         let list = taken.map(String.init).joined(separator: ", ")
-        let noun = taken.count == 1 ? "port \(list) on 127.0.0.1 is" : "ports \(list) on 127.0.0.1 are"
+        let noun = taken.count == 1 ? "port \(list) on \(host.host) is" : "ports \(list) on \(host.host) are"
         throw CommandFailure(
             code: .unavailable,
             message: """
@@ -19,5 +23,7 @@ enum PortCheck {
     }
 
     /// Whether a listener could use the port now. Closed connections of an earlier run do not prevent that.
-    static func isFree(_ port: UInt16) -> Bool { (try? Socket.listen(on: .loopback(port: port))) != nil }
+    static func isFree(_ port: UInt16, on host: SocketAddress = .loopback(port: 0)) -> Bool {
+        (try? Socket.listen(on: host.with(port: port))) != nil
+    }
 }

@@ -10,6 +10,7 @@ import RaftCore
 func runCluster(_ options: ClusterOptions) async throws -> ExitCode {
     do throws(CommandFailure) {
         sealInheritedDescriptors()
+        for warning in options.access.warnings { StandardStreams.writeError("conclave: warning: \(warning)\n") }
         let directory = try DataDirectory(path: options.dataDirectory, nodes: options.nodes)
         if let notice = directory.notice { StandardStreams.writeError("conclave: \(notice)\n") }
         var plan = ClusterPlan(options, clusterID: directory.clusterID)
@@ -25,7 +26,7 @@ func runCluster(_ options: ClusterOptions) async throws -> ExitCode {
             StandardStreams.writeError(
                 """
                 server \(id) has no data in \(server.directory) and waits to be added again: 'conclave remove \(id)' if it is \
-                still a member, then 'conclave add \(id) 127.0.0.1:\(server.peerPort)'
+                still a member, then 'conclave add \(id) \(plan.peerAddress(of: server))'
 
                 """
             )

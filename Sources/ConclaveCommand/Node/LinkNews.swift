@@ -120,7 +120,7 @@ struct LinkNews {
     private func name(of peer: NodeID?) -> String { peer.map { "server \($0.rawValue)" } ?? "an unknown program" }
 
     private func text(of refusal: LinkRefusal, of peer: NodeID?) -> String {
-        refusal == .timing ? timingText(peer) : "\(own) refuses \(name(of: peer)): \(refusal)"
+        refusal == .timing ? timingText(peer) : "\(own) refuses \(name(of: peer)): \(reason(refusal))"
     }
 
     private func text(of refusal: LinkRefusal, by peer: NodeID?) -> String {
@@ -131,8 +131,12 @@ struct LinkNews {
             \(own) is refused by \(name(of: peer)): this id belonged to another data directory. If that one is lost, remove the \
             server and add it again: 'conclave remove \(id.rawValue)', start it with --join, 'conclave add \(id.rawValue) …'
             """
-        default: "\(name(of: peer)) refuses \(own): \(refusal)"
+        default: "\(name(of: peer)) refuses \(own): \(reason(refusal))"
         }
+    }
+
+    private func reason(_ refusal: LinkRefusal) -> String {
+        [.wrongSecret, .secretMissing].contains(refusal) ? "\(refusal) with --cluster-secret-file" : "\(refusal)"
     }
 
     private func timingText(_ peer: NodeID?) -> String {

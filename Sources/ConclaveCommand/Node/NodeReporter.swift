@@ -111,18 +111,19 @@ struct NodeReporter: Behavior {
 
 extension NodeEvent {
     /// Writes the event to standard output as JSON, or to the log as text.
-    func print(json: Bool) {
+    func print(json: Bool, host: SocketAddress) {
         if json {
             StandardStreams.writeOutput(jsonLine + "\n")
         } else {
-            StandardStreams.log(text)
+            StandardStreams.log(text(host))
         }
     }
 
-    private var text: String {
+    private func text(_ host: SocketAddress) -> String {
         switch self {
         case .ready(let id, let clientPort, let peerPort):
-            "server \(id.rawValue) serves clients on 127.0.0.1:\(clientPort) and its peers on 127.0.0.1:\(peerPort)"
+            "server \(id.rawValue) serves clients on \(host.with(port: clientPort)) "
+                + "and its peers on \(host.with(port: peerPort))"
         case .role(let id, let role, let term, let leader):
             "server \(id.rawValue) is \(role.rawValue) in term \(term.rawValue)"
                 + (leader.map { ", the leader is \($0.rawValue)" } ?? ", no leader is known")

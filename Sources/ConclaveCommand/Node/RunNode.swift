@@ -8,7 +8,7 @@ import RaftLog
 /// Runs one server until SIGTERM or SIGINT.
 ///
 /// The contract with launchers and users:
-/// - It listens only on 127.0.0.1, on `options.clientPort` and `options.peerPort`.
+/// - It listens only on `options.access.host`, on `options.clientPort` and `options.peerPort`.
 /// - With `options.json`, standard output has one line per `NodeEvent` and nothing else. Human-readable text goes to
 ///   standard error.
 /// - It returns after SIGTERM or SIGINT, when everything is stopped and on disk. The exit code is then 0. With
@@ -18,6 +18,7 @@ import RaftLog
 /// - Its files are in `options.dataDirectory`, where the names `pid` and `log` belong to the launcher.
 func runNode(_ options: NodeOptions) async throws {
     AvailableMemory.useOneHeap(below: options.memoryLimit.totalBytes)
+    for warning in options.access.warnings { StandardStreams.log("warning: \(warning)") }
     let signals = StopSignals()
     let (ends, end) = AsyncStream.makeStream(of: ExitReason?.self)
     let received = signals.received
@@ -55,14 +56,16 @@ private func startNode(
                 + "`ulimit -Hn`"
         )
     }
-    let clientSocket = try orFail { () throws(SocketError) in try Socket.listen(on: .loopback(port: options.clientPort))
+    let clientSocket = try orFail { () throws(SocketError) in
+        try Socket.listen(on: options.access.host.with(port: options.clientPort))
     }
     let disk = try PosixDisk(directory: options.dataDirectory, createIfMissing: true)
     let (log, recovered) = try openLog(options, of: cluster(of: options, disk), on: disk)
     for note in recovered.notes { StandardStreams.log("server \(options.id.rawValue): \(note)") }
 
-    let json = options.json
-    let reporter = try NodeReporter.start(in: system, id: options.id) { $0.print(json: json) }
+    let reporter = try NodeReporter.start(in: system, id: options.id) {
+        $0.print(json: options.json, host: options.access.host)
+    }
     let cluster = recovered.identity.cluster
     var configuration = options.founding
     configuration.options.timing.leaseDriftPercent = options.leaseDriftPercent
@@ -78,6 +81,7 @@ private func startNode(
     )
     // There are no peers yet: consensus adds them when it starts.
     var transportOptions = TCPTransport.Configuration(handshake: handshake, peers: [:])
+    transportOptions.secret = options.access.clusterSecret
     transportOptions.acceptsStrangers = true
     transportOptions.maximumConnections = OpenFiles.peerConnections
     transportOptions.patience = configuration.options.linkPatience
@@ -85,17 +89,16 @@ private func startNode(
     let transport = try orFail { () throws(SocketError) in
         // Urgent, so that peers do not wait for thousands of clients.
         let events = try system.socketEvents(.urgent)
-        return try TCPTransport(listeningOn: .loopback(port: options.peerPort), transportOptions, events: events)
+        return try TCPTransport(
+            listeningOn: options.access.host.with(port: options.peerPort),
+            transportOptions,
+            events: events
+        )
     }
 
     let clientPort = clientSocket.localAddress?.port ?? options.clientPort
     let peerPort = transport.localAddress?.port ?? options.peerPort
-    configuration.own = MemberRecord(
-        options.id,
-        peerAddress: options.peers.first { $0.id == options.id }?.address ?? "127.0.0.1:\(peerPort)",
-        clientAddress: "127.0.0.1:\(clientPort)",
-        incarnation: recovered.identity.incarnation
-    )
+    configuration.own = options.record(clientPort: clientPort, peerPort: peerPort, recovered.identity)
     configuration.onEvent = { reporter.send(.changed($0)) }
     if let lost = recovered.missing { reporter.send(.tell(.quarantined(id: options.id, entries: lost))) }
     configuration.onStanding = { reporter.send(.standing($0)) }
@@ -181,7 +184,9 @@ private func cluster(of options: NodeOptions, _ disk: PosixDisk) throws -> Clust
     if let named = options.clusterID { return named }
     if let known = try WriteAheadLog.identity(on: disk) { return known.cluster }
     guard let server = options.join else { return .unnamed }
-    var connection = try RESPClient.open(ClientOptions(host: server.host, port: server.port, resp3: true))
+    var connection = try RESPClient.open(
+        ClientOptions(host: server.host, port: server.port, resp3: true, password: options.access.password)
+    )
     guard let text = try connection.ask(["RAFT.INFO"]).field("cluster_id")?.plainText, let id = ClusterID(hex: text)
     else {
         throw CommandFailure(code: .unavailable, message: "\(server) is not a Conclave server")
@@ -190,16 +195,33 @@ private func cluster(of options: NodeOptions, _ disk: PosixDisk) throws -> Clust
 }
 
 extension NodeOptions {
-    /// The number of servers assumed to share this machine. A joining server assumes three others.
-    private var servers: Int { join == nil ? peers.count : 4 }
+    /// The number of servers assumed to share this machine. A server that joins one on its own host assumes three
+    /// others.
+    private var servers: Int {
+        guard let own = peers.first(where: { $0.id == id }) else {
+            return join?.host == access.advertisedHost.host ? 4 : 1
+        }
+        return peers.count { $0.address.host == own.address.host }
+    }
 
     /// Threads beyond a server's share of the processors only add context switches.
     var threads: Int { resources.threads ?? max(1, ActorSystem.processorCount / servers) }
 
-    /// By default, the share of one server if all servers of the cluster run on this machine.
+    /// By default, an equal share for each server on this machine.
     var memoryLimit: MemoryLimit {
         let share = { AvailableMemory.current.share(ofServers: servers, isLimitShared: false) }
         return MemoryLimit(totalBytes: resources.memoryBytes ?? share())
+    }
+
+    /// What this server tells the others about itself.
+    fileprivate func record(clientPort: UInt16, peerPort: UInt16, _ identity: LogIdentity) -> MemberRecord {
+        let peerAddress = peers.first { $0.id == id }?.address ?? access.advertisedHost.with(port: peerPort)
+        return MemberRecord(
+            id,
+            peerAddress: "\(peerAddress)",
+            clientAddress: "\(access.advertisedHost.with(port: clientPort))",
+            incarnation: identity.incarnation
+        )
     }
 
     /// What the server knows about its cluster. The founders are unknown if it joins one.
@@ -208,7 +230,7 @@ extension NodeOptions {
             id: id,
             founders: Configuration(
                 voters: peers.map(\.id),
-                records: peers.map { MemberRecord($0.id, peerAddress: $0.address) }
+                records: peers.map { MemberRecord($0.id, peerAddress: "\($0.address)") }
             ),
             seed: UInt64.random(in: .min ... .max),
             process: UInt64.random(in: .min ... .max)
@@ -216,10 +238,6 @@ extension NodeOptions {
         configuration.isNewCluster = isNewCluster
         return configuration
     }
-}
-
-extension NodePeer {
-    fileprivate var address: String { "\(host):\(port)" }
 }
 
 /// Converts a socket error, which has an external cause, to a `CommandFailure`.

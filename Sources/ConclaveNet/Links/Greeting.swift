@@ -1,4 +1,4 @@
-/// The first message that this side of a link sends.
+/// The first message that this side of a link sends, after the `SecretExchange` if there is one.
 ///
 /// All integers are little endian: magic (8 bytes), oldest protocol version that the sender speaks (2), verdict (2),
 /// newest such version (2), zero (2), and an introduction, whose size and meaning the owner of the link defines.
@@ -38,6 +38,9 @@ package struct Greeting: Sendable {
 
     package var sizeBytes: Int { Self.headerSizeBytes + introduction.count }
 
+    /// This greeting with an introduction of zeros, to refuse a side that has not proved the secret.
+    var anonymous: Greeting { Greeting([UInt8](repeating: 0, count: introduction.count), versions: versions) }
+
     /// The version to speak with the sender of `other`. Nil if there is no common one.
     package func commonVersion(with other: Received) -> ProtocolVersion? {
         versions.overlaps(other.versions) ? min(versions.upperBound, other.versions.upperBound) : nil
@@ -46,7 +49,7 @@ package struct Greeting: Sendable {
 
 /// The reason why one side refuses a link.
 package struct LinkRefusal: Error, Hashable, Sendable, CustomStringConvertible {
-    /// The verdict on the wire. The owner of a link uses 3 to 0xFFFE.
+    /// The verdict on the wire. The owner of a link uses 3 to 0xFEFF.
     package let code: UInt16
     package let description: String
 
@@ -117,6 +120,6 @@ extension Greeting {
 
     private func refusal(_ verdict: UInt16) -> LinkRefusal? {
         guard verdict != 0 else { return nil }
-        return ([.badMagic, .version] + refusals).first { $0.code == verdict } ?? .other
+        return ([.badMagic, .version] + LinkRefusal.ofSecrets + refusals).first { $0.code == verdict } ?? .other
     }
 }

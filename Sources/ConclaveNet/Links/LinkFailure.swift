@@ -17,6 +17,14 @@ package enum LinkFailure: Error, Sendable {
     case unexpectedBytes
     case moved
     case stopped
+
+    /// Whether one side refused the other in the `SecretExchange`.
+    package var concernsSecret: Bool {
+        switch self {
+        case .refused(let refusal), .refusedByPeer(let refusal): LinkRefusal.ofSecrets.contains(refusal)
+        default: false
+        }
+    }
 }
 
 extension LinkFailure: CustomStringConvertible {

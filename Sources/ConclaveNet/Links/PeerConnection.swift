@@ -1,6 +1,7 @@
 package import Conclave
 
-/// Reads a peer's greeting, then its frames, and passes them to the owner.
+/// Checks that a peer knows the secret, if there is one. Then reads its greeting and frames, and passes them to the
+/// owner.
 ///
 /// Anything unexpected closes the connection and is reported to the owner.
 package struct PeerConnection: Behavior {
@@ -13,9 +14,13 @@ package struct PeerConnection: Behavior {
 
     package struct Configuration: Sendable {
         package var greeting: Greeting
+        /// Nil accepts peers without a secret.
+        package var terms: SecretExchange.Terms?
+        /// Shared by the connections of a listener.
+        package var unproven: UnprovenConnections?
         package var codec = FrameCodec()
         package var limits = ConnectionLimits()
-        /// How long the peer may take for its greeting.
+        /// How long the peer may take for its greeting. The two round trips for a secret add `patience`.
         package var handshakeTimeout = Duration.seconds(3)
         /// See `PeerLink.Configuration.patience`.
         package var patience = Duration.seconds(3)
@@ -24,6 +29,8 @@ package struct PeerConnection: Behavior {
     }
 
     private enum State {
+        /// Waiting for the peer to prove the secret.
+        case proving(SecretExchange, deadline: ActorTimer)
         /// Waiting for the peer's greeting.
         case introducing(deadline: ActorTimer)
         case open(AcceptedPeer, FrameCodec)
@@ -64,13 +71,23 @@ package struct PeerConnection: Behavior {
     package mutating func started(_ context: borrowing Context<Message>) throws {
         let myself = context.myself
         io = try ConnectionIO(socket, limits: configuration.limits, events: events) { myself.send(.socketReady) }
-        state = .introducing(deadline: context.after(configuration.handshakeTimeout, send: .handshakeTimeout))
+        guard let terms = configuration.terms else {
+            state = .introducing(deadline: context.after(configuration.handshakeTimeout, send: .handshakeTimeout))
+            return
+        }
+        var generator = SystemRandomNumberGenerator()
+        let deadline = context.after(configuration.handshakeTimeout + patience, send: .handshakeTimeout)
+        state = .proving(SecretExchange(.accepting, terms, using: &generator), deadline: deadline)
+        configuration.unproven?.add(myself, from: io.remoteAddress)
     }
 
     package mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
         switch message {
         case .handshakeTimeout:
-            if case .introducing = state { end(.timeout, context) }
+            switch state {
+            case .proving, .introducing: end(.timeout, context)
+            case .open, .ended: break
+            }
         case .check: check(context)
         case .socketReady:
             let input = io.receive()
@@ -85,6 +102,7 @@ package struct PeerConnection: Behavior {
     }
 
     package mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) {
+        configuration.unproven?.remove(context.myself)
         io.close()
     }
 
@@ -107,6 +125,7 @@ package struct PeerConnection: Behavior {
     }
 
     private mutating func read(_ context: borrowing Context<Message>) {
+        if case .proving(let exchange, let deadline) = state { readProof(exchange, deadline, context) }
         if case .introducing(let deadline) = state { readGreeting(deadline, context) }
         guard case .open(let peer, let codec) = state else { return }
         if Greeting.begins(io.received.bytes) { return readRefusal(context) }
@@ -122,9 +141,27 @@ package struct PeerConnection: Behavior {
         }
     }
 
+    private mutating func readProof(
+        _ exchange: SecretExchange,
+        _ deadline: ActorTimer,
+        _ context: borrowing Context<Message>
+    ) {
+        var exchange = exchange
+        do throws(LinkRefusal) {
+            let answer = try exchange.receive(&io.received)
+            state = exchange.isProven ? .introducing(deadline: deadline) : .proving(exchange, deadline: deadline)
+            if exchange.isProven { configuration.unproven?.remove(context.myself) }
+            if !answer.isEmpty { send(answer, context) }
+        } catch {
+            if error != .badMagic { send(configuration.greeting.anonymous.encode(refusal: error), context) }
+            end(.refused(error), context)
+        }
+    }
+
     private mutating func readGreeting(_ deadline: ActorTimer, _ context: borrowing Context<Message>) {
         let greeting = configuration.greeting
         do throws(LinkRefusal) {
+            if io.received.bytes.starts(with: SecretExchange.magic) { throw .secretMissing }
             guard let offered = try greeting.decode(io.received.bytes) else { return }
             io.received.removeFirst(greeting.sizeBytes)
             self.offered = offered.introduction
@@ -132,12 +169,12 @@ package struct PeerConnection: Behavior {
             let peer = try owner.accept(offered.introduction)
             context.cancel(deadline)
             state = .open(peer, configuration.codec.speaking(version))
-            answer(nil, context)
+            send(greeting.encode(), context)
             patience = peer.patience ?? patience
             if version >= .v4 { check(context) } else { try? io.setUserTimeout(configuration.patience) }
         } catch {
             // A program that does not speak this protocol would not understand the refusal.
-            if error != .badMagic { answer(error, context) }
+            if error != .badMagic { send(greeting.encode(refusal: error), context) }
             end(.refused(error), context)
         }
     }
@@ -152,8 +189,8 @@ package struct PeerConnection: Behavior {
         }
     }
 
-    private mutating func answer(_ refusal: LinkRefusal?, _ context: borrowing Context<Message>) {
-        _ = io.outgoing.append(configuration.greeting.encode(refusal: refusal))
+    private mutating func send(_ bytes: [UInt8], _ context: borrowing Context<Message>) {
+        _ = io.outgoing.append(bytes)
         do { try io.flush() } catch { end(.socket(error), context) }
     }
 

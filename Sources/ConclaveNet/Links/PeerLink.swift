@@ -28,10 +28,12 @@ package struct PeerLink: Behavior {
     package struct Configuration: Sendable {
         package var address: SocketAddress
         package var greeting: Greeting
+        /// Nil connects without a secret.
+        package var terms: SecretExchange.Terms?
         package var codec = FrameCodec()
         package var limits = ConnectionLimits()
         package var backoff = Backoff.links
-        /// How long the peer may be silent. Connecting and the handshake may each take half of this time.
+        /// How long the peer may be silent. Connecting and each round trip of the handshake may take half of this time.
         package var patience = Duration.seconds(3)
         /// Called before the link connects, so that the owner can send as soon as the link is up.
         package var onStart: @Sendable (ActorRef<Message>) -> Void = { _ in }
@@ -48,7 +50,7 @@ package struct PeerLink: Behavior {
         /// No connection. The timer starts the next attempt. Nil while an attempt starts.
         case down(retry: ActorTimer?)
         case connecting(ConnectionIO, deadline: ActorTimer)
-        /// Connected, and waiting for the peer's greeting.
+        /// Connected, and waiting for the peer's next message of `exchange`, or else for its greeting.
         case introducing(ConnectionIO, deadline: ActorTimer)
         /// Both sides have accepted each other, and speak this version.
         case up(ConnectionIO, ProtocolVersion)
@@ -58,6 +60,8 @@ package struct PeerLink: Behavior {
     private let events: any SocketEvents
     private let owner: any PeerLinkOwner
     private var state = State.down(retry: nil)
+    /// Nil without a secret, and once the peer of this connection has proved it.
+    private var exchange: SecretExchange?
     /// The next check. Nil if the peer does not answer keepalive frames.
     private var nextCheck: ActorTimer?
     /// Checks since the peer sent a keepalive frame.
@@ -154,7 +158,9 @@ package struct PeerLink: Behavior {
             {
                 myself.send(.socketReady)
             }
-            _ = io.outgoing.append(configuration.greeting.encode())
+            var generator = SystemRandomNumberGenerator()
+            exchange = configuration.terms.map { SecretExchange(.connecting, $0, using: &generator) }
+            _ = io.outgoing.append(exchange?.challenge ?? configuration.greeting.encode())
             try io.setUserTimeout(configuration.patience)
             state = .connecting(io, deadline: context.after(configuration.patience / 2, send: .timeout))
         } catch {
@@ -184,11 +190,7 @@ package struct PeerLink: Behavior {
         case .up(let connected, _): io = connected
         }
         let input = io.receive()
-        if case .connecting(_, let deadline) = state, io.isConnected {
-            context.cancel(deadline)
-            let patience = configuration.patience / 2 * (1 << min(lateAnswers, 3))
-            state = .introducing(io, deadline: context.after(patience, send: .timeout))
-        }
+        if case .connecting(_, let deadline) = state, io.isConnected { awaitAnswer(io, replacing: deadline, context) }
         if !io.received.isEmpty { read(io, context) }
         switch input {
         case .open: break
@@ -197,9 +199,45 @@ package struct PeerLink: Behavior {
         }
     }
 
+    private mutating func awaitAnswer(
+        _ io: ConnectionIO,
+        replacing deadline: ActorTimer,
+        _ context: borrowing Context<Message>
+    ) {
+        context.cancel(deadline)
+        let patience = configuration.patience / 2 * (1 << min(lateAnswers, 3))
+        state = .introducing(io, deadline: context.after(patience, send: .timeout))
+    }
+
+    private mutating func readProof(_ io: ConnectionIO, _ deadline: ActorTimer, _ context: borrowing Context<Message>) {
+        var answer: [UInt8]
+        do { answer = try exchange?.receive(&io.received) ?? [] } catch {
+            return error == .secretMissing ? readUnprovenRefusal(io, context) : fail(.refused(error), context)
+        }
+        if exchange?.isProven == true {
+            exchange = nil
+            answer += configuration.greeting.encode()
+        }
+        guard !answer.isEmpty else { return }
+        _ = io.outgoing.append(answer)
+        awaitAnswer(io, replacing: deadline, context)
+        do { try io.flush() } catch { fail(.socket(error), context) }
+    }
+
+    /// Reads a greeting that came instead of a proof. Any program could send it, so the owner's reasons do not count.
+    private mutating func readUnprovenRefusal(_ io: ConnectionIO, _ context: borrowing Context<Message>) {
+        do throws(LinkRefusal) {
+            guard let answer = try configuration.greeting.anonymous.decode(io.received.bytes) else { return }
+            fail(answer.refusal.map(LinkFailure.refusedByPeer) ?? .refused(.secretMissing), context)
+        } catch {
+            fail(.refused(error), context)
+        }
+    }
+
     /// After its greeting, a peer sends only keepalive frames on this connection.
     private mutating func read(_ io: ConnectionIO, _ context: borrowing Context<Message>) {
         guard case .introducing(_, let deadline) = state else { return readKeepalives(io, context) }
+        guard exchange == nil else { return readProof(io, deadline, context) }
         let greeting = configuration.greeting
         do throws(LinkRefusal) {
             guard let answer = try greeting.decode(io.received.bytes) else { return }

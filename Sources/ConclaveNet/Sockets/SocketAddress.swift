@@ -39,8 +39,11 @@ public struct SocketAddress: Hashable, Sendable {
         SocketAddress(family: family, high: high, low: low, port: port)
     }
 
-    /// Whether this is 127.0.0.1 or ::1. Nothing here binds to other addresses of 127.0.0.0/8.
+    /// Whether this is 127.0.0.1 or ::1. Other addresses of 127.0.0.0/8 do not count.
     package var isLoopback: Bool { high == 0 && low == (family == .ipv4 ? 0x7F00_0001 : 1) }
+
+    /// Whether this is 0.0.0.0 or ::, which a listener uses for all addresses of its machine.
+    package var isWildcard: Bool { high == 0 && low == 0 }
 }
 
 // MARK: - Text
@@ -214,7 +217,7 @@ public enum SocketAddressError: Error, Equatable, CustomStringConvertible {
         case .notNumeric(let text):
             "'\(Self.quote(text))' is not a numeric IPv4 or IPv6 address: names are not looked up"
         case .notLoopback(let text):
-            "'\(Self.quote(text))' is refused: everything binds to loopback because there is no authentication yet; "
+            "'\(Self.quote(text))' is refused: only loopback is allowed here; "
                 + "use 127.0.0.1, ::1 or localhost"
         }
     }

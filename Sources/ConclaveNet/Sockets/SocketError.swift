@@ -60,7 +60,7 @@ extension SocketError: CustomStringConvertible {
         case EADDRINUSE:
             "another program uses this port: stop it (`ss -ltnp` names it) or choose another port"
         case EADDRNOTAVAIL:
-            "this machine has no such address: use 127.0.0.1"
+            "this machine has no such address: use 127.0.0.1 or the address of one of its interfaces"
         case EACCES:
             "ports below 1024 need privileges: choose a higher port"
         case EMFILE:

@@ -252,7 +252,7 @@ struct Membership {
     }
 
     private func link(_ record: MemberRecord, _ peers: inout [NodeID: SocketAddress]) {
-        guard let address = try? SocketAddress(record.peerAddress) else { return }
+        guard let address = try? SocketAddress(record.peerAddress, loopbackOnly: false) else { return }
         peers[record.id] = address
     }
 }

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveNet
 import RaftCore
 import Synchronization
 
@@ -8,6 +9,8 @@ final class NodePublisher: Sendable {
     private let id: NodeID
     private let lines: Topic<LogLine>
     private let hasAwaitedFounders = Atomic(false)
+    /// Peers whose trouble with the secret was logged since their link was last up.
+    private let unprovenPeers = Mutex<Set<NodeID>>([])
 
     init(_ id: NodeID, in system: ActorSystem) {
         self.id = id
@@ -38,8 +41,11 @@ final class NodePublisher: Sendable {
         switch event {
         case .linked(let peer, let hasConflictingTiming):
             log(.debug, "the link to \(peer) is up")
+            unprovenPeers.withLock { _ = $0.remove(peer) }
             if hasConflictingTiming { publish(.timingConflicts(with: peer)) }
-        case .linkFailed(let peer, let failure, _): log(.debug, "the link to \(peer) failed: \(failure)")
+        case .linkFailed(let peer, let failure, _):
+            let isNews = failure.concernsSecret && unprovenPeers.withLock { $0.insert(peer).inserted }
+            log(isNews ? .error : .debug, "the link to \(peer) failed: \(failure)")
         case .peerConnectionEnded(_, let failure): log(.debug, "a connection to this node ended: \(failure)")
         case .framesDropped(let peer, let total): log(.debug, "\(total) frames to \(peer) were discarded")
         case .listener(let event): log(.warning, "the listener for other nodes reports: \(event)")

@@ -304,12 +304,13 @@ extension RaftTransport {
         switch kind {
         case .network(let network):
             return network.transport(of: handshake, onRefusal: { publisher.publish(.refused(by: $0)) })
-        case .tcp(let port, _):
+        case .tcp(let port, _, let secret):
             guard let watcher else { preconditionFailure("TCP without a watcher") }
             // There are no peers yet: consensus adds them when it starts.
             var configuration = TCPTransport.Configuration(handshake: handshake, peers: [:])
             configuration.acceptsStrangers = true
             configuration.patience = patience
+            configuration.secret = secret
             configuration.onEvent = { publisher.note($0) }
             return TCPTransport(listeningOn: port.socket, configuration, events: watcher)
         }
@@ -318,7 +319,7 @@ extension RaftTransport {
     /// The configuration that the cluster starts with, with the known addresses.
     fileprivate func founders(_ members: Set<NodeID>) -> Configuration {
         guard !members.isEmpty else { return .unknown }
-        guard case .tcp(_, let peers) = kind else { return Configuration(voters: members.sorted()) }
+        guard case .tcp(_, let peers, _) = kind else { return Configuration(voters: members.sorted()) }
         let records = members.sorted().compactMap { id in
             peers[id].map { MemberRecord(id, peerAddress: "\(SocketAddress.loopback(port: $0))") }
         }
@@ -327,7 +328,7 @@ extension RaftTransport {
 
     /// This node's own record, without an address if nodes are found by id.
     fileprivate func record(of id: NodeID, incarnation: UInt64) -> MemberRecord {
-        guard case .tcp(let port, _) = kind else { return MemberRecord(id, incarnation: incarnation) }
+        guard case .tcp(let port, _, _) = kind else { return MemberRecord(id, incarnation: incarnation) }
         return MemberRecord(
             id,
             peerAddress: "\(SocketAddress.loopback(port: port.number))",

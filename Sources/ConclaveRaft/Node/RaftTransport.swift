@@ -1,4 +1,4 @@
-import ConclaveNet
+public import ConclaveNet
 public import RaftCore
 import RaftLog
 
@@ -6,7 +6,7 @@ import RaftLog
 public struct RaftTransport: Sendable {
     enum Kind: Sendable {
         case network(RaftNetwork)
-        case tcp(RaftPort, peers: [NodeID: UInt16])
+        case tcp(RaftPort, peers: [NodeID: UInt16], secret: Secret?)
     }
 
     let kind: Kind
@@ -14,14 +14,16 @@ public struct RaftTransport: Sendable {
     /// A network in this process.
     public static func inMemory(_ network: RaftNetwork) -> RaftTransport { RaftTransport(kind: .network(network)) }
 
-    /// TCP on 127.0.0.1 without authentication: any program on this machine can connect as a node.
+    /// TCP on 127.0.0.1, without encryption.
     ///
     /// - Parameters:
     /// - port: the port on which this node listens.
     /// - peers: the ports of the other founders; may include this node's own. Empty for a node that joins: the members
     ///   connect to it when it is added.
-    public static func tcp(_ port: RaftPort, peers: [NodeID: UInt16]) -> RaftTransport {
-        RaftTransport(kind: .tcp(port, peers: peers))
+    /// - secret: at least 16 random bytes, the same on all nodes. Nodes prove to each other that they know it. Without
+    ///   a secret, any program on this machine can connect as a node.
+    public static func tcp(_ port: RaftPort, peers: [NodeID: UInt16], secret: Secret? = nil) -> RaftTransport {
+        RaftTransport(kind: .tcp(port, peers: peers, secret: secret))
     }
 }
 

@@ -16,6 +16,8 @@ package final class TCPTransport: Transport {
         /// Whether servers outside `peers` may connect. They may be members that this server does not know yet. The
         /// sink can still refuse them.
         package var acceptsStrangers = false
+        /// What peers must prove to know. Without it, the transport connects only to loopback addresses.
+        package var secret: Secret?
         package var codec = FrameCodec()
         package var limits = ConnectionLimits()
         package var backoff = Backoff.links
@@ -30,6 +32,10 @@ package final class TCPTransport: Transport {
         package init(handshake: Handshake, peers: [NodeID: SocketAddress]) {
             self.handshake = handshake
             self.peers = peers
+        }
+
+        fileprivate func terms(toReach node: NodeID) -> SecretExchange.Terms? {
+            secret.map { SecretExchange.Terms($0, acceptingSide: "\(handshake.cluster)/\(node.rawValue)") }
         }
     }
 
@@ -72,6 +78,8 @@ package final class TCPTransport: Transport {
     /// The address that peers connect to, with the port that the kernel chose.
     package var localAddress: SocketAddress? { socket.localAddress }
 
+    package var reachesOtherHosts: Bool { configuration.secret != nil }
+
     package func start<Message>(under context: borrowing Context<Message>, sink: any TransportSink) throws {
         try context.spawn(
             "peers",
@@ -92,7 +100,7 @@ package final class TCPTransport: Transport {
     package func setPeers(_ peers: [NodeID: SocketAddress]) {
         precondition(peers[configuration.handshake.node] == nil, "a server is not its own peer")
         let group = state.withLock { state in
-            state.peers = peers
+            state.peers = peers.filter { reachesOtherHosts || $0.value.isLoopback }
             return state.group
         }
         group?.send(.peersChanged)
@@ -112,6 +120,8 @@ package final class TCPTransport: Transport {
     fileprivate func startActors(_ context: borrowing Context<PeerGroup.Message>, _ sink: any TransportSink) throws {
         let (configuration, events, socket) = (configuration, events, socket)
         var accepting = PeerConnection.Configuration(configuration.handshake.greeting(versions: configuration.versions))
+        accepting.terms = configuration.terms(toReach: configuration.handshake.node)
+        accepting.unproven = UnprovenConnections(limit: max(1, configuration.maximumConnections / 2))
         accepting.codec = configuration.codec
         accepting.limits = configuration.limits
         accepting.handshakeTimeout = configuration.handshakeTimeout
@@ -155,6 +165,7 @@ package final class TCPTransport: Transport {
                 to: address,
                 configuration.handshake.greeting(versions: configuration.versions)
             )
+            linking.terms = configuration.terms(toReach: peer)
             linking.codec = configuration.codec
             linking.limits = configuration.limits
             linking.backoff = configuration.backoff

@@ -1,0 +1,136 @@
+import ConclaveNet
+
+/// Where a server listens, and who may connect. `conclave cluster` passes these options to each of its servers.
+struct AccessOptions: Equatable {
+    /// The address to listen on, with port 0.
+    var host = SocketAddress.loopback(port: 0)
+    /// The address at which clients and other servers reach this server, with port 0. Never a wildcard.
+    var advertisedHost = SocketAddress.loopback(port: 0)
+    var passwordFile: SecretFile?
+    var clusterSecretFile: SecretFile?
+
+    var password: Secret? { passwordFile?.secret }
+    var clusterSecret: Secret? { clusterSecretFile?.secret }
+
+    /// The address at which a program on this machine reaches `port`.
+    func localAddress(port: UInt16) -> SocketAddress {
+        guard host.isWildcard else { return host.with(port: port) }
+        return host.family == .ipv4 ? .loopback(port: port) : .loopbackIPv6(port: port)
+    }
+
+    var arguments: [String] {
+        var arguments: [String] = []
+        if host != AccessOptions().host || advertisedHost != host {
+            arguments += ["--host", host.host, "--advertise", advertisedHost.host]
+        }
+        if let passwordFile { arguments.append("--password-file=\(passwordFile.path)") }
+        if let clusterSecretFile { arguments.append("--cluster-secret-file=\(clusterSecretFile.path)") }
+        return arguments
+    }
+
+    /// Weaknesses that do not prevent a start.
+    var warnings: [String] {
+        var warnings: [String] = []
+        for case let file? in [passwordFile, clusterSecretFile] {
+            if file.isReadableByAll { warnings.append("all users can read \(file.path). Run: chmod o-r \(file.path)") }
+            if file.secret.revealed.count < 16 {
+                warnings.append("\(file.path) may be guessed. To make a longer secret: \(SecretFile.recipe("FILE"))")
+            }
+        }
+        if password != nil, password == clusterSecret {
+            warnings.append("the password is also the cluster secret, so a client can pose as a server. Change one")
+        }
+        if password != nil, clusterSecret == nil {
+            warnings.append("the password does not protect the peer port. Pass --cluster-secret-file too")
+        }
+        return warnings
+    }
+
+    static let passwordSpecification = OptionSpec(
+        name: "--password-file",
+        placeholder: "FILE",
+        help: "the file with the password that clients must send"
+    )
+
+    static let specifications = [
+        OptionSpec(name: "--host", placeholder: "HOST", help: "numeric address to listen on (see below)"),
+        OptionSpec(
+            name: "--advertise",
+            placeholder: "HOST",
+            help: "address that other machines use, with --host 0.0.0.0"
+        ),
+        passwordSpecification,
+        OptionSpec(
+            name: "--cluster-secret-file",
+            placeholder: "FILE",
+            help: "the file with the secret by which servers recognize each other"
+        ),
+    ]
+
+    static let notes = """
+        Without --host, a server listens on its own address in --peers, or else on 127.0.0.1. Any address other than
+        127.0.0.1 and ::1 needs both --password-file and --cluster-secret-file. Make two files, and copy them to all
+        servers:
+
+          \(SecretFile.recipe("password"))
+          \(SecretFile.recipe("cluster-secret"))
+
+        Traffic is not encrypted, and clients send the password in plain text. On a network that you do not trust, use
+        WireGuard or a TLS tunnel. See the article "Securing a cluster".
+        """
+}
+
+extension AccessOptions {
+    /// - Parameters:
+    ///   - own: this server's address in `--peers`.
+    ///   - contacts: the addresses that the server will connect to.
+    init(_ arguments: ScannedArguments, own: SocketAddress? = nil, contacts: [SocketAddress] = []) throws(UsageError) {
+        self.init()
+        let ownHost = own?.with(port: 0)
+        host = try arguments.host("--host") ?? ownHost ?? host
+        // The servers of a launcher are on one machine, so they reach each other without --advertise.
+        let fallback = arguments.verb == .cluster ? localAddress(port: 0) : host
+        advertisedHost = try arguments.host("--advertise") ?? ownHost ?? fallback
+        try Self.requireFiles(arguments, for: [host, advertisedHost] + contacts)
+        passwordFile = try SecretFile("--password-file", in: arguments)
+        clusterSecretFile = try SecretFile("--cluster-secret-file", in: arguments)
+
+        func refusal(_ message: String) -> UsageError { UsageError(message: message, verb: arguments.verb) }
+        if advertisedHost.isWildcard {
+            throw refusal(
+                "other servers cannot connect to \(advertisedHost.host). Pass this machine's address: --advertise HOST"
+            )
+        }
+        if let ownHost, ownHost.isLoopback, ownHost != host, !host.isWildcard, contacts.count > 1 {
+            throw refusal(
+                "--host is \(host.host), but --peers says \(ownHost.host) for this server. Use one address in both"
+            )
+        }
+        if own == nil, !arguments.has("--host"), !(contacts + [advertisedHost]).allSatisfy(\.isLoopback) {
+            throw refusal("other machines cannot reach a server on 127.0.0.1. Pass this machine's address: --host HOST")
+        }
+    }
+
+    private static func requireFiles(_ arguments: ScannedArguments, for addresses: [SocketAddress]) throws(UsageError) {
+        let missing = ["--password-file", "--cluster-secret-file"].filter { !arguments.has($0) }
+        guard !missing.isEmpty, let open = addresses.first(where: { !$0.isLoopback }) else { return }
+        throw UsageError(
+            message: """
+                with the address \(open.host), other machines could read and change the data. Pass \
+                \(missing.map { "\($0) FILE" }.joined(separator: " and ")), the same on all servers, or use 127.0.0.1. \
+                To make such a file: \(SecretFile.recipe("FILE"))
+                """,
+            verb: arguments.verb
+        )
+    }
+}
+
+extension ScannedArguments {
+    /// A numeric host, as an address with port 0. Nil if the option is not given.
+    func host(_ option: String) throws(UsageError) -> SocketAddress? {
+        guard let text = values[option] else { return nil }
+        do { return try SocketAddress(host: text, port: 0, loopbackOnly: false) } catch {
+            throw UsageError(message: "\(option): \(error)", verb: verb)
+        }
+    }
+}
