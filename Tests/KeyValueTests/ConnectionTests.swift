@@ -43,13 +43,13 @@ struct ConnectionTests {
         ])
     }
 
-    @Test("AUTH is refused because no password is set")
+    @Test("without a password, AUTH succeeds only if it names the default user")
     func authentication() throws {
         let refusal =
             "-ERR AUTH <password> called without any password configured for the default user. "
             + "Are you sure your configuration is correct?\r\n"
         try check([
-            ("AUTH x", refusal), ("AUTH default x", refusal), ("HELLO 3 AUTH default x SETNAME n", refusal),
+            ("AUTH x", refusal), ("AUTH default x", "+OK\r\n"), ("HELLO 2 AUTH default x", Self.greeting2),
             ("CLIENT GETNAME", "$-1\r\n"), ("AUTH a b c", "-ERR syntax error\r\n"),
         ])
     }

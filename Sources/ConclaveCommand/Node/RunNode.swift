@@ -124,6 +124,7 @@ private func startNode(
         server,
         information: information,
         limits: clientLimits,
+        password: options.access.password,
         events: try orFail { () throws(SocketError) in try system.socketEvents() },
         onEvent: { reporter.send(.client($0)) }
     )

@@ -10,7 +10,7 @@ package enum Command: Hashable, Sendable {
     case ping(Bytes?)
     case echo(Bytes)
     case hello(Hello)
-    case authenticate
+    case authenticate(Credentials)
     case select(Int64)
     case quit
     case reset
@@ -24,8 +24,13 @@ package enum Command: Hashable, Sendable {
     package struct Hello: Hashable, Sendable {
         /// Nil keeps the current version.
         package var version: RESPVersion?
-        package var authenticates = false
+        package var credentials: Credentials?
         package var name: Bytes?
+    }
+
+    package struct Credentials: Hashable, Sendable {
+        package var user: Bytes?
+        package var password: Bytes
     }
 
     package enum Session: Hashable, Sendable {

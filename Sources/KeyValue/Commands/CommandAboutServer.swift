@@ -10,7 +10,8 @@ extension Command {
         case .hello: return .hello(try parseHello(request))
         case .auth:
             guard request.count <= 3 else { throw .syntax }
-            return .authenticate
+            let user = request.count == 3 ? request[1] : nil
+            return .authenticate(Credentials(user: user, password: request[request.count - 1]))
         case .select: return .select(try integer(request[1]))
         case .quit: return .quit
         case .reset: return .reset
@@ -36,7 +37,7 @@ extension Command {
         while index < request.count {
             let following = request.count - index - 1
             if request[index].isWord("auth"), following >= 2 {
-                hello.authenticates = true
+                hello.credentials = Credentials(user: request[index + 1], password: request[index + 2])
                 index += 3
             } else if request[index].isWord("setname"), following >= 1 {
                 hello.name = try plainWord(request[index + 1], "Client names")

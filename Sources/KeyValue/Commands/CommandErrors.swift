@@ -18,6 +18,16 @@ extension ReplyError {
         message: "AUTH <password> called without any password configured for the default user. "
             + "Are you sure your configuration is correct?"
     )
+    static let wrongPassword = ReplyError(
+        code: "WRONGPASS",
+        message: "invalid username-password pair or user is disabled."
+    )
+    static let notAuthenticated = ReplyError(code: "NOAUTH", message: "Authentication required.")
+    static let helloNotAuthenticated = ReplyError(
+        code: "NOAUTH",
+        message: "HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> "
+            + "<pass> option can be used to authenticate the client and select the RESP protocol version at the same time"
+    )
 
     /// How many bytes of a client's command an error quotes.
     private static let quoteSizeBytes = 128

@@ -1,3 +1,4 @@
+package import ConclaveNet
 package import ConclaveRaft
 
 /// The state of one client connection, and how it handles each command. A value without a socket or a clock.
@@ -15,9 +16,19 @@ package struct ConnectionState: Sendable {
     package private(set) var name = ""
     package private(set) var libraryName = ""
     package private(set) var libraryVersion = ""
+    package private(set) var isAuthenticated: Bool
+    private let password: Secret?
     private let settings: ServerSettings
 
-    package init(id: UInt64, address: String, localAddress: String, settings: ServerSettings = ServerSettings()) {
+    package init(
+        id: UInt64,
+        address: String,
+        localAddress: String,
+        settings: ServerSettings = ServerSettings(),
+        password: Secret? = nil
+    ) {
+        self.password = password
+        isAuthenticated = password == nil
         self.settings = settings
         self.id = id
         self.address = address
@@ -46,6 +57,9 @@ package struct ConnectionState: Sendable {
 
     package mutating func handle(_ request: RESPRequest) -> Handling {
         if request.isInline, BrowserRequest.isRequestLine(request) { return .refuseBrowser }
+        if !isAuthenticated, let name = CommandName(request[0]), ![.auth, .hello, .quit, .reset].contains(name) {
+            return .reply(.failure(.notAuthenticated))
+        }
         do {
             return handle(try Command.parse(request))
         } catch {
@@ -63,13 +77,16 @@ package struct ConnectionState: Sendable {
         case .ping(let message): return .reply(message.map { .bulk($0) } ?? .simple("PONG"))
         case .echo(let message): return .reply(.bulk(message))
         case .hello(let hello): return .reply(greet(hello))
-        case .authenticate: return .reply(.failure(.noPassword))
+        case .authenticate(let credentials):
+            if password == nil, credentials.user == nil { return .reply(.failure(.noPassword)) }
+            return .reply(authenticate(credentials) ? .ok : .failure(.wrongPassword))
         case .select(let index):
             return .reply(index == 0 ? .ok : .error("ERR", "DB index is out of range"))
         case .quit: return .close(after: .ok)
         case .reset:
             version = .two
             name = ""
+            isAuthenticated = password == nil
             return .reply(.simple("RESET"))
         case .client(let command): return .reply(handle(command))
         case .commands(let question): return .reply(question.reply)
@@ -79,8 +96,17 @@ package struct ConnectionState: Sendable {
         }
     }
 
+    /// The only user is `default`. After a failed attempt, an authenticated client stays authenticated.
+    private mutating func authenticate(_ credentials: Command.Credentials) -> Bool {
+        if let user = credentials.user, !user.elementsEqual("default".utf8) { return false }
+        if let password, !password.matches(credentials.password) { return false }
+        isAuthenticated = true
+        return true
+    }
+
     private mutating func greet(_ hello: Command.Hello) -> RESPReply {
-        if hello.authenticates { return .failure(.noPassword) }
+        if let credentials = hello.credentials, !authenticate(credentials) { return .failure(.wrongPassword) }
+        guard isAuthenticated else { return .failure(.helloNotAuthenticated) }
         if let name = hello.name { self.name = name.text }
         if let version = hello.version { self.version = version }
         // Clients see one Redis server that accepts writes, whichever server they are connected to.

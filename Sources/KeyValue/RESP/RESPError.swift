@@ -13,6 +13,10 @@ package enum RESPError: Error, Hashable, Sendable {
     case unbalancedQuotes
     /// A command or a reply longer than `RESPLimits.totalSizeBytes`.
     case tooBigRequest
+    /// More arguments than `RESPLimits.unauthenticatedArrayCount`.
+    case unauthenticatedMultibulkLength
+    /// A command longer than `RESPLimits.unauthenticatedSizeBytes`.
+    case unauthenticatedBulkLength
     case unknownType(UInt8)
     /// The line of a reply does not fit its type.
     case invalidLine
@@ -29,6 +33,8 @@ package enum RESPError: Error, Hashable, Sendable {
         case .tooBigInlineRequest: "Protocol error: too big inline request"
         case .unbalancedQuotes: "Protocol error: unbalanced quotes in request"
         case .tooBigRequest: "Protocol error: too big request"
+        case .unauthenticatedMultibulkLength: "Protocol error: unauthenticated multibulk length"
+        case .unauthenticatedBulkLength: "Protocol error: unauthenticated bulk length"
         case .unknownType(let byte): "Protocol error: unknown reply type '\(Self.printable(byte))'"
         case .invalidLine: "Protocol error: invalid line in reply"
         case .tooDeep: "Protocol error: reply nests too deep"

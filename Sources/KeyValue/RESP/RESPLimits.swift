@@ -11,5 +11,10 @@ package struct RESPLimits: Hashable, Sendable {
     /// How deep the arrays of a reply may be nested.
     package var depth = 32
 
+    /// Maximum arguments per command before a client has authenticated.
+    static let unauthenticatedArrayCount = 10
+    /// The longest command before a client has authenticated, in bytes on the wire.
+    static let unauthenticatedSizeBytes = 16 << 10
+
     package init() {}
 }

@@ -4,6 +4,8 @@
 /// unfinished command, so parsing takes linear time even if the command arrives in small chunks. The grammar and the
 /// error texts are those of Redis 7 (redis.io/docs/latest/develop/reference/protocol-spec).
 package struct RESPParser: Sendable {
+    /// If false, only short commands are accepted, so that a stranger cannot use up the server's memory.
+    package var isAuthenticated = true
     private let limits: RESPLimits
     private var buffer = ReceiveBuffer()
     /// The array at the cursor, if its header was read but arguments are missing.
@@ -57,10 +59,14 @@ package struct RESPParser: Sendable {
             if buffer.bytes[buffer.cursor] == UInt8(ascii: "*") {
                 guard let count = try takeHeader(otherwise: .invalidMultibulkLength) else { return nil }
                 guard count <= limits.arrayCount else { throw .invalidMultibulkLength }
+                guard isAuthenticated || count <= RESPLimits.unauthenticatedArrayCount else {
+                    throw .unauthenticatedMultibulkLength
+                }
                 // Redis ignores empty arrays and negative counts.
                 if count > 0 { array = PartialArray(missing: count) } else { buffer.consume() }
             } else {
-                guard let line = try buffer.takeLine(limit: limits.lineSizeBytes) else { return nil }
+                let limit = isAuthenticated ? limits.lineSizeBytes : RESPLimits.unauthenticatedSizeBytes
+                guard let line = try buffer.takeLine(limit: limit) else { return nil }
                 let words = try CommandWords.split(buffer.bytes[line])
                 buffer.consume()
                 if !words.isEmpty { return RESPRequest(words, isInline: true) }
@@ -77,7 +83,11 @@ package struct RESPParser: Sendable {
                 guard first == UInt8(ascii: "$") else { throw .expectedBulk(got: first) }
                 guard let size = try takeHeader(otherwise: .invalidBulkLength) else { return false }
                 guard size >= 0, size <= limits.bulkSizeBytes else { throw .invalidBulkLength }
-                guard buffer.cursor - buffer.start + size + 2 <= limits.totalSizeBytes else { throw .tooBigRequest }
+                let total = buffer.cursor - buffer.start + size + 2
+                guard total <= limits.totalSizeBytes else { throw .tooBigRequest }
+                guard isAuthenticated || total <= RESPLimits.unauthenticatedSizeBytes else {
+                    throw .unauthenticatedBulkLength
+                }
                 array.bulkSize = size
             }
             guard let size = array.bulkSize, buffer.availableCount >= size + 2 else { return false }

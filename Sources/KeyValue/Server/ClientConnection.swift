@@ -10,6 +10,8 @@ enum ClientConnectionMessage: Sendable {
     case proceed
     /// The server stops: answer the commands that have arrived and read nothing more.
     case endInput
+    /// Close the connection without sending anything more.
+    case disconnect
 }
 
 /// Serves one client until it disconnects.
@@ -74,6 +76,8 @@ struct ClientConnection: Behavior {
     private var isOutputLost = false
     /// This client's share of the service's input count, in bytes.
     private var countedInput = 0
+    /// Runs while the client has not authenticated.
+    private var authenticationTimer: ActorTimer?
 
     init(_ socket: Socket, service: KeyValueService) {
         self.service = service
@@ -82,7 +86,8 @@ struct ClientConnection: Behavior {
             id: service.nextConnectionID(),
             address: socket.remoteAddress.map { "\($0)" } ?? "?",
             localAddress: socket.localAddress.map { "\($0)" } ?? "?",
-            settings: service.information.settings
+            settings: service.information.settings,
+            password: service.password
         )
     }
 
@@ -92,6 +97,7 @@ struct ClientConnection: Behavior {
         try socket.probeWhenIdle(ClientLimits.probing)
         io = try ConnectionIO(socket, events: service.events) { myself.send(.socketReady) }
         service.connectionOpened(state.id, myself)
+        limitAuthenticationTime(context)
     }
 
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
@@ -100,6 +106,9 @@ struct ClientConnection: Behavior {
         case .finished(let result): finish(result)
         case .proceed: break
         case .endInput: endInput()
+        case .disconnect:
+            io.take()?.close()
+            context.stop()
         }
     }
 
@@ -119,6 +128,15 @@ struct ClientConnection: Behavior {
         }
         if sentBytes >= Self.sentPerTurnBytes { context.myself.send(.proceed) }
         holdBack(io)
+        limitAuthenticationTime(context)
+    }
+
+    private mutating func limitAuthenticationTime(_ context: borrowing Context<Message>) {
+        if state.isAuthenticated {
+            if let timer = authenticationTimer.take() { context.cancel(timer) }
+        } else if authenticationTimer == nil {
+            authenticationTimer = context.after(service.limits.authenticationTime, send: .disconnect)
+        }
     }
 
     mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) {
@@ -160,7 +178,7 @@ extension ClientConnection {
     private func holdBack(_ io: ConnectionIO) {
         guard input != .ended else { return }
         let limit = io.outgoing.isEmpty ? ClientLimits.readAheadBytes : service.unreadBytes
-        if io.received.count >= limit {
+        if io.received.count >= (state.isAuthenticated ? limit : RESPLimits.unauthenticatedSizeBytes) {
             io.pauseInput()
         } else if io.isPaused {
             io.resumeInput()
@@ -188,6 +206,7 @@ extension ClientConnection {
 
     private mutating func takeNext(_ io: ConnectionIO) -> ConnectionState.Handling? {
         if let next = next.take() { return next }
+        parser.isAuthenticated = state.isAuthenticated
         do {
             while input != .ignored {
                 if let request = try parser.next() { return state.handle(request) }

@@ -9,6 +9,9 @@ package struct ClientLimits: Hashable, Sendable {
     /// clients in the middle of a long command are disconnected.
     package var inputBytes: Int?
 
+    /// If the server has a password, a client that has not authenticated within this time is disconnected.
+    package var authenticationTime = Duration.seconds(10)
+
     /// Clients with at most this much buffered input are not counted.
     static let smallInputBytes = 16 << 10
     /// Bytes that are read ahead while earlier commands are executed.

@@ -12,7 +12,9 @@ package final class KeyValueService: Sendable {
     let information: ServerInformation
     let events: any SocketEvents
     let onEvent: @Sendable (ClientEvent) -> Void
-    private let limits: ClientLimits
+    let limits: ClientLimits
+    /// If set, clients must authenticate.
+    let password: Secret?
     /// Maximum buffered input for a client that is not reading its replies.
     let unreadBytes: Int
     /// Maximum buffered input across all clients.
@@ -32,12 +34,14 @@ package final class KeyValueService: Sendable {
         _ server: RaftServer<KeyValueMachine>,
         information: ServerInformation,
         limits: ClientLimits = ClientLimits(),
+        password: Secret? = nil,
         events: any SocketEvents,
         onEvent: @escaping @Sendable (ClientEvent) -> Void = { _ in }
     ) {
         self.server = server
         self.information = information
         self.limits = limits
+        self.password = password
         unreadBytes = ClientLimits.unreadBytes(within: server.memoryLimit)
         maximumInputBytes = limits.inputBytes ?? server.memoryLimit.map { $0.totalBytes / 8 } ?? .max
         self.events = events
