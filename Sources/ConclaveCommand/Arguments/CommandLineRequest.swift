@@ -124,6 +124,9 @@ extension NodeOptions {
         )
         self.join = join
         self.access = access
+        if let text = arguments.values["--peer-proxy"] {
+            peerProxy = try parseAddress(text, what: "--peer-proxy", verb: .node)
+        }
         if let text = arguments.values["--cluster-id"] {
             guard let parsed = ClusterID(hex: text) else {
                 throw UsageError(message: "--cluster-id: '\(text)' is not 32 hexadecimal digits", verb: .node)

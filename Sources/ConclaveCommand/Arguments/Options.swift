@@ -62,6 +62,8 @@ struct NodeOptions: Equatable {
     var access = AccessOptions()
     /// Raises the term on disk to at least this. Always safe: any message with a later term does the same.
     var adoptedTerm: Term?
+    /// A `FaultProxy` through which this server connects to its peers.
+    var peerProxy: SocketAddress?
     /// Write one JSON object per event to standard output, see `NodeEvent`.
     var json = false
     /// Stop as on SIGTERM when standard input ends, which means that the launcher has exited or crashed.

@@ -148,6 +148,11 @@ enum Verb: String, CaseIterable {
             help: "accept the others' term N, once, if the server's log says to pass this option"
         ),
         OptionSpec(
+            name: "--peer-proxy",
+            placeholder: "HOST:PORT",
+            help: "connect to the other servers through this fault proxy (for launchers)"
+        ),
+        OptionSpec(
             name: "--new-cluster",
             help: "found the cluster with a majority, without waiting for the others; only for the first start"
         ),

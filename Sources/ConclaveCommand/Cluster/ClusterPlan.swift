@@ -9,6 +9,8 @@ struct ClusterPlan: Equatable {
     var times: ServerTimes
     var access: AccessOptions
     var isNewCluster = false
+    /// The address of a `FaultProxy` for all links.
+    var peerProxy: SocketAddress?
     var servers: [ServerPlan]
 
     init(_ options: ClusterOptions, clusterID: ClusterID) {
@@ -34,11 +36,12 @@ struct ClusterPlan: Equatable {
         let members =
             server.joins.map { ["--join", "\(access.localAddress(port: $0))", "--peer-port", "\(server.peerPort)"] }
             ?? ["--peers", peers]
-        let own: [String] =
+        var own: [String] =
             [
                 "--client-port", "\(server.clientPort)", "--data=\(server.directory)", "--cluster-id", "\(clusterID)",
                 "--json", "--until-stdin-closes",
             ] + access.arguments
+        if let peerProxy { own += ["--peer-proxy", "\(peerProxy)"] }
         return ["node", "--id", "\(server.id.rawValue)"] + members + own + (isNewCluster ? ["--new-cluster"] : [])
             + times.arguments + (leaseDriftPercent.map { ["--lease-reads", "\($0)"] } ?? []) + resources.arguments
     }

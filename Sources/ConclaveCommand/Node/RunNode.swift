@@ -84,6 +84,7 @@ private func startNode(
     transportOptions.secret = options.access.clusterSecret
     transportOptions.acceptsStrangers = true
     transportOptions.maximumConnections = OpenFiles.peerConnections
+    transportOptions.proxy = options.peerProxy
     transportOptions.patience = configuration.options.linkPatience
     transportOptions.onEvent = { reporter.send(.network($0)) }
     let transport = try orFail { () throws(SocketError) in

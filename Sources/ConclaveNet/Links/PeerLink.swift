@@ -37,6 +37,8 @@ package struct PeerLink: Behavior {
         package var patience = Duration.seconds(3)
         /// Called before the link connects, so that the owner can send as soon as the link is up.
         package var onStart: @Sendable (ActorRef<Message>) -> Void = { _ in }
+        /// If set, the link connects through this proxy, and names itself with these ids. See `ProxyRoute`.
+        package var proxy: (address: SocketAddress, from: UInt64, to: UInt64)?
         /// For the jitter of `backoff`.
         package var generator: any RandomNumberGenerator & Sendable = SystemRandomNumberGenerator()
 
@@ -154,9 +156,12 @@ package struct PeerLink: Behavior {
     private mutating func connect(_ context: borrowing Context<Message>) {
         let myself = context.myself
         do {
-            let io = try ConnectionIO(connectingTo: configuration.address, limits: configuration.limits, events: events)
-            {
+            let address = configuration.proxy?.address ?? configuration.address
+            let io = try ConnectionIO(connectingTo: address, limits: configuration.limits, events: events) {
                 myself.send(.socketReady)
+            }
+            if let proxy = configuration.proxy {
+                _ = io.outgoing.append(ProxyRoute(from: proxy.from, to: proxy.to, address: configuration.address).line)
             }
             var generator = SystemRandomNumberGenerator()
             exchange = configuration.terms.map { SecretExchange(.connecting, $0, using: &generator) }

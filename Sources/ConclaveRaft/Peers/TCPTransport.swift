@@ -27,6 +27,8 @@ package final class TCPTransport: Transport {
         package var patience = Duration.seconds(3)
         /// Maximum inbound connections. Allows several per peer, because a dead one may linger.
         package var maximumConnections = 256
+        /// If set, all links connect through this proxy.
+        package var proxy: SocketAddress?
         package var onEvent: @Sendable (NetworkEvent) -> Void = { _ in }
 
         package init(handshake: Handshake, peers: [NodeID: SocketAddress]) {
@@ -169,6 +171,7 @@ package final class TCPTransport: Transport {
             linking.codec = configuration.codec
             linking.limits = configuration.limits
             linking.backoff = configuration.backoff
+            linking.proxy = configuration.proxy.map { ($0, configuration.handshake.node.rawValue, peer.rawValue) }
             linking.patience = configuration.patience
             linking.onStart = { [weak self] link in self?.state.withLock { $0.links[peer] = link } }
             let owner = LinkToPeer(

@@ -1,0 +1,139 @@
+import Conclave
+import ConclaveNet
+import RaftCore
+
+/// Relays one connection of a `FaultProxy` from the server that opened it to that server's peer.
+///
+/// The receiver sends only its greeting and keepalives on this connection. A cut stops them too. A slow link does not
+/// delay them.
+struct LinkRelay: Behavior {
+    enum Message {
+        case senderReady
+        case receiverReady
+        case conditionChanged
+        case bytesDue
+        case routeOverdue
+    }
+
+    /// Reading from one side pauses while more than this waits for the other side.
+    private static let bufferBytes = 1 << 20
+    private static let routePatience = Duration.seconds(10)
+
+    private let socket: Socket
+    private let events: any SocketEvents
+    private let proxy: FaultProxy
+    private var sender: ConnectionIO?
+    /// Nil until the route is known and the link is not cut.
+    private var receiver: ConnectionIO?
+    private var route: (link: Link, address: SocketAddress)?
+    /// Invariant: once the route is known, this covers exactly the bytes in `sender.received`.
+    private var delayed = DelayLine()
+    private var isTimerSet = false
+    private var hasSenderEnded = false
+    private var hasReceiverEnded = false
+
+    init(_ socket: Socket, events: any SocketEvents, proxy: FaultProxy) {
+        self.socket = socket
+        self.events = events
+        self.proxy = proxy
+    }
+
+    mutating func started(_ context: borrowing Context<Message>) throws {
+        let myself = context.myself
+        sender = try ConnectionIO(socket, events: events) { myself.send(.senderReady) }
+        context.after(Self.routePatience, send: .routeOverdue)
+    }
+
+    mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
+        guard let sender else { return }
+        let now = Duration.nanoseconds(context.now.nanoseconds)
+        switch message {
+        case .senderReady:
+            guard case .open(let bytes) = sender.receive() else {
+                hasSenderEnded = true
+                break
+            }
+            if route == nil { readRoute(from: sender, at: now, context) } else { delayed.add(bytes: bytes, at: now) }
+        case .receiverReady:
+            if case .open = receiver?.receive() { break }
+            hasReceiverEnded = true
+        case .conditionChanged: break
+        case .bytesDue: isTimerSet = false
+        case .routeOverdue: if route == nil { context.stop() }
+        }
+        if (try? forward(from: sender, at: now, context)) != true { context.stop() }
+    }
+
+    mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) {
+        proxy.detach(context.myself)
+    }
+
+    private mutating func readRoute(from sender: ConnectionIO, at now: Duration, _ context: borrowing Context<Message>)
+    {
+        let start = Array(sender.received.bytes.prefix(ProxyRoute.longestLineBytes))
+        guard let end = start.firstIndex(of: UInt8(ascii: "\n")) else {
+            if start.count == ProxyRoute.longestLineBytes { context.stop() }
+            return
+        }
+        guard let named = ProxyRoute(line: start[..<end]) else { return context.stop() }
+        let link = Link(from: NodeID(named.from), to: NodeID(named.to))
+        guard proxy.attach(context.myself, to: link) else { return context.stop() }
+        route = (link, named.address)
+        sender.received.removeFirst(end + 1)
+        delayed.add(bytes: sender.received.count, at: now)
+    }
+
+    /// Passes on what the link's condition allows. Returns false if the connection is over.
+    private mutating func forward(
+        from sender: ConnectionIO,
+        at now: Duration,
+        _ context: borrowing Context<Message>
+    ) throws(SocketError) -> Bool {
+        guard let route else { return !hasSenderEnded }
+        defer {
+            Self.limitInput(of: sender, to: self.receiver)
+            if let receiver = self.receiver { Self.limitInput(of: receiver, to: sender) }
+        }
+        let delay: Duration
+        switch proxy.condition(of: route.link) {
+        case .cut: return !hasSenderEnded
+        case .slow(let time): delay = time
+        case .healthy: delay = .zero
+        }
+        if receiver == nil {
+            let myself = context.myself
+            receiver = try ConnectionIO(connectingTo: route.address, events: events) { myself.send(.receiverReady) }
+        }
+        guard let receiver, try Self.move(receiver.received.count, from: receiver, to: sender), !hasReceiverEnded
+        else { return false }
+        let (bytes, wait) = delayed.release(after: delay, at: now)
+        proxy.count(bytes: bytes, on: route.link)
+        guard try Self.move(bytes, from: sender, to: receiver) else { return false }
+        if let wait, !isTimerSet {
+            isTimerSet = true
+            context.after(wait, send: .bytesDue)
+        }
+        return !(hasSenderEnded && sender.received.isEmpty && receiver.outgoing.isEmpty)
+    }
+
+    /// Returns false if the bytes do not fit.
+    private static func move(_ count: Int, from source: ConnectionIO, to sink: ConnectionIO) throws(SocketError) -> Bool
+    {
+        guard count > 0 else { return true }
+        // SAFETY: the bytes are copied before `source.received` changes.
+        guard sink.outgoing.append(UnsafeRawBufferPointer(rebasing: source.received.bytes[..<count])) else {
+            return false
+        }
+        source.received.removeFirst(count)
+        try sink.flush()
+        return true
+    }
+
+    private static func limitInput(of source: ConnectionIO, to sink: ConnectionIO?) {
+        if source.received.count + (sink?.outgoing.count ?? 0) > bufferBytes {
+            source.pauseInput()
+        } else if source.isPaused {
+            source.resumeInput()
+        }
+    }
+}
