@@ -41,14 +41,18 @@ package typealias SessionCompletion = EntryCompletion<SessionID>
 package final class QueryCompletion<Machine: StateMachine>: Completion, @unchecked Sendable {
     // SAFETY: see `Completion`.
     let query: Machine.Query
+    /// Whether only this server may answer. Otherwise a server with a full disk forwards the query to the leader.
+    let isLocal: Bool
     private let finish: @Sendable (Result<Machine.Response, RaftError>) -> Void
     private var isFinished = false
 
     package init(
         _ query: Machine.Query,
+        isLocal: Bool = false,
         _ finish: @escaping @Sendable (Result<Machine.Response, RaftError>) -> Void
     ) {
         self.query = query
+        self.isLocal = isLocal
         self.finish = finish
     }
 

@@ -41,14 +41,16 @@ final class Inquiry: Sendable {
     static let greetingSeconds = 3
 
     private let words: [String]
+    private let password: Secret?
     private let patienceSeconds: Int
     private let deadline: DispatchTime
     private let arrived = DispatchSemaphore(value: 0)
     private let answers = Mutex<[(place: Int, answer: Answer)]>([])
 
     /// `patienceSeconds` is the overall timeout, starting now.
-    init(_ words: [String], patienceSeconds: Int) {
+    init(_ words: [String], password: Secret? = nil, patienceSeconds: Int) {
         self.words = words
+        self.password = password
         self.patienceSeconds = patienceSeconds
         deadline = .now() + .seconds(patienceSeconds)
     }
@@ -56,7 +58,7 @@ final class Inquiry: Sendable {
     /// Returns immediately.
     func ask(_ address: SocketAddress, place: Int) {
         DispatchQueue(label: "conclave.ask").async { [self] in
-            let answer = Self.ask(address, words, patienceSeconds: patienceSeconds)
+            let answer = Self.ask(address, words, password: password, patienceSeconds: patienceSeconds)
             answers.withLock { $0.append((place, answer)) }
             arrived.signal()
         }
@@ -70,8 +72,10 @@ final class Inquiry: Sendable {
     }
 
     /// Asks all servers concurrently. Returns the answers in the order of `addresses`.
-    static func askAll(_ addresses: [SocketAddress], _ words: [String], patienceSeconds: Int) -> [Answer] {
-        let inquiry = Inquiry(words, patienceSeconds: patienceSeconds)
+    static func askAll(_ addresses: [SocketAddress], _ words: [String], password: Secret? = nil, patienceSeconds: Int)
+        -> [Answer]
+    {
+        let inquiry = Inquiry(words, password: password, patienceSeconds: patienceSeconds)
         for (place, address) in addresses.enumerated() { inquiry.ask(address, place: place) }
         var answers: [Int: Answer] = [:]
         while answers.count < addresses.count, let next = inquiry.next() { answers[next.place] = next.answer }
@@ -80,13 +84,23 @@ final class Inquiry: Sendable {
         }
     }
 
-    static func ask(_ address: SocketAddress, _ words: [String], patienceSeconds: Int) -> Answer {
+    /// `patienceSeconds` applies to each later command.
+    static func connect(to address: SocketAddress, password: Secret?, patienceSeconds: Int) throws(CommandFailure)
+        -> RESPClient
+    {
+        var options = ClientOptions(host: address.host, port: address.port, resp3: true, password: password)
+        options.patienceSeconds = min(patienceSeconds, greetingSeconds)
+        var connection = try RESPClient.open(options)
+        connection.wait(atMost: patienceSeconds)
+        return connection
+    }
+
+    static func ask(_ address: SocketAddress, _ words: [String], password: Secret? = nil, patienceSeconds: Int)
+        -> Answer
+    {
         var wasAsked = false
         do throws(CommandFailure) {
-            let greeting = min(patienceSeconds, greetingSeconds)
-            let options = ClientOptions(host: address.host, port: address.port, resp3: true, patienceSeconds: greeting)
-            var connection = try RESPClient.open(options)
-            connection.wait(atMost: patienceSeconds)
+            var connection = try connect(to: address, password: password, patienceSeconds: patienceSeconds)
             wasAsked = true
             return Answer(endpoint: "\(address)", result: .success(try connection.ask(words)))
         } catch {

@@ -12,6 +12,8 @@ import KeyValue
 func runAdmin(_ options: AdminOptions, write: (String) -> Void) throws(CommandFailure) -> ExitCode {
     switch options.action {
     case .status: return try showStatus(options, write)
+    case .watchStatus: return watchStatus(options, write)
+    case .saveBackup(let path): return try saveBackup(to: path, options, write)
     case .members: return try showMembers(options, write)
     case .health: return try showHealth(options, write)
     case .hash: return try showHashes(options, write)
@@ -46,8 +48,8 @@ private func askAny(
     _ words: [String],
     isGood: (RESPReply) -> Bool
 ) throws(CommandFailure) -> RESPReply {
-    let addresses = options.endpoints ?? AdminOptions.defaultEndpoints
-    let inquiry = Inquiry(words, patienceSeconds: questionSeconds)
+    let addresses = options.firstEndpoints
+    let inquiry = Inquiry(words, password: options.password, patienceSeconds: questionSeconds)
     var (asked, answered) = (0, 0)
     var poor: RESPReply?
     var fault: CommandFailure?
@@ -80,8 +82,8 @@ private func askAny(
 /// - Throws: `.unknownOutcome` if the change may have been made.
 private func command(_ options: AdminOptions, _ words: [String]) throws(CommandFailure) -> RESPReply {
     var last: CommandFailure?
-    for address in options.endpoints ?? AdminOptions.defaultEndpoints {
-        let answer = Inquiry.ask(address, words, patienceSeconds: orderSeconds)
+    for address in options.firstEndpoints {
+        let answer = Inquiry.ask(address, words, password: options.password, patienceSeconds: orderSeconds)
         if let fault = answer.doubt {
             throw CommandFailure(
                 code: .unknownOutcome,
@@ -105,17 +107,17 @@ private func askAll(
     _ words: [String],
     patienceSeconds: Int = questionSeconds
 ) throws(CommandFailure) -> [Answer] {
-    var addresses = options.endpoints ?? AdminOptions.defaultEndpoints
+    var addresses = options.firstEndpoints
     var unseen: [Answer] = []
     if options.endpoints == nil {
         let members = try askAny(options, ["RAFT.NODE"], isGood: knowsLeader).elements
-        let known = members.compactMap { $0.field("client_address")?.plainText.flatMap { try? SocketAddress($0) } }
+        let known = members.compactMap { $0.field("client_address")?.plainText.flatMap(options.endpoint(advertised:)) }
         if !known.isEmpty {
             addresses = known
             unseen = members.filter { $0.field("client_address")?.plainText?.isEmpty == true }.map(neverSeen)
         }
     }
-    let answers = Inquiry.askAll(addresses, words, patienceSeconds: patienceSeconds)
+    let answers = Inquiry.askAll(addresses, words, password: options.password, patienceSeconds: patienceSeconds)
     let failures = answers.compactMap { if case .failure(let failure) = $0.result { failure } else { nil } }
     if failures.count == answers.count, let first = failures.first { throw first }
     return answers + unseen
@@ -181,7 +183,7 @@ private func takeSnapshots(_ options: AdminOptions, _ write: (String) -> Void) t
 
 // MARK: - Questions
 
-private func showStatus(_ options: AdminOptions, _ write: (String) -> Void) throws(CommandFailure) -> ExitCode {
+func showStatus(_ options: AdminOptions, _ write: (String) -> Void) throws(CommandFailure) -> ExitCode {
     let answers = try askAll(options, ["RAFT.INFO"])
     let columns = ["endpoint", "id", "version", "size", "leader", "learner", "term", "index", "applied", "errors"]
     let rows = answers.map { answer in
@@ -235,9 +237,9 @@ private func showHashes(_ options: AdminOptions, _ write: (String) -> Void) thro
     var answers = try askAll(options, ["RAFT.HASH"], patienceSeconds: orderSeconds)
     for _ in 1..<tries where Set(answers.compactMap { $0.reply?.field("index") }).count > 1 {
         let places = answers.indices.filter { answers[$0].reply != nil }
-        let addresses = places.compactMap { try? SocketAddress(answers[$0].endpoint) }
+        let addresses = places.compactMap { try? SocketAddress(answers[$0].endpoint, loopbackOnly: false) }
         guard addresses.count == places.count else { break }
-        let again = Inquiry.askAll(addresses, ["RAFT.HASH"], patienceSeconds: orderSeconds)
+        let again = Inquiry.askAll(addresses, ["RAFT.HASH"], password: options.password, patienceSeconds: orderSeconds)
         for (place, answer) in zip(places, again) { answers[place] = answer }
     }
     let rows = answers.map { answer in

@@ -3,10 +3,12 @@ import KeyValue
 
 enum AdminAction: Equatable {
     case status
+    case watchStatus
     case members
     case health
     case hash
     case snapshot
+    case saveBackup(path: String)
     case add(id: Int, address: SocketAddress, isLearner: Bool)
     case remove(id: Int)
     case promote(id: Int)
@@ -18,28 +20,37 @@ enum AdminAction: Equatable {
 }
 
 struct AdminOptions: Equatable {
-    static let defaultEndpoints: [SocketAddress] = [
-        .loopback(port: 7001), .loopback(port: 7002), .loopback(port: 7003),
-    ]
-
     var action: AdminAction
-    /// The client addresses to ask. Nil means the default endpoints, and the members that they know.
+    /// The client addresses to ask. Nil means the default ports on `host`, and the members that they know.
     var endpoints: [SocketAddress]?
+    var host = SocketAddress.loopback(port: 0)
+    var password: Secret?
     var json = false
+
+    /// The servers to ask before the members are known.
+    var firstEndpoints: [SocketAddress] { endpoints ?? [7001, 7002, 7003].map(host.with(port:)) }
+
+    /// The address of a member. A member that advertises loopback is on the machine that was asked.
+    func endpoint(advertised text: String) -> SocketAddress? {
+        guard let address = try? SocketAddress(text, loopbackOnly: false) else { return nil }
+        return address.isLoopback && !host.isLoopback ? host.with(port: address.port) : address
+    }
 }
 
 extension AdminOptions {
     init(_ verb: Verb, _ arguments: ScannedArguments) throws(UsageError) {
         action = try AdminAction(verb, arguments)
         json = arguments.has("--json")
+        host = try arguments.host("--host") ?? host
+        password = try SecretFile("--password-file", in: arguments)?.secret
         guard let text = arguments.values["--endpoints"] else {
             if let port = try arguments.integer("--port", in: 1...65535) {
-                endpoints = [.loopback(port: UInt16(port))]
+                endpoints = [host.with(port: UInt16(port))]
             }
             return
         }
-        guard !arguments.has("--port") else {
-            throw UsageError(message: "--endpoints and --port exclude each other; pass only one", verb: verb)
+        if let other = ["--port", "--host"].first(where: arguments.has) {
+            throw UsageError(message: "--endpoints and \(other) exclude each other; pass only one", verb: verb)
         }
         var addresses: [SocketAddress] = []
         for item in text.split(separator: ",", omittingEmptySubsequences: false) {
@@ -58,6 +69,7 @@ extension AdminAction {
         let counts: ClosedRange<Int> =
             switch verb {
             case .add: 2...2
+            case .snapshot where words.first == "save": 2...2
             case .remove, .promote, .demote: 1...1
             case .change: 2...Int.max
             case .transfer: 0...1
@@ -67,11 +79,11 @@ extension AdminAction {
             throw UsageError(message: "wrong number of arguments: \(verb.usage)", verb: verb)
         }
         switch verb {
-        case .status: self = .status
+        case .status: self = arguments.has("--watch") ? .watchStatus : .status
         case .members: self = .members
         case .health: self = .health
         case .hash: self = .hash
-        case .snapshot: self = .snapshot
+        case .snapshot: self = words.last.map { .saveBackup(path: $0) } ?? .snapshot
         case .add:
             let address = try parseAddress(words[1], what: "the address", verb: verb)
             self = .add(id: try id(0), address: address, isLearner: arguments.has("--learner"))

@@ -83,6 +83,7 @@ extension ClusterOptions {
         let highestBase = portRange.upperBound - Self.peerPortOffset - nodes + 1
         basePort = try arguments.integer("--port", in: 1...highestBase) ?? basePort
         dataDirectory = arguments.values["--data"] ?? dataDirectory
+        restoreFile = arguments.values["--restore"]
         leaseDriftPercent = try arguments.integer("--lease-reads", in: leaseDriftRange)
         resources = try ResourceOptions(arguments)
         times = try ServerTimes(arguments)

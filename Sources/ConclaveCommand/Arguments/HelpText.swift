@@ -192,6 +192,12 @@ enum HelpText {
         """
 
     private static let snapshotNotes = """
+        With 'save FILE', downloads a backup from the first server that delivers one. It has every write that was
+        acknowledged before the command began, so a majority of the servers must run. FILE is replaced only when the
+        backup is complete and checked. To use it: conclave cluster --restore FILE --data EMPTY-DIR
+        Exit codes: 0 saved, 1 no server could make a backup, 69 no server answers, 74 FILE cannot be written.
+
+        Without 'save', the command makes no backup and only shortens the logs.
         Each server takes its own snapshot. Without --endpoints and --port, asks all members of the cluster that has a
         server on port 7001, 7002 or 7003, all at the same time, and waits for up to 60 s. Exit codes: 0 all servers are
         done, 1 a server failed or did not answer, 69 no server answers.

@@ -11,6 +11,8 @@ struct ClusterOptions: Equatable {
     var nodes = 3
     var basePort = 7001
     var dataDirectory = "./conclave-data"
+    /// A backup with which to fill the empty data directory.
+    var restoreFile: String?
     var leaseDriftPercent: Int?
     var resources = ResourceOptions()
     var times = ServerTimes()

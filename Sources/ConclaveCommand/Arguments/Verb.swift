@@ -30,7 +30,7 @@ enum Verb: String, CaseIterable {
         case .demote: "turn a voter into a learner"
         case .change: "add, promote, demote and remove several servers in one step"
         case .transfer: "transfer leadership to another server"
-        case .snapshot: "take a snapshot on every server, so that logs can be truncated"
+        case .snapshot: "save a backup, or take a snapshot on every server so that logs can be truncated"
         case .health: "check whether all servers are healthy"
         case .hash: "check whether all servers have the same data"
         case .recover: "start a new cluster from one server's data after a majority is lost"
@@ -52,7 +52,8 @@ enum Verb: String, CaseIterable {
         case .remove, .promote, .demote: "conclave \(rawValue) ID [options]"
         case .transfer: "conclave transfer [ID] [options]"
         case .recover: "conclave recover --data DIR [--yes]"
-        case .status, .members, .snapshot, .health, .hash: "conclave \(rawValue) [options]"
+        case .snapshot: "conclave snapshot [save FILE] [options]"
+        case .status, .members, .health, .hash: "conclave \(rawValue) [options]"
         }
     }
 
@@ -65,7 +66,9 @@ enum Verb: String, CaseIterable {
         case .sim: Self.simulateOptions + [help]
         case .recover: Self.recoverOptions + [help]
         case .add: [OptionSpec(name: "--learner", help: "no vote until it is promoted")] + Self.adminOptions + [help]
-        case .status, .members, .remove, .promote, .demote, .change, .transfer, .snapshot, .health, .hash:
+        case .status:
+            [OptionSpec(name: "--watch", help: "ask again every second, until Ctrl-C")] + Self.adminOptions + [help]
+        case .members, .remove, .promote, .demote, .change, .transfer, .snapshot, .health, .hash:
             Self.adminOptions + [help]
         }
     }
@@ -100,6 +103,11 @@ enum Verb: String, CaseIterable {
             short: "-d",
             placeholder: "DIR",
             help: "directory for the data (default ./conclave-data); created if missing"
+        ),
+        OptionSpec(
+            name: "--restore",
+            placeholder: "FILE",
+            help: "start a new cluster from a backup; DIR must be empty"
         ),
         OptionSpec(
             name: "--lease-reads",
@@ -189,6 +197,8 @@ enum Verb: String, CaseIterable {
             help: "client addresses to ask: 127.0.0.1:7001,127.0.0.1:7002,…"
         ),
         OptionSpec(name: "--port", short: "-p", placeholder: "PORT", help: "client port of the one server to ask"),
+        OptionSpec(name: "--host", placeholder: "HOST", help: "numeric address to ask (default 127.0.0.1)"),
+        AccessOptions.passwordSpecification,
         OptionSpec(name: "--json", help: "print JSON objects, one per line"),
     ]
 

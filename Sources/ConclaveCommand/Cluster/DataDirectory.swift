@@ -36,9 +36,12 @@ final class DataDirectory {
     init(path: String, nodes: Int) throws(CommandFailure) {
         self.path = path
         try makeDirectory(path)
+        try Self.refuseIncompleteRestore(path)
         try Self.refuseStrangers(path)
         lock = try Self.acquireLock("\(path)/\(Self.lockName)", directory: path)
         do throws(CommandFailure) {
+            // Check again, because a restore may have begun before the lock was taken.
+            try Self.refuseIncompleteRestore(path)
             (manifest, clusterID, notice) = try Self.identify(path, nodes: nodes)
             let empty = (1...nodes).filter { !Self.hasData("\(path)/\(ServerSurvey.directoryName(of: $0))") }
             // A single server has no peer to confirm that the cluster is new.
@@ -86,7 +89,7 @@ final class DataDirectory {
         }
     }
 
-    private static func list(_ path: String) throws(CommandFailure) -> [String] {
+    static func list(_ path: String) throws(CommandFailure) -> [String] {
         do {
             return try FileManager.default.contentsOfDirectory(atPath: path)
         } catch {
@@ -94,14 +97,15 @@ final class DataDirectory {
         }
     }
 
+    /// The names that a failed start of an empty cluster cannot have left behind, sorted.
+    static func strangers(among names: [String], in path: String) -> [String] {
+        names.filter { $0 != lockName && $0 != temporaryName && !ServerSurvey.isEmptyServer($0, in: path) }.sorted()
+    }
+
     /// Refuses a directory with other content, before any file is written to it.
     private static func refuseStrangers(_ path: String) throws(CommandFailure) {
         let names = try list(path)
-        // Files of an earlier attempt that failed are allowed.
-        let strangers = names.filter { name in
-            name != lockName && name != temporaryName && !ServerSurvey.isEmptyServer(name, in: path)
-        }.sorted()
-        guard !names.contains(ClusterManifest.fileName), let first = strangers.first,
+        guard !names.contains(ClusterManifest.fileName), let first = strangers(among: names, in: path).first,
             try ServerSurvey(path: path, names: names).cluster(at: path) == nil
         else { return }
         throw CommandFailure(
@@ -113,7 +117,7 @@ final class DataDirectory {
         )
     }
 
-    private static func acquireLock(_ file: String, directory: String) throws(CommandFailure) -> Int32 {
+    static func acquireLock(_ file: String, directory: String) throws(CommandFailure) -> Int32 {
         let descriptor = openFile(file, O_RDWR | O_CREAT | O_CLOEXEC)
         guard descriptor >= 0 else { throw ioFailure("cannot open \(file)", errno) }
         guard flock(descriptor, LOCK_EX | LOCK_NB) == 0 else {
@@ -156,8 +160,7 @@ final class DataDirectory {
                         """
                 )
             }
-            var generator = SystemRandomNumberGenerator()
-            let new = ClusterID(high: generator.next(), low: generator.next())
+            let new = ClusterID.random()
             let manifest = ClusterManifest(clusterID: new, nodes: nodes, created: Date())
             try write(manifest, path)
             return (manifest, new, nil)
@@ -193,7 +196,7 @@ final class DataDirectory {
 
     private static let temporaryName = "\(ClusterManifest.fileName).new"
 
-    private static func write(_ manifest: ClusterManifest, _ path: String) throws(CommandFailure) {
+    static func write(_ manifest: ClusterManifest, _ path: String) throws(CommandFailure) {
         let content: [UInt8]
         do { content = try manifest.encoded() } catch {
             throw CommandFailure(code: .software, message: "cannot write the manifest: \(error)")

@@ -63,7 +63,7 @@ func synchronizeDirectory(_ path: String) throws(CommandFailure) {
 
 func openFile(_ path: String, _ flags: Int32) -> Int32 { open(path, flags, 0o644) }
 
-private func synchronize(_ descriptor: Int32) -> Bool {
+func synchronize(_ descriptor: Int32) -> Bool {
     #if canImport(Darwin)
         // On macOS, fsync leaves the data in the drive's cache.
         return fcntl(descriptor, F_FULLFSYNC) == 0

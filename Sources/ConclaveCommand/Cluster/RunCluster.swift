@@ -11,6 +11,12 @@ func runCluster(_ options: ClusterOptions) async throws -> ExitCode {
     do throws(CommandFailure) {
         sealInheritedDescriptors()
         for warning in options.access.warnings { StandardStreams.writeError("conclave: warning: \(warning)\n") }
+        if let file = options.restoreFile {
+            let index = try DataDirectory.restore(file, options)
+            StandardStreams.writeError(
+                "conclave: restored \(file), up to entry \(index.rawValue). From now on, start without --restore\n"
+            )
+        }
         let directory = try DataDirectory(path: options.dataDirectory, nodes: options.nodes)
         if let notice = directory.notice { StandardStreams.writeError("conclave: \(notice)\n") }
         var plan = ClusterPlan(options, clusterID: directory.clusterID)

@@ -42,7 +42,7 @@ struct ServerSurvey {
         return content.allSatisfy { $0 == "lost+found" }
     }
 
-    private static func serverID(ofDirectory name: String) -> Int? {
+    static func serverID(ofDirectory name: String) -> Int? {
         guard let id = Int(name.dropFirst(5)), ClusterOptions.nodeRange.contains(id), name == directoryName(of: id)
         else { return nil }
         return id

@@ -162,7 +162,7 @@ private struct Survivor {
     /// other servers will get first.
     func beginNewCluster(in path: String) async throws -> LogIdentity {
         let new = LogIdentity(
-            cluster: ClusterID(high: UInt64.random(in: .min ... .max), low: UInt64.random(in: .min ... .max)),
+            cluster: .random(),
             node: identity.node,
             incarnation: UInt64.random(in: .min ... .max)
         )
@@ -173,7 +173,16 @@ private struct Survivor {
         let failure = FailureNote()
         do {
             let disk = try PosixDisk(directory: path, createIfMissing: true)
-            try WriteAheadLog.begin(new, on: disk, with: recovered, from: log.snapshotFiles, configuration: alone)
+            // Keep all intact entries, including those that the old cluster may not have committed.
+            let snapshot = try recovered.snapshot.map { try self.log.snapshotFiles.read($0) }
+            try WriteAheadLog.begin(
+                new,
+                on: disk,
+                term: recovered.hardState.term,
+                snapshot: snapshot,
+                entries: recovered.intactEntries,
+                configuration: alone
+            )
             let (log, found) = try WriteAheadLog.open(disk: disk, identity: new, ifMissing: .refuse)
             let server = try RaftServer(
                 RaftServerConfiguration(id: new.node, founders: alone, seed: 1, process: new.incarnation),
@@ -217,31 +226,34 @@ private struct Survivor {
     // MARK: What to do next
 
     func advice(path: String, old: String, _ cluster: ClusterID, _ launcher: LaunchedCluster?) -> String {
-        let own = configuration.record(of: identity.node)
-        let (client, peer) = (port(own?.clientAddress, or: "CLIENT-PORT"), port(own?.peerAddress, or: "PEER-PORT"))
+        let own = AdvisedServer(configuration.record(of: identity.node))
         let id = identity.node.rawValue
         var steps: [String] = []
         if let launcher {
             let directories = others.map { "\(launcher.path)/node-\($0.rawValue)" }.joined(separator: " ")
-            let base = UInt64(client).map { " --port \($0 - (id - 1))" } ?? ""
+            let base = UInt64(own.clientPort).map { " --port \($0 - (id - 1))" } ?? ""
             if !others.isEmpty { steps.append("rm -r \(directories)") }
-            steps.append("conclave cluster --data \(launcher.path) --nodes \(launcher.nodes)\(base)")
+            steps.append(
+                "conclave cluster --data \(launcher.path) --nodes \(launcher.nodes)\(base)\(own.serverOptions)"
+            )
         } else {
             if !others.isEmpty { steps.append("rm -r the data directories of servers \(list(others))") }
             steps.append(
-                "conclave node --id \(id) --peers \(id)=127.0.0.1:\(peer) --client-port \(client) --data \(path)"
+                "conclave node --id \(id) --peers \(id)=\(own.peerAddress) --client-port \(own.clientPort) "
+                    + "--data \(path)\(own.serverOptions)"
             )
         }
         for other in others {
-            let record = configuration.record(of: other)
-            let otherPeer = port(record?.peerAddress, or: "PEER-PORT")
+            let server = AdvisedServer(configuration.record(of: other))
             if launcher == nil {
                 steps.append(
-                    "conclave node --id \(other.rawValue) --join 127.0.0.1:\(client) --client-port "
-                        + "\(port(record?.clientAddress, or: "CLIENT-PORT")) --peer-port \(otherPeer) --data EMPTY-DIR"
+                    "conclave node --id \(other.rawValue) --join \(own.clientAddress) --client-port "
+                        + "\(server.clientPort) --peer-port \(server.peerPort) --data EMPTY-DIR\(server.serverOptions)"
                 )
             }
-            steps.append("conclave add \(other.rawValue) 127.0.0.1:\(otherPeer) --port \(client)")
+            steps.append(
+                "conclave add \(other.rawValue) \(server.peerAddress) --port \(own.clientPort)\(own.adminOptions)"
+            )
         }
         return """
             Server \(id) is the only member of the new cluster \(cluster).
@@ -257,10 +269,6 @@ private struct Survivor {
     }
 
     private func list(_ ids: [NodeID]) -> String { ids.map { "\($0.rawValue)" }.joined(separator: ", ") }
-
-    private func port(_ address: String?, or unknown: String) -> String {
-        address.flatMap { try? SocketAddress($0) }.map { "\($0.port)" } ?? unknown
-    }
 }
 
 private final class FailureNote: Sendable {

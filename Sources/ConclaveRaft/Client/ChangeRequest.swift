@@ -100,6 +100,7 @@ struct ChangeRequest {
         case .addressTaken: .end(.refused(.portTaken))
         case .noSuccessor: .end(.refused(.noSuccessor))
         case .snapshotFailed: preconditionFailure("\(command) is not a snapshot")
+        case .noSecret: preconditionFailure("\(command) names another host")
         }
     }
 }

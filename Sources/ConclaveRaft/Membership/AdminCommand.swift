@@ -1,3 +1,4 @@
+import ConclaveNet
 package import RaftCore
 
 /// An operator request. The leader handles it; other servers forward it once.
@@ -16,6 +17,15 @@ extension AdminCommand {
     package static func promote(_ id: NodeID) -> AdminCommand { .change([.promote(id)]) }
     package static func demote(_ id: NodeID) -> AdminCommand { .change([.demote(id)]) }
     package static func remove(_ id: NodeID) -> AdminCommand { .change([.remove(id)]) }
+
+    /// Whether this adds a server whose address is not loopback.
+    var addsOtherHost: Bool {
+        guard case .change(let steps) = self else { return false }
+        return steps.contains { step in
+            guard case .add(let record) = step else { return false }
+            return (try? SocketAddress(record.peerAddress, loopbackOnly: false))?.isLoopback == false
+        }
+    }
 
     /// Nil unless this is a single-step change.
     package var onlyStep: ConfigurationStep? {
@@ -50,6 +60,8 @@ package enum AdminRefusal: UInt8, Error, Hashable, Sendable, CaseIterable {
     case snapshotFailed = 16
     case alreadyLearner = 17
     case namedTwice = 18
+    /// Decided by the server that is asked, so it is never sent to another one.
+    case noSecret = 19
 }
 
 extension AdminRefusal: CustomStringConvertible {
@@ -73,6 +85,8 @@ extension AdminRefusal: CustomStringConvertible {
         case .snapshotFailed: "the snapshot could not be written"
         case .alreadyLearner: "this server is already a learner"
         case .namedTwice: "the change names a server twice"
+        case .noSecret:
+            "an address other than loopback needs servers with --host, --password-file and --cluster-secret-file"
         }
     }
 }

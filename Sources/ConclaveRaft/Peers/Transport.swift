@@ -11,6 +11,9 @@ package protocol Transport: AnyObject, Sendable {
     /// of `context`, so they stop with it, and rethrows spawn errors.
     func start<Message>(under context: borrowing Context<Message>, sink: any TransportSink) throws
 
+    /// Whether peers may have other addresses than loopback.
+    var reachesOtherHosts: Bool { get }
+
     /// Replaces the set of peers. A removed link flushes its frames first.
     func setPeers(_ peers: [NodeID: SocketAddress])
 
@@ -22,6 +25,8 @@ package protocol Transport: AnyObject, Sendable {
 }
 
 extension Transport {
+    package var reachesOtherHosts: Bool { false }
+
     /// For in-process transports, where all servers run the same build.
     package func send(_ frame: [UInt8], to peer: NodeID, since version: ProtocolVersion) { send(frame, to: peer) }
 }

@@ -63,6 +63,8 @@ package struct RaftServer<Machine: StateMachine>: Sendable {
     private let node: ActorRef<Never>
     private let writer: ActorRef<LogWriterMessage>
     private let applier: ActorRef<ApplierMessage>
+    let snapshots: ActorRef<SnapshotMessage>
+    private let reachesOtherHosts: Bool
     package let status: StatusBoard
     package let disk: DiskGauge
     /// Nil means no limit.
@@ -122,6 +124,8 @@ package struct RaftServer<Machine: StateMachine>: Sendable {
         consensus = references.consensus
         writer = references.writer
         applier = references.applier
+        snapshots = references.snapshots
+        reachesOtherHosts = transport.reachesOtherHosts
         Self.report(failuresOf: node, in: system, to: onFailure)
     }
 
@@ -232,6 +236,7 @@ package struct RaftServer<Machine: StateMachine>: Sendable {
 
     /// Sends an operator's request to the leader, through any server.
     package func administrate(_ command: AdminCommand, _ completion: AdminCompletion) {
+        guard reachesOtherHosts || !command.addsOtherHost else { return completion.end(.failure(.refused(.noSecret))) }
         consensus.send(.membership(.asked(command, completion)))
     }
 

@@ -22,7 +22,7 @@ package enum RemoteAnswer: Hashable, Sendable {
 /// Gives consensus access to the state machine's requests and responses, without their types.
 struct RequestCodec: Sendable {
     let freesSpace: @Sendable ([UInt8]) -> Bool
-    /// Nil if the state machine cannot encode queries.
+    /// Nil if the query is local, or the state machine cannot encode queries.
     let encodeQuery: @Sendable (Completion) -> [UInt8]?
     /// Decodes a query that another server forwarded and creates its completion. Nil if decoding fails.
     let query: @Sendable ([UInt8], _ answer: @escaping @Sendable (RemoteAnswer) -> Void) -> Completion?
@@ -36,7 +36,8 @@ struct RequestCodec: Sendable {
     init<Machine: StateMachine>(_ machine: Machine.Type) {
         freesSpace = { Machine.freesSpace($0) }
         encodeQuery = { completion in
-            Machine.encode(query: unsafeDowncast(completion, to: QueryCompletion<Machine>.self).query)
+            let read = unsafeDowncast(completion, to: QueryCompletion<Machine>.self)
+            return read.isLocal ? nil : Machine.encode(query: read.query)
         }
         query = { bytes, answer in
             guard let query = try? Machine.decode(query: bytes) else { return nil }

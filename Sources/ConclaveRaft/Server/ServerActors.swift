@@ -8,6 +8,7 @@ struct ServerActors<Machine: StateMachine>: Sendable {
         let consensus: ActorRef<ConsensusMessage>
         let writer: ActorRef<LogWriterMessage>
         let applier: ActorRef<ApplierMessage>
+        let snapshots: ActorRef<SnapshotMessage>
     }
 
     let configuration: RaftServerConfiguration
@@ -54,7 +55,7 @@ struct ServerActors<Machine: StateMachine>: Sendable {
                 canApply: Machine.canApply
             )
         )
-        return References(consensus: consensus, writer: writer, applier: applier)
+        return References(consensus: consensus, writer: writer, applier: applier, snapshots: keeper)
     }
 
     private func startLogWriter(

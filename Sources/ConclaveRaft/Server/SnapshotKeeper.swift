@@ -11,6 +11,10 @@ enum SnapshotMessage: Sendable {
     case run(@Sendable () -> Void)
     case adopted(SnapshotInfo)
     case sendingEnded(LogPosition)
+    /// Open the current snapshot for a download. The answer is nil if it lacks this entry or cannot be opened.
+    case openExport(including: LogIndex, EntryCompletion<SnapshotExport?>)
+    case readExport(Int, offset: Int, EntryCompletion<[UInt8]?>)
+    case checkExport(Int)
 }
 
 struct SnapshotJob: Sendable {
@@ -32,6 +36,7 @@ struct SnapshotKeeper: Behavior {
     /// There is at most one per peer.
     private var readers: [LogPosition: SnapshotReader] = [:]
     private var receiver: SnapshotReceiver?
+    private var exports = SnapshotExports()
 
     init(_ files: SnapshotFiles, current: SnapshotInfo?, outbox: Outbox) {
         self.files = files
@@ -51,6 +56,16 @@ struct SnapshotKeeper: Behavior {
             // The new file may replace a damaged one at the same position.
             readers[info.position] = nil
         case .sendingEnded(let position): readers[position] = nil
+        case .openExport(let index, let completion):
+            guard let current, current.position.index >= index, let reader = try? files.read(current) else {
+                return completion.succeed(nil)
+            }
+            let export = exports.open(reader)
+            context.after(SnapshotExports.idleInterval, send: .checkExport(export.id))
+            completion.succeed(export)
+        case .readExport(let id, let offset, let completion): completion.succeed(exports.read(id, at: offset))
+        case .checkExport(let id):
+            if exports.survivesIdleCheck(id) { context.after(SnapshotExports.idleInterval, send: .checkExport(id)) }
         }
     }
 

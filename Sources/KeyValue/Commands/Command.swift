@@ -97,7 +97,7 @@ extension Command {
         case .raftSession: return try parseSession(request)
         case .raftNode: return try parseNode(request)
         case .raftTransferLeader: return try parseTransfer(request)
-        case .raftSnapshot: return .cluster(.snapshot)
+        case .raftSnapshot: return .cluster(request.count == 1 ? .snapshot : .backup(try BackupRequest(request)))
         case .raftInfo: return .cluster(.info)
         case .raftHash: return .cluster(.hash)
         default: return try parseAboutServer(name, request)

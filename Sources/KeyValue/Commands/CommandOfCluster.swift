@@ -9,6 +9,7 @@ extension Command {
         case members
         case info
         case snapshot
+        case backup(BackupRequest)
         case hash
     }
 
@@ -46,7 +47,10 @@ extension Command {
 
     private static func member(_ id: Bytes, _ place: Bytes, isLearner: Bool) throws(ReplyError) -> MemberRecord {
         let address: SocketAddress
-        do { address = try SocketAddress(place.text) } catch { throw ReplyError(message: "\(error)") }
+        do { address = try SocketAddress(place.text, loopbackOnly: false) } catch {
+            throw ReplyError(message: "\(error)")
+        }
+        guard !address.isWildcard else { throw ReplyError(message: "invalid host: use the server's own address") }
         guard address.port > 0 else { throw ReplyError(message: "invalid port: use 1 to 65535") }
         return MemberRecord(try node(id), peerAddress: "\(address)", isToBePromoted: !isLearner)
     }

@@ -110,7 +110,7 @@ extension CommandName {
         case .raftOnce:
             specify(-5, .write, since: "0.1.0", "raft", "Applies a session's write only once")
         case .raftSession: specify(-2, .write, since: "0.1.0", "raft", "Registers, keeps alive or ends a session")
-        case .raftSnapshot: specify(1, .admin, since: "0.1.0", "raft", "Takes a snapshot on this server")
+        case .raftSnapshot: specify(-1, .admin, since: "0.1.0", "raft", "Takes a snapshot on this server")
         case .raftTransferLeader: specify(-1, .admin, since: "0.1.0", "raft", "Transfers leadership to another server")
         case .randomkey: specify(1, .read, "generic", "Returns a random key")
         case .rename: specify(3, .write, keys: .two, "generic", "Renames a key")

@@ -360,6 +360,7 @@ extension ClientConnection {
         switch request {
         case .administrate(let command): service.server.administrate(command, adminCompletion(myself))
         case .snapshot: service.server.takeSnapshot(adminCompletion(myself))
+        case .backup(let step): step.execute(on: service.server) { myself.send(.finished(.success([$0]))) }
         case .members: finish(.success([service.information.clusterFacts.members]))
         case .info: finish(.success([service.information.clusterFacts.info]))
         case .hash:

@@ -13,9 +13,12 @@ package final class PosixDisk: Disk {
 
     package let location: String
     let directory: Int32
+    /// Whether `open` needs no permission to write.
+    private let opensReadOnly: Bool
 
     /// Opens a directory. With `createIfMissing`, creates it and its parents durably if necessary.
-    package init(directory path: String, createIfMissing: Bool) throws(DiskError) {
+    package init(directory path: String, createIfMissing: Bool, opensReadOnly: Bool = false) throws(DiskError) {
+        self.opensReadOnly = opensReadOnly
         location = path
         if createIfMissing { try Self.createDirectories(path) }
         directory = try Self.openDirectory(path)
@@ -62,7 +65,7 @@ package final class PosixDisk: Disk {
     }
 
     package func open(_ name: String) throws(DiskError) -> DiskFile {
-        DiskFile(number: try openFile(name, O_RDWR, .open), name: name)
+        DiskFile(number: try openFile(name, opensReadOnly ? O_RDONLY : O_RDWR, .open), name: name)
     }
 
     package func create(_ name: String) throws(DiskError) -> DiskFile {

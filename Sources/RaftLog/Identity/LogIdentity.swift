@@ -22,6 +22,8 @@ package struct ClusterID: Hashable, Sendable, CustomStringConvertible {
         self.init(number)
     }
 
+    package static func random() -> ClusterID { ClusterID(.random(in: .min ... .max)) }
+
     package var number: UInt128 { UInt128(high) << 64 | UInt128(low) }
 
     /// 32 lower-case hexadecimal digits.

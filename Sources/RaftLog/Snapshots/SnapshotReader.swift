@@ -14,14 +14,21 @@ package final class SnapshotReader {
     /// The chunk in `storage`. Invariant: its checksum was checked.
     private var loaded: SnapshotTrailer.Chunk?
 
+    /// Opens a copy of a snapshot file, with any name and from any cluster.
+    package convenience init(copy name: String, on disk: any Disk) throws(LogError) {
+        try self.init(disk, nil, name: name)
+    }
+
     /// Opens a snapshot and checks its header and trailer. The file must match `expected`, if given.
-    init(_ disk: any Disk, _ cluster: ClusterID, name: String, expected: SnapshotInfo? = nil) throws(LogError) {
+    /// - Parameter cluster: nil for a copy.
+    init(_ disk: any Disk, _ cluster: ClusterID?, name: String, expected: SnapshotInfo? = nil) throws(LogError) {
         self.disk = disk
         path = "\(disk.location)/\(name)"
         file = try io { () throws(DiskError) in try disk.open(name) }
         do throws(LogError) {
             let found = try Self.readEnds(disk, file, path, cluster)
-            guard SnapshotFormat.parse(name)?.position == found.info.position, expected == nil || expected == found.info
+            guard cluster == nil || SnapshotFormat.parse(name)?.position == found.info.position,
+                expected == nil || expected == found.info
             else { throw .snapshotDamaged(file: path, offset: 0) }
             (info, seed, trailer, ends) = found
         } catch {
@@ -36,7 +43,7 @@ package final class SnapshotReader {
         _ disk: any Disk,
         _ file: DiskFile,
         _ path: String,
-        _ cluster: ClusterID
+        _ cluster: ClusterID?
     ) throws(LogError) -> (info: SnapshotInfo, seed: UInt32, trailer: SnapshotTrailer, ends: RawStorage) {
         let size = try io { () throws(DiskError) in try disk.size(of: file) }
         let ends = RawStorage(zeros: SnapshotFormat.headerSizeBytes + SnapshotFormat.trailerSizeBytes)
@@ -53,7 +60,7 @@ package final class SnapshotReader {
             throw .unknownVersion(file: path, found: version, supported: SnapshotFormat.version)
         }
         let owner = ClusterID(high: bytes.integer(at: 16), low: bytes.integer(at: 24))
-        guard owner == cluster else { throw .wrongCluster(location: path, found: owner, expected: cluster) }
+        if let cluster, owner != cluster { throw .wrongCluster(location: path, found: owner, expected: cluster) }
         let position = bytes.position(at: 32)
 
         let offset = max(0, size - SnapshotFormat.trailerSizeBytes)

@@ -1,0 +1,62 @@
+import ConclaveNet
+import Foundation
+import RaftLog
+import Testing
+
+@testable import ConclaveCommand
+
+@Suite("Options for hosts and secrets") final class AccessOptionsTests {
+    private let file = FileManager.default.temporaryDirectory.path + "/conclave-\(UUID().uuidString)"
+
+    init() throws { try Data("sesame\r\n".utf8).write(to: URL(filePath: file)) }
+
+    deinit { try? FileManager.default.removeItem(atPath: file) }
+
+    /// The hosts that a server listens on and advertises, or the reason why it does not start.
+    private func outcome(_ line: String) -> String {
+        let text = line.replacing("BOTH", with: "--password-file FILE --cluster-secret-file FILE")
+            .replacing("node", with: "node --id 1 --client-port 2 --peer-port 1 --data d")
+        do throws(UsageError) {
+            var request = try CommandLineRequest(
+                arguments: text.split(separator: " ").map { $0 == "FILE" ? file : String($0) }
+            )
+            if case .cluster(let options) = request {
+                let plan = ClusterPlan(options, clusterID: .unnamed)
+                request = try CommandLineRequest(arguments: plan.arguments(for: plan.servers[0]))
+            }
+            guard case .node(let options) = request else { return "not a server" }
+            #expect(options.access.password == Secret("sesame".utf8))
+            return "\(options.access.host.host) as \(options.access.advertisedHost.host)"
+        } catch {
+            return error.message
+        }
+    }
+
+    @Test("a server finds its addresses, or says which option is missing")
+    func addresses() {
+        let cases = [
+            ("cluster --host 0.0.0.0 BOTH", "0.0.0.0 as 127.0.0.1"),
+            ("cluster --host :: --advertise fd00::1 BOTH", ":: as fd00::1"),
+            ("cluster --host 10.0.0.1 --password-file FILE", "Pass --cluster-secret-file FILE,"),
+            ("cluster --host 10.0.0.1 --cluster-secret-file FILE", "Pass --password-file FILE,"),
+            ("cluster --host example.org BOTH", "names are not looked up"),
+            ("node --peers 1=10.0.0.1:1,2=10.0.0.2:1 BOTH", "10.0.0.1 as 10.0.0.1"),
+            ("node --peers 1=10.0.0.1:1 --host 0.0.0.0 BOTH", "0.0.0.0 as 10.0.0.1"),
+            ("node --peers 1=127.0.0.1:1,2=10.0.0.2:1", "with the address 10.0.0.2"),
+            ("node --peers 1=0.0.0.0:1 BOTH", "only for --host"),
+            ("node --join 10.0.0.2:1 BOTH", "--host HOST"),
+            ("node --join 10.0.0.2:1 --host 0.0.0.0 BOTH", "--advertise HOST"),
+            ("cluster --password-file /dev/null", "a regular file"),
+            ("client --password-file /dev/null", "is empty"),
+            ("status --password-file /dev/zero", "more than 512 bytes"),
+        ]
+        for (line, expected) in cases { #expect(outcome(line).contains(expected), "\(line)") }
+    }
+
+    @Test("a cluster without a secret refuses to add a server on another host", .timeLimit(.minutes(2)))
+    func otherHost() async throws {
+        let cluster = try AdminCluster(1)
+        #expect(await cluster.conclave("add", "2", "10.0.0.2:7101").error.contains("--cluster-secret-file"))
+        await cluster.shutdown()
+    }
+}

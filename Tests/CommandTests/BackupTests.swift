@@ -1,0 +1,89 @@
+import Foundation
+import RaftCore
+import RaftLog
+import Testing
+
+@testable import ConclaveCommand
+@testable import ConclaveRaft
+
+@Suite("Backups", .timeLimit(.minutes(2))) final class BackupTests {
+    private struct Crash: Error {}
+
+    private let path = FileManager.default.temporaryDirectory.path + "/conclave-\(UUID().uuidString)"
+    private let file: String
+    private var options = ClusterOptions()
+
+    init() throws {
+        let disk = try PosixDisk(directory: path, createIfMissing: true)
+        let position = LogPosition(index: LogIndex(9), term: Term(2))
+        let writer = try SnapshotFiles(disk: disk, cluster: .unnamed).write(at: position)
+        try writer.write([1, 2, 3])
+        _ = try writer.finish(configuration: [], sessions: [4])
+        file = "\(path)/\(try disk.list()[0])"
+        options.dataDirectory = "\(path)/data"
+    }
+
+    deinit { try? FileManager.default.removeItem(atPath: path) }
+
+    private func failure(_ body: () throws -> Any) -> CommandFailure? {
+        do { _ = try body() } catch { return error as? CommandFailure }
+        return nil
+    }
+
+    @Test("an interrupted restore starts no cluster, and can be repeated", arguments: [1, 4])
+    func interrupted(last: Int) throws {
+        var steps = 0
+        _ = try? DataDirectory.restore(file, options) {
+            steps += 1
+            if steps == last { throw Crash() }
+        }
+        let refusal = failure { try DataDirectory(path: options.dataDirectory, nodes: 3) }
+        #expect(refusal?.message.contains("incomplete restore") == true)
+
+        options.nodes = 2
+        #expect(try DataDirectory.restore(file, options) == LogIndex(9))
+        let directory = try DataDirectory(path: options.dataDirectory, nodes: 2)
+        #expect(directory.isFounded && directory.serversWithoutData.isEmpty && directory.clusterID != .unnamed)
+        let survey = ServerSurvey(path: directory.path, names: try DataDirectory.list(directory.path))
+        #expect(survey.servers == [directory.clusterID: [1, 2]])
+        #expect(failure { try DataDirectory.restore(file, options) }?.message.contains("never replaces") == true)
+    }
+
+    @Test("any changed byte and any truncation is refused before data is written")
+    func damage() throws {
+        let intact = try Data(contentsOf: URL(filePath: file))
+        for place in intact.indices {
+            var changed = intact
+            changed[place] ^= 1
+            for content in [changed, intact.prefix(place)] {
+                try FileManager.default.removeItem(atPath: file)
+                try content.write(to: URL(filePath: file))
+                #expect(failure { try DataDirectory.restore(file, options) }?.code == .dataError)
+            }
+        }
+        #expect(!FileManager.default.fileExists(atPath: options.dataDirectory))
+    }
+
+    @Test("a server closes downloads that are complete, idle, invalid or too many")
+    func downloads() throws {
+        var exports = SnapshotExports()
+        let ids = try (0...SnapshotExports.limit).map { _ in exports.open(try openBackup(file)).id }
+        let survived = [ids[1], ids[1], ids[4]].map { exports.survivesIdleCheck($0) }
+        #expect(survived == [true, false, true])
+        let reads: [(Int, Int)] = [(0, 0), (1, 0), (2, -1), (3, .max), (4, 0), (4, 0)]
+        let answered = reads.map { exports.read(ids[$0.0], at: $0.1) != nil }
+        #expect(answered == [false, false, false, false, true, false])
+    }
+
+    @Test("a server without a majority makes no backup, and the old file stays")
+    func minority() async throws {
+        let cluster = try AdminCluster(2)
+        let leader = await cluster.leader()
+        for id in cluster.founders where id != leader { await cluster.stop(id) }
+        let outcome = await cluster.conclave("snapshot", "save", file, endpoints: [cluster.clientAddress(leader)])
+        #expect(outcome.error.hasPrefix("no backup was saved"))
+        #expect(try openBackup(file).info.position.index == LogIndex(9))
+        #expect(try DataDirectory.list(path).count == 1)
+        await cluster.shutdown()
+    }
+}
