@@ -153,7 +153,7 @@ struct CommandLineTests {
             #expect(node.peerPort == server.peerPort)
             #expect(node.dataDirectory == "-odd = name/node-\(server.id.rawValue)")
             #expect(node.clusterID == plan.clusterID)
-            #expect(node.peers.map(\.port) == plan.servers.map(\.peerPort))
+            #expect(node.peers.map(\.address.port) == plan.servers.map(\.peerPort))
             #expect(node.leaseDriftPercent == drift)
             #expect(node.times == options.times)
             #expect(node.json && node.untilStdinCloses)
