@@ -48,7 +48,6 @@ struct ClusterCommandTests {
             (request("RAFT.SNAPSHOT"), .snapshot), (request("RAFT.INFO"), .info), (request("RAFT.HASH"), .hash),
         ]
         for (request, expected) in cases { #expect(try Command.parse(request) == .cluster(expected)) }
-        #expect(try Command.parse(request("RAFT.NODE", "HELP")) == .help(.node))
     }
 
     @Test("a wrong number of words is refused, and the error has the command's name")

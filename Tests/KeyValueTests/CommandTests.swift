@@ -17,6 +17,8 @@ struct LoneClient {
             case .once(_, let write): store.apply(write)
             case .session(let request): RESPReply.simple("\(request)")
             case .cluster(let request): RESPReply.simple("\(request)")
+            case .local(let command): RESPReply.simple("\(command)")
+            case .subscription(let change): RESPReply.simple("\(change)")
             case .info(let sections): Self.facts.reply(sections: sections)
             case .close(let reply): close(reply)
             case .refuseBrowser: close(.null)
@@ -155,8 +157,8 @@ struct CommandTests {
     @Test("each command refuses a wrong number of arguments")
     func arity() throws {
         var client = LoneClient()
-        for specification in CommandName.specifications {
-            let word = specification.name.word
+        for name in CommandName.allCases {
+            let (word, specification) = (name.word, name.specification)
             let refusal = "-ERR wrong number of arguments for '\(word)' command\r\n"
             let least = abs(specification.arity)
             if least > 1 {

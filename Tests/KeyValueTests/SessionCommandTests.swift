@@ -22,7 +22,6 @@ struct SessionCommandTests {
         #expect(Self.error("RAFT.SESSION", "END", "0") == "value is not an integer or out of range")
         #expect(Self.error("RAFT.SESSION", "REGISTER", "x")?.contains("raft.session|register") == true)
         #expect(Self.error("RAFT.SESSION", "FOO") == "unknown subcommand 'FOO'. Try RAFT.SESSION HELP.")
-        #expect(try Command.parse(request("RAFT.SESSION", "HELP")) == .help(.session))
     }
 
     @Test("RAFT.ONCE accepts only writes with a valid label")

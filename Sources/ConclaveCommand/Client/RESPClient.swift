@@ -176,8 +176,8 @@ extension CommandName {
         guard let first = words.first, let name = CommandName(first[...]) else { return true }
         return switch name {
         case .raftNode: words.count > 1
-        case .raftTransferLeader: true
-        default: name.specification.kind == .write
+        case .raftTransferLeader, .publish, .exec: true
+        default: name.specification.isWrite
         }
     }
 }

@@ -85,11 +85,14 @@ package struct ByteQueue: ~Copyable {
         head = 0
         tail = 0
         guard capacity > Self.idleCapacity else { return }
-        if capacity > Self.busyCapacity || smallRounds >= Self.idleRounds {
-            base?.deallocate()
-            base = nil
-            capacity = 0
-        }
+        if capacity > Self.busyCapacity || smallRounds >= Self.idleRounds { freeIfEmpty() }
+    }
+
+    package mutating func freeIfEmpty() {
+        guard tail == 0 else { return }
+        base?.deallocate()
+        base = nil
+        capacity = 0
     }
 
     /// Makes room for `minimum` more bytes by moving the contents to the front or into a larger allocation.

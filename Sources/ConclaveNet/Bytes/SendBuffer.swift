@@ -52,6 +52,8 @@ package struct SendBuffer: ~Copyable {
 
     package mutating func removeAll() { queue.removeAll() }
 
+    package mutating func freeIfEmpty() { queue.freeIfEmpty() }
+
     package enum Flush: Equatable, Sendable {
         case drained
         /// The kernel's buffer is full. Flush again when the socket is writable.

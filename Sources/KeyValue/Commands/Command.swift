@@ -15,11 +15,12 @@ package enum Command: Hashable, Sendable {
     case quit
     case reset
     case client(Client)
-    case commands(Table)
-    case configGet(patterns: [Bytes])
+    case local(Local)
+    case subscription(SubscriptionChange)
     /// The requested sections in lower case. Empty means all.
     case info(sections: [String])
-    case help(Help)
+    /// A command whose reply depends only on its arguments.
+    case constant(RESPReply)
 
     package struct Hello: Hashable, Sendable {
         /// Nil keeps the current version.
@@ -45,6 +46,8 @@ package enum Command: Hashable, Sendable {
         case getName
         case setName(Bytes)
         case setLibrary(LibraryField, Bytes)
+        case setNoEvict(Bool)
+        case setNoTouch(Bool)
 
         /// The raw value is the field's name in CLIENT SETINFO.
         package enum LibraryField: String, Sendable {
@@ -52,31 +55,18 @@ package enum Command: Hashable, Sendable {
             case version = "lib-ver"
         }
     }
-
-    /// The subcommands of COMMAND. The names come from the client and may not exist.
-    package enum Table: Hashable, Sendable {
-        case count
-        case list
-        /// Nil means all commands.
-        case info([Bytes]?)
-        case docs([Bytes]?)
-    }
-
-    /// Commands that have a HELP subcommand.
-    package enum Help: String, Sendable {
-        case client = "CLIENT"
-        case command = "COMMAND"
-        case config = "CONFIG"
-        case session = "RAFT.SESSION"
-        case node = "RAFT.NODE"
-    }
 }
 
 extension Command {
     /// - Throws: the error to send, in the words of Redis 7.
     package static func parse(_ request: RESPRequest) throws(ReplyError) -> Command {
-        guard let name = CommandName(request[0]) else { throw .unknownCommand(request) }
-        guard name.specification.accepts(wordCount: request.count) else { throw .wrongCount(name.word) }
+        try parse(try CommandID(request), request)
+    }
+
+    /// - Parameter id: from `CommandID(request)`, which has checked the number of arguments.
+    static func parse(_ id: CommandID, _ request: RESPRequest) throws(ReplyError) -> Command {
+        let name = id.name
+        if let subcommand = id.subcommand { return try parse(subcommand, of: name, request) }
         switch name {
         case .get: return .read(.get(key: request[1]))
         case .set: return .write(try parseSet(request))

@@ -16,9 +16,18 @@ extension Command {
         case .quit: return .quit
         case .reset: return .reset
         case .info: return .info(sections: words(request, from: 1).map { $0.text.lowercased() })
-        case .client: return try parseClient(request)
-        case .command: return try parseTable(request)
-        case .config: return try parseConfig(request)
+        case .command: return .constant(CommandTable.info([]))
+        case .subscribe, .unsubscribe, .psubscribe, .punsubscribe:
+            return .subscription(
+                SubscriptionChange(
+                    subscribes: name == .subscribe || name == .psubscribe,
+                    isPattern: name == .psubscribe || name == .punsubscribe,
+                    names: words(request, from: 1)
+                )
+            )
+        case .role: return .local(.role)
+        case .time: return .local(.time)
+        case .wait: return try parseWait(request)
         default: throw .unknownCommand(request)
         }
     }
@@ -49,58 +58,10 @@ extension Command {
         return hello
     }
 
-    private static func parseClient(_ request: RESPRequest) throws(ReplyError) -> Command {
-        let subcommand = request[1]
-        if subcommand.isWord("id") {
-            try expect(2, request)
-            return .client(.id)
-        } else if subcommand.isWord("info") {
-            try expect(2, request)
-            return .client(.info)
-        } else if subcommand.isWord("getname") {
-            try expect(2, request)
-            return .client(.getName)
-        } else if subcommand.isWord("setname") {
-            try expect(3, request)
-            return .client(.setName(try plainWord(request[2], "Client names")))
-        } else if subcommand.isWord("setinfo") {
-            try expect(4, request)
-            guard let field = Client.LibraryField(rawValue: request[2].text.lowercased()) else {
-                throw ReplyError(message: "Unrecognized option '\(ReplyError.quote(request[2]))'")
-            }
-            return .client(.setLibrary(field, try plainWord(request[3], request[2].text)))
-        }
-        return try parseHelp(.client, request)
-    }
-
-    private static func parseTable(_ request: RESPRequest) throws(ReplyError) -> Command {
-        guard request.count > 1 else { return .commands(.info(nil)) }
-        let subcommand = request[1]
-        let names = request.count > 2 ? words(request, from: 2) : nil
-        if subcommand.isWord("count") {
-            try expect(2, request)
-            return .commands(.count)
-        } else if subcommand.isWord("list") {
-            guard names == nil else { throw .syntax }
-            return .commands(.list)
-        } else if subcommand.isWord("info") {
-            return .commands(.info(names))
-        } else if subcommand.isWord("docs") {
-            return .commands(.docs(names))
-        }
-        return try parseHelp(.command, request)
-    }
-
-    private static func parseConfig(_ request: RESPRequest) throws(ReplyError) -> Command {
-        guard request[1].isWord("get") else { return try parseHelp(.config, request) }
-        guard request.count > 2 else { throw .wrongCount("config|get") }
-        return .configGet(patterns: words(request, from: 2))
-    }
-
-    static func parseHelp(_ container: Help, _ request: RESPRequest) throws(ReplyError) -> Command {
-        guard request[1].isWord("help") else { throw .unknownSubcommand(request[1], of: container.rawValue) }
+    static func parseHelp(_ container: CommandName, _ request: RESPRequest) throws(ReplyError) -> Command {
+        guard request[1].isWord("help") else { throw .unknownSubcommand(request[1], of: container.word.uppercased()) }
         try expect(2, request)
-        return .help(container)
+        return .constant(CommandTable.help(container))
     }
 
     static func expect(_ count: Int, _ request: RESPRequest) throws(ReplyError) {
@@ -111,7 +72,7 @@ extension Command {
 
     /// Checks that a word can appear in CLIENT INFO: printable ASCII without spaces. The limit is 1024 bytes, because
     /// the connection stores the word.
-    private static func plainWord(_ word: Bytes, _ what: String) throws(ReplyError) -> Bytes {
+    static func plainWord(_ word: Bytes, _ what: String) throws(ReplyError) -> Bytes {
         guard word.count <= 1024 else { throw ReplyError(message: "\(what) cannot be longer than 1024 bytes") }
         guard word.allSatisfy({ (0x21...0x7E).contains($0) }) else {
             throw ReplyError(message: "\(what) cannot contain spaces, newlines or special characters.")

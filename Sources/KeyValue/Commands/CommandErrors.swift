@@ -22,6 +22,11 @@ extension ReplyError {
         code: "WRONGPASS",
         message: "invalid username-password pair or user is disabled."
     )
+    static let tooManySubscriptions = ReplyError(
+        code: "OOM",
+        message: "The subscriptions on this server take too much memory: unsubscribe, or use another server"
+    )
+    static let subscriberDropped = ReplyError(message: "This connection has missed messages: connect again")
     static let notAuthenticated = ReplyError(code: "NOAUTH", message: "Authentication required.")
     static let helloNotAuthenticated = ReplyError(
         code: "NOAUTH",
@@ -35,6 +40,14 @@ extension ReplyError {
     /// - Parameter name: in lower case, with the subcommand: `client|id`.
     static func wrongCount(_ name: String) -> ReplyError {
         ReplyError(message: "wrong number of arguments for '\(name)' command")
+    }
+
+    static func notForSubscribers(_ name: String) -> ReplyError {
+        ReplyError(
+            message:
+                "Can't execute '\(name)': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed "
+                + "in this context"
+        )
     }
 
     static func unknownCommand(_ request: RESPRequest) -> ReplyError {

@@ -3,9 +3,10 @@ package enum CommandName: Int, CaseIterable, Sendable {
     case append, auth, client, command, config, copy, dbsize, decr, decrby, del, delex, discard, echo, exec
     case exists, expire, expireat, expiretime, flushall, flushdb, get, getdel, getex, getrange, getset, hello
     case incr, incrby, incrbyfloat, info, keys, mget, mset, msetnx, multi, persist, pexpire, pexpireat
-    case pexpiretime, ping, psetex, pttl, publish, quit, raftHash, raftInfo, raftNode, raftOnce, raftSession
-    case raftSnapshot, raftTransferLeader, randomkey, rename, renamenx, reset, scan, select, set, setex, setnx
-    case setrange, strlen, substr, touch, ttl, type, unlink, unwatch, watch
+    case pexpiretime, ping, psetex, psubscribe, pttl, publish, pubsub, punsubscribe, quit, raftHash, raftInfo
+    case raftNode, raftOnce, raftSession, raftSnapshot, raftTransferLeader, randomkey, rename, renamenx, reset
+    case role, scan, select, set, setex, setnx, setrange, slowlog, strlen, subscribe, substr, time, touch, ttl
+    case type, unlink, unsubscribe, unwatch, wait, watch
 
     package init?(_ name: Bytes) {
         guard let packed = Self.pack(name), let found = Self.find(packed) else { return nil }

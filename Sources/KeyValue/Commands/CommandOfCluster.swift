@@ -35,7 +35,7 @@ extension Command {
         } else if subcommand.isWord("change") {
             return .cluster(.administrate(.change(try parseSteps(request))))
         }
-        return try parseHelp(.node, request)
+        return try parseHelp(.raftNode, request)
     }
 
     /// Without LEARNER, the server is promoted to voter automatically when it has caught up.

@@ -31,7 +31,7 @@ extension Command {
             try expect(3, request)
             return .session(.end(try session(request[2])))
         }
-        return try parseHelp(.session, request)
+        return try parseHelp(.raftSession, request)
     }
 
     private static func session(_ word: Bytes) throws(ReplyError) -> SessionID {

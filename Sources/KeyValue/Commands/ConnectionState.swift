@@ -12,24 +12,16 @@ package struct ConnectionState: Sendable {
     package let address: String
     package let localAddress: String
     package private(set) var version = RESPVersion.two
-    /// Empty if the client set none.
-    package private(set) var name = ""
-    package private(set) var libraryName = ""
-    package private(set) var libraryVersion = ""
+    private(set) var labels = ClientFacts.Labels()
+    /// The caller sets this after each `subscription`.
+    var subscriptions = SubscriptionCounts()
+    var meter = CommandMeter()
     package private(set) var isAuthenticated: Bool
     private let password: Secret?
-    private let settings: ServerSettings
 
-    package init(
-        id: UInt64,
-        address: String,
-        localAddress: String,
-        settings: ServerSettings = ServerSettings(),
-        password: Secret? = nil
-    ) {
+    package init(id: UInt64, address: String, localAddress: String, password: Secret? = nil) {
         self.password = password
         isAuthenticated = password == nil
-        self.settings = settings
         self.id = id
         self.address = address
         self.localAddress = localAddress
@@ -47,6 +39,10 @@ package struct ConnectionState: Sendable {
         case session(Command.Session)
         /// Pass this to the server and send its reply.
         case cluster(Command.Cluster)
+        /// Answer this from what the server knows.
+        case local(Command.Local)
+        /// Apply this and send its confirmations before the next request is handled.
+        case subscription(SubscriptionChange)
         /// Send `ServerFacts.reply(sections:)`.
         case info(sections: [String])
         /// Send this reply, then close the connection and ignore further input.
@@ -57,13 +53,25 @@ package struct ConnectionState: Sendable {
 
     package mutating func handle(_ request: RESPRequest) -> Handling {
         if request.isInline, BrowserRequest.isRequestLine(request) { return .refuseBrowser }
-        if !isAuthenticated, let name = CommandName(request[0]), ![.auth, .hello, .quit, .reset].contains(name) {
-            return .reply(.failure(.notAuthenticated))
-        }
         do {
-            return handle(try Command.parse(request))
+            let id = try CommandID(request)
+            try admit(id)
+            meter.parsed = (id, request)
+            return handle(try Command.parse(id, request))
         } catch {
             return BrowserRequest.isSign(request[0]) ? .refuseBrowser : .reply(.failure(error))
+        }
+    }
+
+    /// RESP2 cannot tell messages from replies, so a subscriber may use only a few commands.
+    private var isInSubscriberMode: Bool { subscriptions.total > 0 && version == .two }
+
+    private func admit(_ id: CommandID) throws(ReplyError) {
+        guard isAuthenticated || id.specification.flags.contains(.noAuth) else { throw .notAuthenticated }
+        guard isInSubscriberMode else { return }
+        switch id.name {
+        case .subscribe, .unsubscribe, .psubscribe, .punsubscribe, .ping, .quit, .reset: break
+        default: throw .notForSubscribers(id.word)
         }
     }
 
@@ -74,7 +82,9 @@ package struct ConnectionState: Sendable {
         case .once(let label, let write): return .once(label, write)
         case .session(let request): return .session(request)
         case .cluster(let request): return .cluster(request)
-        case .ping(let message): return .reply(message.map { .bulk($0) } ?? .simple("PONG"))
+        case .ping(let message):
+            if isInSubscriberMode { return .reply(.array([.bulk(text: "pong"), .bulk(message ?? [])])) }
+            return .reply(message.map { .bulk($0) } ?? .simple("PONG"))
         case .echo(let message): return .reply(.bulk(message))
         case .hello(let hello): return .reply(greet(hello))
         case .authenticate(let credentials):
@@ -85,14 +95,15 @@ package struct ConnectionState: Sendable {
         case .quit: return .close(after: .ok)
         case .reset:
             version = .two
-            name = ""
+            labels = ClientFacts.Labels(libraryName: labels.libraryName, libraryVersion: labels.libraryVersion)
+            subscriptions = SubscriptionCounts()
             isAuthenticated = password == nil
-            return .reply(.simple("RESET"))
-        case .client(let command): return .reply(handle(command))
-        case .commands(let question): return .reply(question.reply)
-        case .configGet(let patterns): return .reply(settings.matching(patterns))
+            return .local(.reset)
+        case .client(let command): return handle(command)
+        case .local(let command): return .local(command)
+        case .subscription(let change): return .subscription(change)
         case .info(let sections): return .info(sections: sections)
-        case .help(let help): return .reply(help.reply)
+        case .constant(let reply): return .reply(reply)
         }
     }
 
@@ -107,7 +118,7 @@ package struct ConnectionState: Sendable {
     private mutating func greet(_ hello: Command.Hello) -> RESPReply {
         if let credentials = hello.credentials, !authenticate(credentials) { return .failure(.wrongPassword) }
         guard isAuthenticated else { return .failure(.helloNotAuthenticated) }
-        if let name = hello.name { self.name = name.text }
+        if let name = hello.name { labels.name = name.text }
         if let version = hello.version { self.version = version }
         // Clients see one Redis server that accepts writes, whichever server they are connected to.
         return .map([
@@ -121,28 +132,17 @@ package struct ConnectionState: Sendable {
         ])
     }
 
-    private mutating func handle(_ command: Command.Client) -> RESPReply {
+    private mutating func handle(_ command: Command.Client) -> Handling {
         switch command {
-        case .id: return .integer(Int64(id))
-        case .info: return .verbatim(format: "txt", text: Bytes(text: description + "\n"))
-        case .getName: return name.isEmpty ? .null : .bulk(text: name)
-        case .setName(let name):
-            self.name = name.text
-            return .ok
-        case .setLibrary(.name, let text):
-            libraryName = text.text
-            return .ok
-        case .setLibrary(.version, let text):
-            libraryVersion = text.text
-            return .ok
+        case .id: return .reply(.integer(Int64(id)))
+        case .info: return .local(.listClients(ClientFilter(ids: [id])))
+        case .getName: return .reply(labels.name.isEmpty ? .null : .bulk(text: labels.name))
+        case .setName(let name): labels.name = name.text
+        case .setLibrary(.name, let text): labels.libraryName = text.text
+        case .setLibrary(.version, let text): labels.libraryVersion = text.text
+        case .setNoEvict(let isOn): labels.isNoEvict = isOn
+        case .setNoTouch(let isOn): labels.isNoTouch = isOn
         }
-    }
-}
-
-extension ConnectionState: CustomStringConvertible {
-    /// The text of CLIENT INFO, with the fields of Redis that apply here.
-    package var description: String {
-        "id=\(id) addr=\(address) laddr=\(localAddress) name=\(name) flags=N db=0 sub=0 psub=0 multi=-1"
-            + " user=default resp=\(version.rawValue) lib-name=\(libraryName) lib-ver=\(libraryVersion)"
+        return .reply(.ok)
     }
 }

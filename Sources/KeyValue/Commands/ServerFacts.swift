@@ -1,5 +1,5 @@
 /// What INFO reports about a server.
-package struct ServerFacts: Hashable, Sendable {
+package struct ServerFacts: Sendable {
     /// The Redis version whose commands and error texts are supported. Clients use it to detect features.
     package static let redisVersion = "7.2.0"
 
@@ -11,6 +11,10 @@ package struct ServerFacts: Hashable, Sendable {
     package var keyCount: Int
     package var memory: Memory
     package var raft: Raft
+    var statistics: [Line] = []
+    var commandStatistics: [Line] = []
+
+    typealias Line = (name: String, value: String)
 
     package struct Memory: Hashable, Sendable {
         package var usedBytes: Int
@@ -84,11 +88,15 @@ package struct ServerFacts: Hashable, Sendable {
     }
 
     /// The reply to INFO.
-    /// - Parameter sections: names in lower case. Empty, `all`, `everything` and `default` return all sections. Unknown
-    ///   names are ignored.
+    /// - Parameter sections: names in lower case. `all` and `everything` return all sections. Empty and `default` leave
+    ///   out Commandstats. Unknown names are ignored.
     package func reply(sections: [String]) -> RESPReply {
-        let wantsAll = sections.isEmpty || sections.contains { ["all", "everything", "default"].contains($0) }
-        let wanted = allSections.filter { wantsAll || sections.contains($0.title.lowercased()) }
+        let wantsAll = sections.contains("all") || sections.contains("everything")
+        let wantsDefault = sections.isEmpty || sections.contains("default")
+        let wanted = allSections.filter { section in
+            let name = section.title.lowercased()
+            return wantsAll || sections.contains(name) || (wantsDefault && name != "commandstats")
+        }
         let texts = wanted.map { section in
             "# \(section.title)\r\n" + section.lines.map { "\($0.name):\($0.value)\r\n" }.joined()
         }
@@ -104,7 +112,7 @@ package struct ServerFacts: Hashable, Sendable {
         return "\(hundredths / 100).\(fraction < 10 ? "0" : "")\(fraction)\(unit)"
     }
 
-    private typealias Section = (title: String, lines: [(name: String, value: String)])
+    private typealias Section = (title: String, lines: [Line])
 
     private var allSections: [Section] {
         let seconds = uptime.components.seconds
@@ -132,6 +140,9 @@ package struct ServerFacts: Hashable, Sendable {
                     ("maxmemory_policy", "noeviction"),
                 ]
             ),
+            ("Stats", statistics),
+            ("Replication", [("role", "master")]),
+            ("Commandstats", commandStatistics),
             (
                 "Raft",
                 [

@@ -11,6 +11,11 @@ extension ArraySlice<UInt8> {
     /// The bytes decoded as UTF-8. Invalid bytes are replaced.
     package var text: String { String(decoding: self, as: UTF8.self) }
 
+    var lowercased: Bytes { map(ASCII.lowercased)[...] }
+
+    /// The start of the text in lower case, to compare with names and options, which are all shorter.
+    var keyword: String { prefix(64).lowercased.text }
+
     /// Compares with `word`, ignoring case. `word` must be lower-case ASCII.
     func isWord(_ word: StaticString) -> Bool {
         guard count == word.utf8CodeUnitCount else { return false }

@@ -41,6 +41,13 @@ package enum RESPReply: Hashable, Sendable {
     }
 
     package static func bulk(text: String) -> RESPReply { .bulk(Bytes(text: text)) }
+
+    static func count(_ number: Int) -> RESPReply { .integer(Int64(number)) }
+
+    /// A map of the fields that are not nil.
+    static func fields(_ fields: KeyValuePairs<String, RESPReply?>) -> RESPReply {
+        .map(fields.compactMap { name, value in value.map { Pair(.bulk(text: name), $0) } })
+    }
 }
 
 package struct ReplyError: Error, Hashable, Sendable {

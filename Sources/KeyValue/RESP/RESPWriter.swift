@@ -50,7 +50,8 @@ package struct RESPWriter: Sendable {
         case .double(let value):
             write(value)
         case .verbatim(let format, let text):
-            write(text, format: format)
+            beginVerbatim(format: format, sizeBytes: text.count)
+            append(text, endsBulk: true)
         }
     }
 
@@ -72,6 +73,17 @@ extension RESPWriter {
     }
 
     mutating func beginArray(count: Int) { line("*", Int64(count)) }
+
+    mutating func beginPush(count: Int) { line(version == .two ? "*" : ">", Int64(count)) }
+
+    /// Follow with `append` to write the text.
+    mutating func beginVerbatim(format: String, sizeBytes: Int) {
+        precondition(format.utf8.count == 3, "a verbatim string's format has three letters")
+        if version == .two { return beginBulk(sizeBytes: sizeBytes) }
+        line("=", Int64(sizeBytes + 4))
+        bytes.append(contentsOf: format.utf8)
+        bytes.append(UInt8(ascii: ":"))
+    }
 
     /// Begins a map. Its keys and values follow alternately.
     mutating func beginMap(count: Int) {
@@ -122,16 +134,6 @@ extension RESPWriter {
             bytes.append(contentsOf: text.utf8)
             endLine()
         }
-    }
-
-    private mutating func write(_ text: Bytes, format: String) {
-        precondition(format.utf8.count == 3, "a verbatim string's format has three letters")
-        if version == .two { return write(bulk: text) }
-        line("=", Int64(text.count + 4))
-        bytes.append(contentsOf: format.utf8)
-        bytes.append(UInt8(ascii: ":"))
-        bytes.append(contentsOf: text)
-        endLine()
     }
 
     private mutating func line(_ marker: UnicodeScalar, _ number: Int64) {

@@ -20,6 +20,9 @@ package struct ReplyStream: Sendable {
     /// The rest of the long bulk string that is being encoded.
     private var content = Bytes()
 
+    /// If true, `add` discards everything except pushes. For CLIENT REPLY.
+    var isMuted = false
+
     package init() {}
 
     /// The encoded bytes that have not been removed yet.
@@ -31,13 +34,13 @@ package struct ReplyStream: Sendable {
     package mutating func add(_ reply: RESPReply, _ version: RESPVersion) {
         precondition(isEncoded, "a reply in the middle of another one")
         writer.version = version
-        begin(reply)
+        if !isMuted || Self.isPush(reply) { begin(reply) }
     }
 
     package mutating func add(_ replies: [RESPReply], _ version: RESPVersion) {
         precondition(isEncoded, "a reply in the middle of another one")
         writer.version = version
-        push(replies)
+        push(isMuted ? replies.filter(Self.isPush) : replies)
     }
 
     /// Encodes until `bytes` has about `sizeBytes` bytes or every reply is encoded.
@@ -58,6 +61,17 @@ package struct ReplyStream: Sendable {
     /// Removes the encoded bytes and keeps at most `keptSizeBytes` of memory.
     package mutating func removeBytes() {
         if writer.bytes.count > Self.keptSizeBytes { _ = writer.take() } else { writer.removeAll() }
+    }
+
+    mutating func freeIfEmpty() {
+        guard isEncoded, writer.bytes.isEmpty else { return }
+        _ = writer.take()
+        sequences = []
+        content = Bytes()
+    }
+
+    private static func isPush(_ reply: RESPReply) -> Bool {
+        if case .push = reply { true } else { false }
     }
 
     /// Encodes replies up to the next one that needs several chunks.
@@ -81,8 +95,8 @@ package struct ReplyStream: Sendable {
 
     private static func isLong(_ reply: RESPReply) -> Bool {
         switch reply {
-        case .bulk(let content): content.count > wholeSizeBytes
-        case .array: true
+        case .bulk(let content), .verbatim(_, let content): content.count > wholeSizeBytes
+        case .array, .push: true
         case .map(let pairs): pairs.count > wholePairCount
         default: false
         }
@@ -93,6 +107,12 @@ package struct ReplyStream: Sendable {
         case .bulk(let content) where Self.isLong(reply):
             writer.beginBulk(sizeBytes: content.count)
             self.content = content
+        case .verbatim(let format, let text) where Self.isLong(reply):
+            writer.beginVerbatim(format: format, sizeBytes: text.count)
+            content = text
+        case .push(let elements):
+            writer.beginPush(count: elements.count)
+            push(elements)
         case .array(let elements):
             writer.beginArray(count: elements.count)
             push(elements)

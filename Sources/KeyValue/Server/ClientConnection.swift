@@ -12,6 +12,10 @@ enum ClientConnectionMessage: Sendable {
     case endInput
     /// Close the connection without sending anything more.
     case disconnect
+    /// The hub has published messages for this client.
+    case messagesWaiting
+    /// See `BufferUse`.
+    case buffersExpired
 }
 
 /// Serves one client until it disconnects.
@@ -32,6 +36,8 @@ struct ClientConnection: Behavior {
         var reads: [KeyValueRead] = []
         /// The proposal, if some of its writes free space and others add data. Empty otherwise.
         var mixedWrites: [UInt8] = []
+        /// Applied when the query has succeeded. See `subscribe`.
+        var subscription: SubscriptionChange?
     }
 
     /// The writes of a proposal that was refused for lack of space.
@@ -58,11 +64,11 @@ struct ClientConnection: Behavior {
     /// Bytes to send before other actors run.
     private static let sentPerTurnBytes = 256 << 10
 
-    private let service: KeyValueService
+    let service: KeyValueService
     private var acceptedSocket: Socket?
-    private var io: ConnectionIO?
+    private(set) var io: ConnectionIO?
     private var parser = RESPParser()
-    private var state: ConnectionState
+    var state: ConnectionState
     private var input = Input.open
     private var inProgress: Group?
     /// The unanswered part of a query. Resubmitted before `next` runs.
@@ -71,13 +77,23 @@ struct ClientConnection: Behavior {
     private var refused: RefusedWrites?
     /// A parsed command that does not fit in the group in progress.
     private var next: ConnectionState.Handling?
-    private var replies = ReplyStream()
+    var replies = ReplyStream()
     /// Sending has failed: replies are discarded.
     private var isOutputLost = false
     /// This client's share of the service's input count, in bytes.
     private var countedInput = 0
     /// Runs while the client has not authenticated.
     private var authenticationTimer: ActorTimer?
+    private var bufferUse = BufferUse()
+    /// Set when the actor starts.
+    private(set) var client: ConnectedClient?
+    var activity = ClientFacts.Activity(lastCommandAt: .now)
+    var replyMode = Command.ReplyMode.on
+    /// The protocol version of the last executed command. `state` may already have handled a later HELLO.
+    var pushVersion = RESPVersion.two
+    private var hasMessages = false
+    /// Messages and commands take turns, so that a stream of messages cannot delay UNSUBSCRIBE forever.
+    private var isCommandDue = false
 
     init(_ socket: Socket, service: KeyValueService) {
         self.service = service
@@ -86,7 +102,6 @@ struct ClientConnection: Behavior {
             id: service.nextConnectionID(),
             address: socket.remoteAddress.map { "\($0)" } ?? "?",
             localAddress: socket.localAddress.map { "\($0)" } ?? "?",
-            settings: service.information.settings,
             password: service.password
         )
     }
@@ -96,7 +111,16 @@ struct ClientConnection: Behavior {
         let myself = context.myself
         try socket.probeWhenIdle(ClientLimits.probing)
         io = try ConnectionIO(socket, events: service.events) { myself.send(.socketReady) }
-        service.connectionOpened(state.id, myself)
+        let facts = ClientFacts(
+            id: state.id,
+            address: state.address,
+            localAddress: state.localAddress,
+            connectedAt: .now,
+            activity: activity
+        )
+        let client = ConnectedClient(facts, actor: myself)
+        self.client = client
+        service.connectionOpened(client)
         limitAuthenticationTime(context)
     }
 
@@ -106,6 +130,8 @@ struct ClientConnection: Behavior {
         case .finished(let result): finish(result)
         case .proceed: break
         case .endInput: endInput()
+        case .messagesWaiting: hasMessages = true
+        case .buffersExpired: bufferUse = BufferUse()
         case .disconnect:
             io.take()?.close()
             context.stop()
@@ -127,8 +153,21 @@ struct ClientConnection: Behavior {
             send(io)
         }
         if sentBytes >= Self.sentPerTurnBytes { context.myself.send(.proceed) }
+        activity.sentBytes += sentBytes
         holdBack(io)
         limitAuthenticationTime(context)
+        limitBuffers(io, context)
+    }
+
+    private mutating func limitBuffers(_ io: ConnectionIO, _ context: borrowing Context<Message>) {
+        switch bufferUse.turnEnded() {
+        case .keep: break
+        case .startTimer: context.after(BufferUse.keepTime, send: .buffersExpired)
+        case .free:
+            io.received.freeIfEmpty()
+            io.outgoing.freeIfEmpty()
+            replies.freeIfEmpty()
+        }
     }
 
     private mutating func limitAuthenticationTime(_ context: borrowing Context<Message>) {
@@ -140,10 +179,9 @@ struct ClientConnection: Behavior {
     }
 
     mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) {
-        io?.close()
-        io = nil
         service.countInput(-countedInput)
         service.connectionClosed(state.id)
+        io.take()?.close()
     }
 }
 
@@ -153,7 +191,7 @@ extension ClientConnection {
     private mutating func readInput() {
         guard let io else { return }
         switch io.receive() {
-        case .open: break
+        case .open(let newBytes): activity.receivedBytes += newBytes
         case .ended: endInput()
         case .failed(let error):
             // A disconnected client may have left unread input, so keep reading until EOF.
@@ -169,7 +207,7 @@ extension ClientConnection {
         io?.pauseInput()
     }
 
-    private mutating func ignoreInput(_ io: ConnectionIO) {
+    mutating func ignoreInput(_ io: ConnectionIO) {
         input = .ignored
         io.received.removeAll()
     }
@@ -189,12 +227,13 @@ extension ClientConnection {
     /// would not help, because the other clients may never complete their commands.
     private mutating func countInput(_ io: ConnectionIO) {
         let bytes = io.received.count + parser.unusedCount
+        activity.inputBytes = bytes
         // Clients with little input are not counted, to avoid contention on the shared counter.
         guard max(bytes, countedInput) > ClientLimits.smallInputBytes else { return }
         let others = service.countInput(bytes - countedInput) - bytes
         let isGrowing = bytes > countedInput
         countedInput = bytes
-        guard isGrowing, others > service.maximumInputBytes else { return }
+        guard isGrowing, others > service.maximumInputBytes, !state.labels.isNoEvict else { return }
         if inProgress == nil, unanswered == nil, refused == nil, next == nil, replies.isEncoded {
             replies.add(.failure(.tooMuchInput), state.version)
         }
@@ -252,12 +291,24 @@ extension ClientConnection {
                 ask(group, myself)
             } else if refused != nil {
                 proposeRefused(myself)
-            } else if let handling = takeNext(io) {
-                execute(handling, io, myself)
+            } else if hasMessages, !isCommandDue {
+                addMessages()
             } else {
-                return
+                isCommandDue = false
+                if let handling = takeNext(io) {
+                    beginCommands()
+                    execute(handling, io, myself)
+                    if inProgress == nil { endCommands() }
+                } else if !hasMessages {
+                    return
+                }
             }
         }
+    }
+
+    /// The command after CLIENT REPLY SKIP runs alone, because only its reply is discarded.
+    private mutating func takeNextForGroup(_ io: ConnectionIO) -> ConnectionState.Handling? {
+        replies.isMuted && replyMode == .on ? nil : takeNext(io)
     }
 
     private mutating func execute(
@@ -267,9 +318,9 @@ extension ClientConnection {
     ) {
         switch handling {
         case .reply(let reply): replies.add(reply, state.version)
-        case .info(let sections):
-            let facts = service.information.serverFacts(clientCount: service.clientCount)
-            replies.add(facts.reply(sections: sections), state.version)
+        case .info(let sections): replies.add(service.info(sections: sections), state.version)
+        case .local(let command): replies.add(perform(command), state.version)
+        case .subscription(let change): if change.subscribes { subscribe(change, myself) } else { apply(change) }
         case .close(after: let reply):
             replies.add(reply, state.version)
             ignoreInput(io)
@@ -279,6 +330,7 @@ extension ClientConnection {
         case .write(let write): propose(write, io, myself)
         case .read(let read): query(read, io, myself)
         case .once(let label, let write):
+            state.meter.outcome = .write
             inProgress = Group(count: 1, version: state.version)
             service.server.propose(label, WriteBatch([write]).bytes, commandCompletion(myself))
         case .session(let request):
@@ -292,18 +344,22 @@ extension ClientConnection {
 
     private mutating func propose(_ first: KeyValueWrite, _ io: ConnectionIO, _ myself: ActorRef<Message>) {
         let version = state.version
+        state.meter.outcome = .write
         // Reserve room for a typical write plus the input that is waiting in the parser.
         var batch = WriteBatch(reservingBytes: 384 + parser.unusedCount)
         batch.append(first)
         var oldValues = first.returnsOldValue ? 1 : 0
         var isMixed = false
         let isShortOfSpace = service.server.isShortOfSpace
-        while batch.bytes.count < Self.proposalBytes, oldValues < Self.groupedOldValues, let handling = takeNext(io) {
+        while batch.bytes.count < Self.proposalBytes, oldValues < Self.groupedOldValues,
+            let handling = takeNextForGroup(io)
+        {
             // Batches are refused as a whole, so keep deletions apart from other writes when space is short.
             guard case .write(let write) = handling, !isShortOfSpace || write.freesSpace == first.freesSpace else {
                 next = handling
                 break
             }
+            state.meter.startParsed()
             batch.append(write)
             if write.returnsOldValue { oldValues += 1 }
             if write.freesSpace != first.freesSpace { isMixed = true }
@@ -327,11 +383,13 @@ extension ClientConnection {
 
     private mutating func query(_ first: KeyValueRead, _ io: ConnectionIO, _ myself: ActorRef<Message>) {
         var group = Group(count: 1, version: state.version, reads: [first])
-        while group.count < Self.groupedReads, let handling = takeNext(io) {
+        state.meter.outcome = .read
+        while group.count < Self.groupedReads, let handling = takeNextForGroup(io) {
             guard case .read(let read) = handling else {
                 next = handling
                 break
             }
+            state.meter.startParsed()
             group.reads.append(read)
             group.count += 1
         }
@@ -390,7 +448,7 @@ extension ClientConnection {
         guard var group = inProgress.take() else { preconditionFailure("a result without commands in progress") }
         switch result {
         case .success(let answers):
-            replies.add(answers, group.version)
+            if let change = group.subscription { apply(change) } else { replies.add(answers, group.version) }
             if answers.count < group.count {
                 group.reads.removeFirst(answers.count)
                 group.count = group.reads.count
@@ -402,6 +460,34 @@ extension ClientConnection {
         case .failure(let error):
             replies.add([RESPReply](repeating: error.reply, count: group.count), group.version)
         }
+        if case .failure = result { state.meter.outcome = .failure }
+        endCommands()
         replies.encode(upTo: Self.chunkBytes)
+    }
+}
+
+// MARK: - Subscriptions
+
+extension ClientConnection {
+    /// Subscribes after a linearizable read. By then this server has applied every earlier PUBLISH, so the client gets
+    /// no old messages from a server that is catching up or has just restarted.
+    private mutating func subscribe(_ change: SubscriptionChange, _ myself: ActorRef<Message>) {
+        // A server with a full disk applies nothing, and lets the leader answer its reads.
+        guard service.server.disk.space != .none else { return replies.add(RaftError.diskFull.reply, state.version) }
+        ask(Group(count: 1, version: state.version, reads: [.length(key: [])], subscription: change), myself)
+    }
+
+    private mutating func apply(_ change: SubscriptionChange) {
+        guard let client else { preconditionFailure("a command before the actor started") }
+        let (pushes, counts) = service.hub.apply(change, for: client)
+        state.subscriptions = counts
+        replies.add(pushes, state.version)
+    }
+
+    private mutating func addMessages() {
+        let messages = input == .ignored ? [] : service.hub.takeMessages(for: state.id)
+        hasMessages = !messages.isEmpty
+        isCommandDue = true
+        replies.add(messages, pushVersion)
     }
 }

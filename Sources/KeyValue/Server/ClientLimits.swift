@@ -24,7 +24,12 @@ package struct ClientLimits: Hashable, Sendable {
     /// Maximum total size of the distinct values in one reply.
     static let replyBytes = 512 << 20
     /// Closes the connection of a client that stops responding, for example after a power failure, within two minutes.
-    static let probing = Socket.Probing(after: .seconds(60), every: .seconds(20), count: 3)
+    static let probing = Socket.Probing(after: .seconds(idleSecondsBeforeProbing), every: .seconds(20), count: 3)
+    static let idleSecondsBeforeProbing = 60
+    /// The memory for messages that wait for subscribers. Subscriptions may take the same amount.
+    static func subscriberBytes(within memory: MemoryLimit?) -> Int {
+        min(1 << 30, memory.map { $0.totalBytes / 16 } ?? .max)
+    }
 
     package init() {}
 }

@@ -22,10 +22,17 @@ package final class KeyValueService: Sendable {
     private let inputBytes = Atomic<Int>(0)
     private let connectionIDs = Atomic<UInt64>(0)
     private let clients = Mutex(Clients())
+    package let statistics = CommandStatistics()
+    let hub: MessageHub
+    let slowLog = Mutex(SlowLog())
+    /// Lock order: this, then the hub or the slow log.
+    private let currentSettings: Mutex<ServerSettings>
+    /// A copy of the setting, because each command reads it. Relaxed, because it guards no other data.
+    private let slowMicroseconds = Atomic<Int>(-1)
 
     private struct Clients {
         /// By connection ID.
-        var connected: [UInt64: ActorRef<ClientConnectionMessage>] = [:]
+        var connected: [UInt64: ConnectedClient] = [:]
         /// Set when the server stops. Finished when no client is connected.
         var untilNoneIsLeft: AsyncStream<Void>.Continuation?
     }
@@ -46,6 +53,12 @@ package final class KeyValueService: Sendable {
         maximumInputBytes = limits.inputBytes ?? server.memoryLimit.map { $0.totalBytes / 8 } ?? .max
         self.events = events
         self.onEvent = onEvent
+        hub = MessageHub(totalLimitBytes: ClientLimits.subscriberBytes(within: server.memoryLimit))
+        var settings = information.settings
+        settings.maximumClients = limits.maximumClients
+        currentSettings = Mutex(settings)
+        follow(settings)
+        information.store.listen(hub)
     }
 
     package func listen(on socket: Socket, in system: ActorSystem) throws {
@@ -73,7 +86,7 @@ package final class KeyValueService: Sendable {
             return Array(clients.connected.values)
         }
         if connected.isEmpty { return }
-        for client in connected { client.send(.endInput) }
+        for client in connected { client.actor.send(.endInput) }
         let timeout = Task {
             try await Task.sleep(for: limit)
             end.finish()
@@ -84,19 +97,34 @@ package final class KeyValueService: Sendable {
 
     // MARK: For the connections
 
-    var clientCount: Int { clients.withLock { $0.connected.count } }
+    package var clientCount: Int { clients.withLock { $0.connected.count } }
 
     func nextConnectionID() -> UInt64 { connectionIDs.add(1, ordering: .relaxed).newValue }
 
-    func connectionOpened(_ id: UInt64, _ client: ActorRef<ClientConnectionMessage>) {
+    func connectionOpened(_ client: ConnectedClient) {
+        statistics.countConnection()
         let isStopping = clients.withLock { clients in
-            clients.connected[id] = client
+            clients.connected[client.id] = client
             return clients.untilNoneIsLeft != nil
         }
-        if isStopping { client.send(.endInput) }
+        if isStopping { client.actor.send(.endInput) }
+    }
+
+    /// - Parameter ids: nil for all clients.
+    func clientFacts(_ ids: Set<UInt64>?) -> [ClientFacts] {
+        let connected = clients.withLock { $0.connected }
+        let found = ids?.compactMap { connected[$0] } ?? Array(connected.values)
+        return found.map { client in client.facts.withLock { $0 } }
+    }
+
+    /// Closes another client's connection. From now on, it is not listed and has no subscriptions.
+    func disconnect(_ id: UInt64) {
+        hub.drop(id)
+        clients.withLock { $0.connected.removeValue(forKey: id) }?.actor.send(.disconnect)
     }
 
     func connectionClosed(_ id: UInt64) {
+        hub.remove(id)
         let noneIsLeft = clients.withLock { clients in
             clients.connected[id] = nil
             return clients.connected.isEmpty ? clients.untilNoneIsLeft : nil
@@ -107,4 +135,45 @@ package final class KeyValueService: Sendable {
     /// Adjusts the count of buffered input bytes. Returns the total across all clients.
     @discardableResult
     func countInput(_ change: Int) -> Int { inputBytes.add(change, ordering: .relaxed).newValue }
+}
+
+// MARK: - Settings and statistics
+
+extension KeyValueService {
+    var settings: ServerSettings { currentSettings.withLock { $0 } }
+
+    /// See `ServerSettings.set`.
+    func changeSettings(_ words: [Bytes]) throws(ReplyError) {
+        try currentSettings.withLock { settings throws(ReplyError) in
+            try settings.set(words)
+            follow(settings)
+        }
+    }
+
+    private func follow(_ settings: ServerSettings) {
+        hub.follow(settings)
+        slowMicroseconds.store(settings.slowMicroseconds, ordering: .relaxed)
+        slowLog.withLock { $0.limit(to: settings.slowLogCount) }
+    }
+
+    func isSlow(microseconds: Int) -> Bool { (0...microseconds).contains(slowMicroseconds.load(ordering: .relaxed)) }
+
+    func logSlow(_ request: RESPRequest, microseconds: Int, of client: ConnectionState) {
+        let entry = SlowLog.Entry(
+            request,
+            unixSeconds: information.timeOfDay.seconds,
+            microseconds: microseconds,
+            of: client
+        )
+        slowLog.withLock { $0.add(entry) }
+    }
+
+    /// The reply to INFO.
+    func info(sections: [String]) -> RESPReply {
+        var facts = information.serverFacts(clientCount: clientCount)
+        (facts.statistics, facts.commandStatistics) = statistics.infoLines
+        facts.statistics.append(("pubsub_channels", "\(hub.read { $0.channels.clients.count })"))
+        facts.statistics.append(("pubsub_patterns", "\(hub.read { $0.patterns.clients.count })"))
+        return facts.reply(sections: sections)
+    }
 }

@@ -33,7 +33,24 @@ package struct ServerInformation: Sendable {
         self.incarnation = incarnation
     }
 
-    var settings: ServerSettings { ServerSettings(maximumMemoryBytes: server.memoryLimit?.stateBytes ?? 0) }
+    var settings: ServerSettings {
+        ServerSettings(maximumMemoryBytes: server.memoryLimit?.stateBytes ?? 0, port: clientPort)
+    }
+
+    /// The reply to ROLE. Clients ask it to learn whether they may write, and every server accepts writes.
+    var role: RESPReply {
+        let offset = Int64(clamping: server.status.current.appliedIndex.rawValue)
+        return .array([.bulk(text: "master"), .integer(offset), .array([])])
+    }
+
+    /// The reply to WAIT. A majority has synced each acknowledged write, and one of these servers counts as the master.
+    var assuredReplicas: Int { server.status.current.voters.count / 2 }
+
+    var timeOfDay: (seconds: Int, microseconds: Int) {
+        var time = timespec()
+        clock_gettime(CLOCK_REALTIME, &time)
+        return (time.tv_sec, time.tv_nsec / 1000)
+    }
 
     var clusterFacts: ClusterFacts {
         ClusterFacts(

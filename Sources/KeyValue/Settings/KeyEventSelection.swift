@@ -1,0 +1,37 @@
+/// The setting `notify-keyspace-events`: a set of letters.
+///
+/// `K` and `E` select the two kinds of channel. The others select events. Letters for events that do not occur here are
+/// accepted, so that a value for Redis works unchanged.
+struct KeyEventSelection: Hashable, Sendable, CustomStringConvertible {
+    /// The letters that `A` stands for.
+    private static let usual = "g$lshzxetda"
+    private static let all = usual + "nocKEmSTIV"
+    static let advice = "Invalid event class character. Use 'Ag$lshzxeKEtmdnocaSTIV'."
+
+    private var letters: Set<Character> = []
+
+    init() {}
+
+    init?(_ text: Bytes) {
+        letters = Set(Set(text).map { Character(UnicodeScalar($0)) })
+        if letters.remove("A") != nil { letters.formUnion(Self.usual) }
+        guard letters.allSatisfy(Self.all.contains) else { return nil }
+    }
+
+    var selectsChannels: Bool { letters.contains("K") || letters.contains("E") }
+
+    /// The messages that announce an event, in order.
+    func messages(_ event: KeyEvent, _ key: Bytes) -> [(channel: Bytes, payload: Bytes)] {
+        guard letters.contains(event.flag) else { return [] }
+        let name = Bytes(text: event.rawValue)
+        var messages: [(channel: Bytes, payload: Bytes)] = []
+        if letters.contains("K") { messages.append((Bytes(text: "__keyspace@0__:") + key, name)) }
+        if letters.contains("E") { messages.append((Bytes(text: "__keyevent@0__:") + name, key)) }
+        return messages
+    }
+
+    var description: String {
+        let text = Self.all.filter(letters.contains)
+        return text.hasPrefix(Self.usual) ? "A\(text.dropFirst(Self.usual.count))" : text
+    }
+}

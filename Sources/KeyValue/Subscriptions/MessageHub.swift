@@ -1,0 +1,94 @@
+import Conclave
+import Synchronization
+
+/// Passes a store's events to the connections of subscribers.
+///
+/// This is a lock and not an actor, because the reply to PUBLISH needs the number of receivers while the entry is
+/// applied. Messages wait in the table and not in mailboxes, so that their memory has a limit.
+final class MessageHub: StoreListener {
+    private struct State {
+        var table: SubscriptionTable
+        var keyEvents = KeyEventSelection()
+        /// The connected clients that have ever subscribed or unsubscribed.
+        var actors: [UInt64: ActorRef<ClientConnectionMessage>] = [:]
+    }
+
+    private let state: Mutex<State>
+    /// Relaxed: a client's reply, and then a later write, reach the applier only through mailboxes.
+    private let isWatchingKeys = Atomic(false)
+
+    init(totalLimitBytes: Int) { state = Mutex(State(table: SubscriptionTable(totalLimitBytes: totalLimitBytes))) }
+
+    // MARK: For the store
+
+    var wantsKeyEvents: Bool { isWatchingKeys.load(ordering: .relaxed) }
+
+    @discardableResult
+    func deliver(_ event: StoreEvent) -> Int {
+        update { state in
+            switch event {
+            case .message(let channel, let payload): state.table.publish(payload, to: channel)
+            case .key(let event, let key):
+                state.keyEvents.messages(event, key).reduce(0) { $0 + state.table.publish($1.payload, to: $1.channel) }
+            }
+        }
+    }
+
+    func eventsWereSkipped() { update { $0.table.dropAllSubscribers() } }
+
+    // MARK: For the connections
+
+    func read<Value: Sendable>(_ body: (SubscriptionTable) -> Value) -> Value { state.withLock { body($0.table) } }
+
+    func follow(_ settings: ServerSettings) {
+        update { state in
+            state.keyEvents = settings.keyEvents
+            state.table.backlogLimitBytes = settings.subscriberBacklogBytes > 0 ? settings.subscriberBacklogBytes : .max
+        }
+    }
+
+    /// Returns what the client must send: all messages from before the change, then the confirmations.
+    func apply(_ change: SubscriptionChange, for client: ConnectedClient) -> ([RESPReply], SubscriptionCounts) {
+        update { state in
+            state.actors[client.id] = client.actor
+            let earlier = state.table.takeMessages(for: client.id, upTo: .max)
+            let confirmations = state.table.apply(change, for: client.id)
+            return (earlier + confirmations, state.table.counts(of: client.id))
+        }
+    }
+
+    func takeMessages(for client: UInt64) -> [RESPReply] { state.withLock { $0.table.takeMessages(for: client) } }
+
+    func reset(_ client: UInt64) { update { $0.table.reset(client) } }
+
+    /// Ends the subscriptions of a client that is about to be disconnected.
+    func drop(_ client: UInt64) {
+        update { state in
+            if state.actors[client] != nil { state.table.drop(client) }
+        }
+    }
+
+    func remove(_ client: UInt64) {
+        update { state in
+            if state.actors.removeValue(forKey: client) != nil { state.table.remove(client) }
+        }
+    }
+
+    /// Changes the state, then carries out the table's actions outside the lock.
+    private func update<Value: Sendable>(_ change: (inout State) -> Value) -> Value {
+        var sends: [(ActorRef<ClientConnectionMessage>?, ClientConnectionMessage)] = []
+        let value = state.withLock { state in
+            let value = change(&state)
+            isWatchingKeys.store(state.table.hasSubscriptions && state.keyEvents.selectsChannels, ordering: .relaxed)
+            for action in state.table.takeActions() {
+                switch action {
+                case .wake(let client): sends.append((state.actors[client], .messagesWaiting))
+                case .disconnect(let client): sends.append((state.actors[client], .disconnect))
+                }
+            }
+            return value
+        }
+        for (actor, message) in sends { actor?.send(message) }
+        return value
+    }
+}
