@@ -162,7 +162,7 @@ enum Verb: String, CaseIterable {
         ),
         OptionSpec(
             name: "--new-cluster",
-            help: "found the cluster with a majority, without waiting for the others; only for the first start"
+            help: "found the cluster with a majority, without waiting for the others; first start only"
         ),
         OptionSpec(name: "--json", help: "print each event as a JSON object on one line"),
         OptionSpec(name: "--until-stdin-closes", help: "stop when standard input ends (for launchers)"),
