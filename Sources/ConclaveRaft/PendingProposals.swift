@@ -67,6 +67,13 @@ struct PendingProposals<Completion> {
 
     func payload(_ sequence: UInt64) -> [UInt8]? { slot(sequence).flatMap { slots[$0]?.payload } }
 
+    /// Changes a payload without copying it. Its length must stay the same.
+    mutating func changePayload(_ sequence: UInt64, _ change: (inout [UInt8]) -> Void) {
+        guard let slot = slot(sequence), var proposal = slots[slot].take() else { return }
+        change(&proposal.payload)
+        slots[slot] = proposal
+    }
+
     /// Whether an unfinished command was last proposed in this term.
     func isProposed(_ sequence: UInt64, in term: Term) -> Bool {
         slot(sequence).flatMap { slots[$0] }.map { $0.term == term } ?? false

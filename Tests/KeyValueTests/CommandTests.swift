@@ -77,9 +77,8 @@ struct CommandTests {
         ])
     }
 
-    @Test("SET refuses invalid and unsupported options")
+    @Test("SET refuses invalid options")
     func setRefusals() throws {
-        let noExpiry = "-ERR expiry is not supported: use SET without EX, PX, EXAT, PXAT and KEEPTTL\r\n"
         try check([
             ("SET a", "-ERR wrong number of arguments for 'set' command\r\n"), ("SET a b c", "-ERR syntax error\r\n"),
             ("SET a 1 NX XX", "-ERR syntax error\r\n"), ("SET a 1 XX NX", "-ERR syntax error\r\n"),
@@ -87,8 +86,7 @@ struct CommandTests {
             ("SET a 1 EX 1 KEEPTTL", "-ERR syntax error\r\n"), ("SET a 1 EX 1 PX 1", "-ERR syntax error\r\n"),
             ("SET a 1 EX x", "-ERR value is not an integer or out of range\r\n"),
             ("SET a 1 EX 0", "-ERR invalid expire time in 'set' command\r\n"),
-            ("SET a 1 EX 10", noExpiry), ("SET a 1 px 10", noExpiry), ("SET a 1 EXAT 10", noExpiry),
-            ("SET a 1 PXAT 10 NX", noExpiry), ("SET a 1 KEEPTTL", noExpiry), ("DBSIZE", ":0\r\n"),
+            ("DBSIZE", ":0\r\n"),
         ])
     }
 

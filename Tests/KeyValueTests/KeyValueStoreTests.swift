@@ -45,6 +45,7 @@ private struct PlainStore {
         case .deleteAll:
             pairs = [:]
             return .ok
+        default: preconditionFailure("the model does not know \(write)")
         }
     }
 
@@ -56,6 +57,7 @@ private struct PlainStore {
         case .length(let key): .integer(Int64(pairs[Array(key)]?.count ?? 0))
         case .type(let key): .simple(pairs[Array(key)] == nil ? "none" : "string")
         case .count: .integer(Int64(pairs.count))
+        default: preconditionFailure("the model does not know \(read)")
         }
     }
 
@@ -182,6 +184,7 @@ struct KeyValueStoreTests {
         for _ in 0..<testSize(quick: 100, full: 300) {
             let writes = (0..<random.below(30)).map { _ in random.write() }
             let payload = WriteBatch(writes).bytes[...]
+            _ = try one.apply(batch: WriteBatch().bytes[...], wantsReplies: false)
             #expect(try batched.apply(batch: payload, wantsReplies: true) == writes.map { one.apply($0) })
             #expect(try silent.apply(batch: payload, wantsReplies: false) == [])
             #expect(one.contentHash == batched.contentHash && one.contentHash == silent.contentHash)
@@ -235,6 +238,6 @@ struct KeyValueStoreTests {
         #expect(hash([("a", "1"), ("b", "2")]) == hash([("b", "2"), ("a", "0"), ("a", "1")]))
         #expect(hash([("a", "bc")]) != hash([("ab", "c")]))
         #expect(hash([("a", "1"), ("b", "2")]) != hash([("a", "2"), ("b", "1")]))
-        #expect(hash([("a", "1")]) == 9_314_362_491_787_386_823)
+        #expect(ContentHash.pair("a", "1") == 9_314_362_491_787_386_823)
     }
 }

@@ -29,7 +29,7 @@ struct StoreMemoryTests {
             for _ in 0..<2_000 { write(&store, &random) }
             #expect(store.memoryBytes > 100_000)
             var keys: [Bytes] = []
-            store.forEachPair { key, _ in keys.append(key) }
+            store.pairs.forEachInNoOrder { keys.append($0.key) }
             store.apply(.delete(keys: keys))
             #expect(store.count == 0)
             #expect(store.memoryBytes == empty ?? store.memoryBytes)
@@ -50,7 +50,7 @@ struct StoreMemoryTests {
     @Test("a value that grows byte by byte has little spare memory")
     func growth() {
         var value: [UInt8] = []
-        var record = value.withUnsafeBytes { PairRecord(key: $0, value: $0) }
+        var record = value.withUnsafeBytes { PairRecord(key: $0, value: $0, revision: 0, deadline: nil) }
         for _ in 0..<10_000 { record.appendToValue("x") }
         value = Array(record.value)
         #expect(value.count == 10_000)

@@ -33,7 +33,7 @@ struct StoreSnapshotTests {
             }
             _ = try machine.apply(WriteBatch(writes).bytes[...], wantsResponse: false)
             var store = KeyValueStore()
-            for write in writes { store.apply(write) }
+            _ = try store.apply(batch: WriteBatch(writes).bytes[...], wantsReplies: false)
             let bytes = try Self.bytes(of: machine)
             let restored = try Self.restore(bytes, upTo: [1, 7, 9, 400, 1 << 20][round % 5], &random)
             #expect(restored.count == store.count && restored.contentHash == store.contentHash)

@@ -20,7 +20,7 @@ struct WriteBatchTests {
     }
 
     @Test("the encoding does not change, because existing logs use it")
-    func layout() {
+    func layout() throws {
         let batch = WriteBatch([
             .set(key: "k", value: "v", .init()), .set(key: "k", value: "", .init(.ifAbsent, returnsOldValue: true)),
             .set(key: "k", value: "", .init(.ifPresent)), .delete(keys: ["a", "bc"]), .add(key: "n", amount: -300),
@@ -29,8 +29,10 @@ struct WriteBatchTests {
         let expected: [UInt8] =
             [1] + [0x10, 1, 0x6B, 1, 0x76] + [0x15, 1, 0x6B, 0] + [0x12, 1, 0x6B, 0] + [1, 2, 1, 0x61, 2, 0x62, 0x63]
             + [2, 1, 0x6E, 0xD7, 0x04] + [3, 1, 1, 0x61, 1, 0x31] + [4, 1, 0x6B, 1, 0x73] + [5]
-        #expect(batch.bytes == expected)
-        #expect(WriteBatch().bytes == [1])
+        let header: [UInt8] = [2, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0]
+        #expect(batch.bytes == header + expected.dropFirst())
+        #expect(try WriteBatchReader.all(expected[...]) == WriteBatchReader.all(batch.bytes[...]))
+        #expect(WriteBatch().bytes == header)
         #expect(WriteBatch().isEmpty)
     }
 
@@ -42,7 +44,7 @@ struct WriteBatchTests {
         ]
         let bytes = try #require(KeyValueMachine.encode(query: queries))
         #expect(try KeyValueMachine.decode(query: bytes) == queries)
-        #expect(throws: ReplyError.self) { try KeyValueMachine.decode(query: wire("SET", "a", "1")) }
+        #expect(throws: ReplyError.self) { try KeyValueMachine.decode(query: WriteBatch([.deleteAll]).bytes) }
     }
 
     @Test("only deletions free space")
@@ -67,7 +69,7 @@ struct WriteBatchTests {
     @Test(
         "invalid batches are refused",
         arguments: [
-            ([], .unknownVersion(nil)), ([2, 5], .unknownVersion(2)), ([1, 0], .unknownCode(0)),
+            ([], .unknownVersion(nil)), ([3, 5], .unknownVersion(3)), ([2, 5], .truncated), ([1, 0], .unknownCode(0)),
             ([1, 0x13], .unknownCode(0x13)), ([1, 0x18], .unknownCode(0x18)), ([1, 4, 1], .truncated),
             ([1, 4], .truncated), ([1, 4, 0x80], .truncated), ([1, 1, 3, 0, 0], .truncated),
             ([1, 4, 0x80, 0x00], .invalidNumber),

@@ -25,6 +25,7 @@ struct Consensus: Behavior {
     let status: StatusBoard
     let disk: DiskGauge
     let codec: RequestCodec
+    private let stamper: (any CommandStamper)?
     private let onEvent: @Sendable (RaftEvent) -> Void
     private let onStanding: @Sendable (MemberStanding) -> Void
 
@@ -71,6 +72,7 @@ struct Consensus: Behavior {
         status: StatusBoard,
         disk: DiskGauge,
         codec: RequestCodec,
+        stamper: (any CommandStamper)?,
         onEvent: @escaping @Sendable (RaftEvent) -> Void,
         onStanding: @escaping @Sendable (MemberStanding) -> Void
     ) {
@@ -86,6 +88,7 @@ struct Consensus: Behavior {
         self.status = status
         self.disk = disk
         self.codec = codec
+        self.stamper = stamper
         self.onEvent = onEvent
         self.onStanding = onStanding
     }
@@ -258,7 +261,11 @@ struct Consensus: Behavior {
 
     /// Appends a command to the log, or forwards it to the leader. Without a leader, it waits.
     private mutating func submit(_ sequence: UInt64) {
-        guard var payload = proposals.payload(sequence) else { return }
+        if core.role == .leader {
+            let stamp = stamp
+            proposals.changePayload(sequence) { stamp.write(into: &$0) }
+        }
+        guard let payload = proposals.payload(sequence) else { return }
         switch obstacle(to: payload) {
         case nil: break
         case .refusal(let refusal):
@@ -268,7 +275,6 @@ struct Consensus: Behavior {
             isHoldingBack = true
             return proposals.setTerm(sequence, nil)
         }
-        if core.role == .leader { ProposalHeader.stamp(&payload, logTime) }
         switch core.propose(payload) {
         case .appended(_, let term): proposals.setTerm(sequence, term)
         case .notLeader(let leader?) where leader != core.id:
@@ -283,7 +289,7 @@ struct Consensus: Behavior {
         guard core.role == .leader, proposal.term == core.term else { return refuse(proposal, .notLeading, from: peer) }
         guard !hasTooMuchUncommitted else { return refuse(proposal, .overloaded, from: peer) }
         if let reason = refusal(ofForwarded: proposal.payload) { return refuse(proposal, reason, from: peer) }
-        ProposalHeader.stamp(&proposal.payload, logTime)
+        stamp.write(into: &proposal.payload)
         switch core.propose(proposal.payload) {
         case .appended(let index, _): core.awaitCommit(of: index, for: peer)
         case .notLeader, .refused(.transferring): refuse(proposal, .notLeading, from: peer)
@@ -315,6 +321,8 @@ struct Consensus: Behavior {
     /// The timestamp for new entries: the log time at this leader's election, plus the monotonic time elapsed since
     /// then. This is like LogCabin's cluster time, and never uses the wall clock (rule P40).
     private var logTime: UInt64 { leadership.logTime + (now - leadership.since) * options.tick.nanoseconds }
+
+    private var stamp: LeaderStamp { LeaderStamp(logTime: logTime, stamper: stamper, memoryLimit: options.memoryLimit) }
 
     private var hasTooMuchUncommitted: Bool {
         core.role == .leader && core.lastIndex - core.commitIndex >= options.uncommittedEntries

@@ -108,6 +108,7 @@ struct ServerActors<Machine: StateMachine>: Sendable {
                 status: status,
                 disk: disk,
                 codec: RequestCodec(Machine.self),
+                stamper: machine as? any CommandStamper,
                 onEvent: configuration.onEvent,
                 onStanding: configuration.onStanding
             )

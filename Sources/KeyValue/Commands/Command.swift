@@ -71,18 +71,39 @@ extension Command {
         case .get: return .read(.get(key: request[1]))
         case .set: return .write(try parseSet(request))
         case .del, .unlink: return .write(.delete(keys: words(request, from: 1)))
-        case .exists: return .read(.countPresent(keys: words(request, from: 1)))
+        case .exists, .touch: return .read(.countPresent(keys: words(request, from: 1)))
         case .incr: return .write(.add(key: request[1], amount: 1))
         case .decr: return .write(.add(key: request[1], amount: -1))
         case .incrby: return .write(.add(key: request[1], amount: try integer(request[2])))
         case .decrby: return .write(.add(key: request[1], amount: try negated(request[2])))
         case .mget: return .read(.getAll(keys: words(request, from: 1)))
-        case .mset: return .write(try parseSetAll(request))
+        case .mset: return .write(.setAll(try pairs(name, request)))
         case .append: return .write(.append(key: request[1], suffix: request[2]))
         case .strlen: return .read(.length(key: request[1]))
         case .type: return .read(.type(key: request[1]))
         case .dbsize: return .read(.count)
-        case .flushall: return .write(try parseFlush(request))
+        case .setnx, .msetnx: return .write(.setAllIfAbsent(try pairs(name, request)))
+        case .setex, .psetex: return .write(try parseSetWithTime(name, request))
+        case .getset: return .write(.set(key: request[1], value: request[2], .init(returnsOldValue: true)))
+        case .getdel: return .write(.getAndDelete(key: request[1]))
+        case .getex: return try parseGetAndExpire(request)
+        case .delex: return .write(try parseDeleteIf(request))
+        case .setrange: return .write(try parseOverwrite(request))
+        case .getrange, .substr:
+            return try .read(.range(key: request[1], first: integer(request[2]), last: integer(request[3])))
+        case .incrbyfloat: return .write(.addFloat(key: request[1], amount: request[2]))
+        case .expire, .pexpire, .expireat, .pexpireat: return .write(try parseExpire(name, request))
+        case .persist: return .write(.expire(key: request[1], .never, []))
+        case .ttl, .pttl: return .read(.deadline(key: request[1], isRelative: true, inSeconds: name == .ttl))
+        case .expiretime, .pexpiretime:
+            return .read(.deadline(key: request[1], isRelative: false, inSeconds: name == .expiretime))
+        case .keys: return .read(.keys(pattern: request[1]))
+        case .scan: return .read(try parseScan(request))
+        case .randomkey: return .read(.randomKey)
+        case .rename, .renamenx: return .write(.rename(key: request[1], to: request[2], replaces: name == .rename))
+        case .copy: return .write(try parseCopy(request))
+        case .publish: return .write(.publish(channel: request[1], message: request[2]))
+        case .flushall, .flushdb: return .write(try parseFlush(request))
         case .raftOnce: return try parseOnce(request)
         case .raftSession: return try parseSession(request)
         case .raftNode: return try parseNode(request)
@@ -109,60 +130,9 @@ extension Command {
         return -value
     }
 
-    private static func parseSetAll(_ request: RESPRequest) throws(ReplyError) -> KeyValueWrite {
-        guard request.count % 2 == 1 else { throw .wrongCount("mset") }
-        return .setAll(
-            stride(from: 1, to: request.count, by: 2).map {
-                KeyValueWrite.Pair(key: request[$0], value: request[$0 + 1])
-            }
-        )
-    }
-
     private static func parseFlush(_ request: RESPRequest) throws(ReplyError) -> KeyValueWrite {
         guard request.count == 1 || (request.count == 2 && (request[1].isWord("async") || request[1].isWord("sync")))
         else { throw .syntax }
         return .deleteAll
-    }
-}
-
-// MARK: - SET
-
-extension Command {
-    private static func parseSet(_ request: RESPRequest) throws(ReplyError) -> KeyValueWrite {
-        var rule = KeyValueWrite.SetRule()
-        if request.count > 3 { rule = try parseSetOptions(request) }
-        return .set(key: request[1], value: request[2], rule)
-    }
-
-    private static func parseSetOptions(_ request: RESPRequest) throws(ReplyError) -> KeyValueWrite.SetRule {
-        var rule = KeyValueWrite.SetRule()
-        var keepsExpiry = false
-        var expiry: Bytes?
-        var index = 3
-        while index < request.count {
-            let word = request[index]
-            if word.isWord("nx"), rule.condition != .ifPresent {
-                rule.condition = .ifAbsent
-            } else if word.isWord("xx"), rule.condition != .ifAbsent {
-                rule.condition = .ifPresent
-            } else if word.isWord("get") {
-                rule.returnsOldValue = true
-            } else if word.isWord("keepttl"), expiry == nil {
-                keepsExpiry = true
-            } else if isExpiry(word), !keepsExpiry, expiry == nil, index + 1 < request.count {
-                index += 1
-                expiry = request[index]
-            } else {
-                throw .syntax
-            }
-            index += 1
-        }
-        if let expiry, try integer(expiry) <= 0 { throw ReplyError(message: "invalid expire time in 'set' command") }
-        if expiry != nil || keepsExpiry { throw .noExpiry }
-        return rule
-    }
-
-    private static func isExpiry(_ word: Bytes) -> Bool {
-        word.isWord("ex") || word.isWord("px") || word.isWord("exat") || word.isWord("pxat")
     }
 }

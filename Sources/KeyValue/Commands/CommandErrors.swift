@@ -3,8 +3,13 @@
 extension ReplyError {
     static let syntax = ReplyError(message: "syntax error")
     static let notAnInteger = ReplyError(message: "value is not an integer or out of range")
-    static let noExpiry = ReplyError(
-        message: "expiry is not supported: use SET without EX, PX, EXAT, PXAT and KEEPTTL"
+    static let notAFloat = ReplyError(message: "value is not a valid float")
+    static let notFinite = ReplyError(message: "increment would produce NaN or Infinity")
+    static let tooLongValue = ReplyError(message: "string exceeds maximum allowed size (proto-max-bulk-len)")
+    static let outOfMemory = ReplyError(code: "OOM", message: "command not allowed when used memory > 'maxmemory'.")
+    static let discardedReply = ReplyError(
+        code: "DONE",
+        message: "The command was applied, but the replies take more than \(ClientLimits.replyBytes >> 20) MB"
     )
     static let tooLongReply = ReplyError(
         message: "these values take more than \(ClientLimits.replyBytes >> 20) MB: read fewer keys at a time"
@@ -48,6 +53,10 @@ extension ReplyError {
                 "Can't execute '\(name)': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed "
                 + "in this context"
         )
+    }
+
+    static func invalidTime(_ command: CommandName) -> ReplyError {
+        ReplyError(message: "invalid expire time in '\(command.word)' command")
     }
 
     static func unknownCommand(_ request: RESPRequest) -> ReplyError {

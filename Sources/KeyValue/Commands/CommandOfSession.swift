@@ -12,7 +12,9 @@ extension Command {
         }
         let label = SessionCommand(session: try session(request[1]), sequence: sequence, firstUnanswered: first)
         let command = RESPRequest(request.arguments.dropFirst(4).map { $0 })
-        guard case .write(let write) = try parse(command) else {
+        // A session stores the reply, and the reply to PUBLISH differs between servers.
+        let name = CommandName(command[0])
+        guard name != .raftOnce, name != .publish, case .write(let write) = try parse(command) else {
             throw ReplyError(message: "RAFT.ONCE takes only writes; send other commands without it")
         }
         return .once(label, write)

@@ -9,12 +9,21 @@ package struct ServerFacts: Sendable {
     package var uptime: Duration
     package var clientCount: Int
     package var keyCount: Int
+    package var expiring: Expiring
     package var memory: Memory
     package var raft: Raft
     var statistics: [Line] = []
     var commandStatistics: [Line] = []
 
     typealias Line = (name: String, value: String)
+
+    /// The keys that have a deadline, and their mean time to live.
+    package struct Expiring: Hashable, Sendable {
+        var count = 0
+        var meanMilliseconds: Int64 = 0
+
+        fileprivate var text: String { "expires=\(count),avg_ttl=\(meanMilliseconds)" }
+    }
 
     package struct Memory: Hashable, Sendable {
         package var usedBytes: Int
@@ -74,6 +83,7 @@ package struct ServerFacts: Sendable {
         uptime: Duration,
         clientCount: Int,
         keyCount: Int,
+        expiring: Expiring = Expiring(),
         memory: Memory,
         raft: Raft
     ) {
@@ -83,6 +93,7 @@ package struct ServerFacts: Sendable {
         self.uptime = uptime
         self.clientCount = clientCount
         self.keyCount = keyCount
+        self.expiring = expiring
         self.memory = memory
         self.raft = raft
     }
@@ -158,7 +169,7 @@ package struct ServerFacts: Sendable {
                     ("raft_quarantined", raft.isQuarantined ? "1" : "0"),
                 ]
             ),
-            ("Keyspace", keyCount == 0 ? [] : [("db0", "keys=\(keyCount),expires=0,avg_ttl=0")]),
+            ("Keyspace", keyCount == 0 ? [] : [("db0", "keys=\(keyCount),\(expiring.text)")]),
         ]
     }
 }

@@ -3,7 +3,7 @@ extension RESPReply {
     var memoryBytes: Int {
         let ownBytes = MemoryLayout<RESPReply>.stride
         return switch self {
-        case .bulk(let content): ownBytes + content.count
+        case .bulk(let content), .verbatim(_, let content): ownBytes + content.count
         case .array(let elements): elements.reduce(ownBytes) { $0 + $1.memoryBytes }
         default: ownBytes
         }
@@ -20,5 +20,17 @@ extension RESPReply {
             if let address, seen.insert(address).inserted { sizeBytes += content.count }
         }
         return sizeBytes <= limit
+    }
+}
+
+/// Limits the total size of the replies to one transaction.
+struct ReplyBudget {
+    private var usedBytes = 0
+
+    /// Returns the reply, or an error if earlier replies have used up the budget.
+    mutating func admit(_ reply: RESPReply) -> RESPReply {
+        guard usedBytes < ClientLimits.replyBytes else { return .failure(.discardedReply) }
+        usedBytes += reply.memoryBytes
+        return reply
     }
 }

@@ -348,7 +348,7 @@ extension ClientConnection {
         // Reserve room for a typical write plus the input that is waiting in the parser.
         var batch = WriteBatch(reservingBytes: 384 + parser.unusedCount)
         batch.append(first)
-        var oldValues = first.returnsOldValue ? 1 : 0
+        var oldValues = first.returnsValues ? 1 : 0
         var isMixed = false
         let isShortOfSpace = service.server.isShortOfSpace
         while batch.bytes.count < Self.proposalBytes, oldValues < Self.groupedOldValues,
@@ -361,7 +361,7 @@ extension ClientConnection {
             }
             state.meter.startParsed()
             batch.append(write)
-            if write.returnsOldValue { oldValues += 1 }
+            if write.returnsValues { oldValues += 1 }
             if write.freesSpace != first.freesSpace { isMixed = true }
         }
         inProgress = Group(count: batch.count, version: version, mixedWrites: isMixed ? batch.bytes : [])
@@ -398,7 +398,7 @@ extension ClientConnection {
 
     private mutating func ask(_ reads: Group, _ myself: ActorRef<Message>) {
         inProgress = reads
-        service.server.read(QueryCompletion(reads.reads) { myself.send(.finished($0)) })
+        service.read(reads.reads) { myself.send(.finished($0)) }
     }
 
     private func ask(_ request: Command.Session, _ myself: ActorRef<Message>) {

@@ -1,4 +1,4 @@
-import ConclaveRaft
+package import ConclaveRaft
 import Dispatch
 import Synchronization
 
@@ -7,18 +7,18 @@ import Synchronization
 /// A dispatched block must not capture the tables directly. If the block finished before `async` returned, the calling
 /// thread would hold the last reference and free them.
 private final class Garbage: Sendable {
-    private let tables: Mutex<[[PairTable]]>
+    private let tables: Mutex<[Keyspace]>
 
-    init(_ tables: [[PairTable]]) { self.tables = Mutex(tables) }
+    init(_ tables: [Keyspace]) { self.tables = Mutex(tables) }
 
     func free() {
-        var freed: [[PairTable]] = []
+        var freed: [Keyspace] = []
         tables.withLock { swap(&$0, &freed) }
     }
 }
 
 /// Replicates a `KeyValueStore`. A command is a `WriteBatch`, a query is a list of reads.
-package struct KeyValueMachine: StateMachine {
+package struct KeyValueMachine: StateMachine, CommandStamper {
     private var store = KeyValueStore()
     private let board: StoreBoard
 
@@ -26,7 +26,12 @@ package struct KeyValueMachine: StateMachine {
     package init(board: StoreBoard = StoreBoard()) { self.board = board }
 
     package mutating func apply(_ command: ArraySlice<UInt8>, wantsResponse: Bool) throws -> [RESPReply] {
-        try store.apply(batch: command, wantsReplies: wantsResponse)
+        if store.listener == nil { store.listener = board.listener }
+        return try store.apply(batch: command, wantsReplies: wantsResponse)
+    }
+
+    package func stamp(_ command: UnsafeMutableRawBufferPointer, memoryLimit: MemoryLimit?) {
+        BatchStamp(time: board.clock.now, memoryLimitBytes: memoryLimit?.stateBytes).write(into: command)
     }
 
     package mutating func batchEnded() {
@@ -57,22 +62,13 @@ package struct KeyValueMachine: StateMachine {
         return replies
     }
 
-    /// Encodes the reads as Redis commands.
-    package static func encode(query: [KeyValueRead]) -> [UInt8]? {
-        var writer = RESPWriter()
-        for read in query { writer.write(command: read.words.map { [UInt8]($0) }) }
-        return writer.take()
-    }
+    package static func encode(query: [KeyValueRead]) -> [UInt8]? { WriteBatch(query.map { .read($0) }).bytes }
 
     package static func decode(query: [UInt8]) throws -> [KeyValueRead] {
-        var parser = RESPParser()
-        parser.append(query)
-        var reads: [KeyValueRead] = []
-        while let request = try parser.next() {
-            guard case .read(let read) = try Command.parse(request) else { throw ReplyError(message: "not a query") }
-            reads.append(read)
+        try WriteBatchReader.all(query[...]).map { step in
+            guard case .read(let read) = step else { throw ReplyError(message: "not a query") }
+            return read
         }
-        return reads
     }
 
     package func writeSnapshot(_ write: (UnsafeRawBufferPointer) throws -> Void) throws {
@@ -83,6 +79,7 @@ package struct KeyValueMachine: StateMachine {
         var reader = StoreSnapshotReader()
         try read { try reader.take($0) }
         store = try reader.finish()
+        board.listener?.eventsWereSkipped()
         board.publish(store)
     }
 
@@ -96,7 +93,7 @@ package struct KeyValueMachine: StateMachine {
         }
     }
 
-    /// Whether the batch contains only deletions.
+    /// Whether no write of the batch adds data.
     package static func freesSpace(_ command: [UInt8]) -> Bool {
         do {
             var reader = try WriteBatchReader(command[...])
@@ -113,13 +110,19 @@ package struct KeyValueMachine: StateMachine {
 
     package var contentHash: UInt64? { store.contentHash }
 
-    /// Answers reads in order up to `answerBytes`, but at least one. The caller sends these, then asks for the rest.
+    /// Answers reads in order up to `answerBytes`. The caller sends these, then asks for the rest.
+    ///
+    /// Stops before a read of a key that is overdue by this server's clock. Only the log may decide that a key has
+    /// expired: otherwise a leader with a slower clock could bring it back. So if there is no answer, the caller must
+    /// propose the first read.
     package func answer(_ query: [KeyValueRead]) -> [RESPReply] {
         var answers: [RESPReply] = []
         answers.reserveCapacity(query.count)
         var sizeBytes = 0
+        let now = store.pairs.deadlines.count == 0 ? nil : board.clock.now
         for read in query {
-            let answer = store.answer(read)
+            if let now, store.dependsOnExpiry(read, now: now) { break }
+            let answer = store.answer(read, now: now ?? 0)
             let memoryBytes = answer.memoryBytes
             let isTooLong = memoryBytes > ClientLimits.replyBytes && !answer.holds(atMost: ClientLimits.replyBytes)
             answers.append(isTooLong ? .failure(.tooLongReply) : answer)

@@ -62,6 +62,7 @@ package final class KeyValueService: Sendable {
     }
 
     package func listen(on socket: Socket, in system: ActorSystem) throws {
+        try system.spawn("expirer", options: .permanent) { [self] in Expirer(server, board: information.store) }
         var refusal = RESPWriter()
         refusal.write(.error("ERR", "max number of clients reached"))
         try system.spawn("clients", options: .permanent) { [self, refusal] in
@@ -96,6 +97,16 @@ package final class KeyValueService: Sendable {
     }
 
     // MARK: For the connections
+
+    /// Answers the first reads, at least one. See `KeyValueMachine.answer`.
+    func read(_ reads: [KeyValueRead], _ finish: @escaping @Sendable (Result<[RESPReply], RaftError>) -> Void) {
+        server.read(
+            QueryCompletion(reads) { [self] result in
+                guard case .success(let answers) = result, answers.isEmpty else { return finish(result) }
+                server.propose(WriteBatch([.read(reads[0])]).bytes, CommandCompletion<KeyValueMachine>(finish))
+            }
+        )
+    }
 
     package var clientCount: Int { clients.withLock { $0.connected.count } }
 

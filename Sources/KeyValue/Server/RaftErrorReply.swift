@@ -10,8 +10,7 @@ extension RaftError {
         case .notDone(.tooLarge): .error("ERR", "The command is too long for an entry of the replicated log")
         case .notDone(.diskFull):
             .error("MISCONF", "The server's disk is full: only reads and deletions are accepted until there is space")
-        // Redis's exact message, which clients match on.
-        case .notDone(.outOfMemory): .error("OOM", "command not allowed when used memory > 'maxmemory'.")
+        case .notDone(.outOfMemory): .failure(.outOfMemory)
         case .notDone(.answerTooLarge):
             .error(
                 "MISCONF",

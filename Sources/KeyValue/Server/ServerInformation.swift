@@ -84,6 +84,7 @@ package struct ServerInformation: Sendable {
             uptime: ContinuousClock.now - startedAt,
             clientCount: clientCount,
             keyCount: store.keyCount,
+            expiring: store.expiring,
             memory: ServerFacts.Memory(
                 usedBytes: server.status.stateBytes,
                 maximumBytes: server.memoryLimit?.stateBytes

@@ -1,15 +1,58 @@
+import Conclave
 import Synchronization
 
 /// What a `KeyValueMachine` shares with the rest of its server. Any thread may use it.
 package final class StoreBoard: Sendable {
-    private let count = Atomic<Int>(0)
-    private let currentListener = Mutex<(any StoreListener)?>(nil)
+    private struct State {
+        var keyCount = 0
+        var expiringCount = 0
+        var meanDeadline: UnixMilliseconds?
+        var firstDeadline: UnixMilliseconds?
+        var time: UnixMilliseconds = 0
+        var listener: (any StoreListener)?
+        var expirer: ActorRef<Expirer.Message>?
+        /// The deadline that the expirer waits for.
+        var awaitedDeadline = UnixMilliseconds.max
+    }
 
-    package init() {}
+    let clock: LogClock
+    private let state = Mutex(State())
 
-    package var keyCount: Int { count.load(ordering: .relaxed) }
+    init(clock: LogClock) { self.clock = clock }
 
-    func listen(_ listener: any StoreListener) { currentListener.withLock { $0 = listener } }
+    package convenience init() { self.init(clock: LogClock()) }
 
-    func publish(_ store: KeyValueStore) { count.store(store.count, ordering: .relaxed) }
+    package var keyCount: Int { state.withLock { $0.keyCount } }
+
+    var expiring: ServerFacts.Expiring {
+        let (count, mean) = state.withLock { ($0.expiringCount, $0.meanDeadline) }
+        return ServerFacts.Expiring(count: count, meanMilliseconds: max(0, (mean ?? 0) - clock.now))
+    }
+
+    var listener: (any StoreListener)? { state.withLock { $0.listener } }
+
+    /// Call this at most once.
+    func listen(_ listener: any StoreListener) { state.withLock { $0.listener = listener } }
+
+    /// Returns the first deadline, and whether the log's time has passed it. Wakes `expirer` if an earlier one appears.
+    func awaitDeadline(_ expirer: ActorRef<Expirer.Message>) -> (deadline: UnixMilliseconds, isOverdue: Bool)? {
+        state.withLock { state in
+            state.expirer = expirer
+            state.awaitedDeadline = state.firstDeadline ?? .max
+            return state.firstDeadline.map { ($0, $0 < state.time) }
+        }
+    }
+
+    func publish(_ store: KeyValueStore) {
+        clock.logReached(store.time)
+        let expirer: ActorRef<Expirer.Message>? = state.withLock { state in
+            state.keyCount = store.count
+            state.expiringCount = store.pairs.deadlines.count
+            state.meanDeadline = store.pairs.deadlines.meanDeadline
+            state.firstDeadline = store.pairs.deadlines.first?.deadline
+            state.time = store.time
+            return state.firstDeadline ?? .max < state.awaitedDeadline ? state.expirer.take() : nil
+        }
+        expirer?.send(.check)
+    }
 }

@@ -10,6 +10,8 @@ enum ContentHash {
         return mix(state)
     }
 
+    static func numbers(_ numbers: [UInt64]) -> UInt64 { numbers.reduce(0) { mix($0 ^ $1) } }
+
     private static func add(_ word: UInt64, _ state: inout UInt64) {
         state = (state ^ word) &* 0x0000_0100_0000_01B3
     }

@@ -1,4 +1,4 @@
-/// One change of the store, as replicated in the log.
+/// One step of a log entry. Most steps change the store.
 package enum KeyValueWrite: Hashable, Sendable {
     case set(key: Bytes, value: Bytes, SetRule)
     case delete(keys: [Bytes])
@@ -8,12 +8,51 @@ package enum KeyValueWrite: Hashable, Sendable {
     case setAll([Pair])
     case append(key: Bytes, suffix: Bytes)
     case deleteAll
+    /// SET with a comparison or a deadline. Indirect, so that a plain SET stays small.
+    indirect case extendedSet(key: Bytes, value: Bytes, SetRule, Comparison?, Expiry)
+    /// SETNX and MSETNX: sets all pairs or none.
+    case setAllIfAbsent([Pair])
+    case addFloat(key: Bytes, amount: Bytes)
+    /// SETRANGE
+    indirect case overwrite(key: Bytes, offset: UInt64, part: Bytes)
+    case deleteIf(key: Bytes, Comparison)
+    case getAndDelete(key: Bytes)
+    /// The EXPIRE family and PERSIST.
+    case expire(key: Bytes, Expiry, Expiry.Conditions)
+    case getAndExpire(key: Bytes, Expiry)
+    case rename(key: Bytes, to: Bytes, replaces: Bool)
+    case copy(key: Bytes, to: Bytes, replaces: Bool)
+    /// Changes nothing. The reply counts the subscribers of one server, so it must not become replicated state.
+    case publish(channel: Bytes, message: Bytes)
+    /// A read at this place in the log. Only the server whose client waits answers it.
+    case read(KeyValueRead)
+    /// Starts a transaction. If a watched key has changed, the reply is null and the rest of the batch is skipped.
+    case requireUnchanged([Watch])
 
+    /// Whether the write is accepted when memory or disk is nearly full: it deletes, sets a deadline or only reads.
     package var freesSpace: Bool {
         switch self {
-        case .delete, .deleteAll: true
-        case .set, .add, .setAll, .append: false
+        case .delete, .deleteAll, .deleteIf, .getAndDelete, .expire, .getAndExpire, .read, .requireUnchanged: true
+        case .set, .extendedSet, .setAll, .setAllIfAbsent, .add, .addFloat, .append, .overwrite: false
+        case .rename, .copy, .publish: false
         }
+    }
+
+    /// Whether the reply may be much longer than the write.
+    var returnsValues: Bool {
+        switch self {
+        case .set(_, _, let rule), .extendedSet(_, _, let rule, _, _): rule.returnsOldValue
+        case .getAndDelete, .getAndExpire, .addFloat, .read: true
+        default: false
+        }
+    }
+
+    /// IFEQ or IFNE. A missing key is not equal to any value.
+    package struct Comparison: Hashable, Sendable {
+        var value: Bytes
+        var wantsEqual: Bool
+
+        func holds(for current: Bytes?) -> Bool { (current == value) == wantsEqual }
     }
 
     package struct SetRule: Hashable, Sendable {
@@ -41,33 +80,6 @@ package enum KeyValueWrite: Hashable, Sendable {
         package init(key: Bytes, value: Bytes) {
             self.key = key
             self.value = value
-        }
-    }
-}
-
-extension KeyValueWrite {
-    var returnsOldValue: Bool {
-        if case .set(_, _, let rule) = self { rule.returnsOldValue } else { false }
-    }
-}
-
-package enum KeyValueRead: Hashable, Sendable {
-    case get(key: Bytes)
-    case getAll(keys: [Bytes])
-    /// Counts the keys that exist. A key given twice counts twice.
-    case countPresent(keys: [Bytes])
-    case length(key: Bytes)
-    case type(key: Bytes)
-    case count
-
-    var words: [Bytes] {
-        switch self {
-        case .get(let key): [Bytes(text: "GET"), key]
-        case .getAll(let keys): [Bytes(text: "MGET")] + keys
-        case .countPresent(let keys): [Bytes(text: "EXISTS")] + keys
-        case .length(let key): [Bytes(text: "STRLEN"), key]
-        case .type(let key): [Bytes(text: "TYPE"), key]
-        case .count: [Bytes(text: "DBSIZE")]
         }
     }
 }

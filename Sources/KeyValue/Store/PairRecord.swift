@@ -4,11 +4,15 @@
     import Darwin
 #endif
 
-/// A key and its value in one allocation: the key's length in four bytes, the key, the value.
+/// A key and its value in one allocation: the revision (8), the key's length (4), the key, the deadline (8) if there
+/// is one, the value.
 ///
 /// One allocation instead of two saves memory, and a lookup needs no key object.
 struct PairRecord: Sendable {
-    private static let headerSizeBytes = 4
+    private static let headerSizeBytes = 12
+    private static let lengthOffset = 8
+    /// Set in the key's length if there is a deadline.
+    private static let deadlineFlag: UInt32 = 1 << 31
     /// The header of an array, and of each `malloc` block.
     private static let allocationOverheadBytes = 32 + 8
     private var bytes: [UInt8]
@@ -20,23 +24,51 @@ struct PairRecord: Sendable {
         self.bytes = bytes
     }
 
-    init(key: UnsafeRawBufferPointer, value: UnsafeRawBufferPointer) {
-        precondition(key.count <= UInt32.max, "a key is shorter than 4 GiB")
-        let valueStart = Self.headerSizeBytes + key.count
+    init(key: UnsafeRawBufferPointer, value: UnsafeRawBufferPointer, revision: UInt64, deadline: UnixMilliseconds?) {
+        precondition(key.count < Self.deadlineFlag, "a key is shorter than 2 GiB")
+        let keyEnd = Self.headerSizeBytes + key.count
+        let valueStart = keyEnd + (deadline == nil ? 0 : 8)
+        let length = UInt32(key.count) | (deadline == nil ? 0 : Self.deadlineFlag)
         bytes = [UInt8](unsafeUninitializedCapacity: valueStart + value.count) { buffer, count in
             let raw = UnsafeMutableRawBufferPointer(buffer)
-            raw.storeBytes(of: UInt32(truncatingIfNeeded: key.count), as: UInt32.self)
-            UnsafeMutableRawBufferPointer(rebasing: raw[Self.headerSizeBytes..<valueStart]).copyMemory(from: key)
+            raw.storeBytes(of: revision, as: UInt64.self)
+            raw.storeBytes(of: length, toByteOffset: Self.lengthOffset, as: UInt32.self)
+            UnsafeMutableRawBufferPointer(rebasing: raw[Self.headerSizeBytes..<keyEnd]).copyMemory(from: key)
+            if let deadline { raw.storeBytes(of: deadline, toByteOffset: keyEnd, as: Int64.self) }
             UnsafeMutableRawBufferPointer(rebasing: raw[valueStart...]).copyMemory(from: value)
             count = valueStart + value.count
         }
     }
 
-    private var valueStart: Int {
-        bytes.withUnsafeBytes { Self.headerSizeBytes + Int($0.load(as: UInt32.self)) }
+    private var length: UInt32 { bytes.withUnsafeBytes { $0.load(fromByteOffset: Self.lengthOffset, as: UInt32.self) } }
+    private var hasDeadline: Bool { length & Self.deadlineFlag != 0 }
+    private var keyEnd: Int { Self.headerSizeBytes + Int(length & ~Self.deadlineFlag) }
+    private var valueStart: Int { keyEnd + (hasDeadline ? 8 : 0) }
+
+    /// The store's revision at the last write of this pair.
+    var revision: UInt64 {
+        get { bytes.withUnsafeBytes { $0.load(as: UInt64.self) } }
+        set { bytes.withUnsafeMutableBytes { $0.storeBytes(of: newValue, as: UInt64.self) } }
     }
 
-    var key: Bytes { bytes[Self.headerSizeBytes..<valueStart] }
+    /// The last millisecond in which the pair exists. Invariant: positive.
+    var deadline: UnixMilliseconds? {
+        get { hasDeadline ? bytes.withUnsafeBytes { $0.loadUnaligned(fromByteOffset: keyEnd, as: Int64.self) } : nil }
+        set {
+            if hasDeadline != (newValue != nil) {
+                self = key.withUnsafeBytes { key in
+                    value.withUnsafeBytes { PairRecord(key: key, value: $0, revision: revision, deadline: newValue) }
+                }
+            } else if let newValue {
+                let offset = keyEnd
+                bytes.withUnsafeMutableBytes { $0.storeBytes(of: newValue, toByteOffset: offset, as: Int64.self) }
+            }
+        }
+    }
+
+    func isOverdue(at time: UnixMilliseconds) -> Bool { deadline ?? .max < time }
+
+    var key: Bytes { bytes[Self.headerSizeBytes..<keyEnd] }
 
     /// The value. Shares the record's memory. A later write does not change this slice.
     var value: Bytes { bytes[valueStart...] }
@@ -50,23 +82,31 @@ struct PairRecord: Sendable {
 
     func hasKey(_ key: UnsafeRawBufferPointer) -> Bool {
         bytes.withUnsafeBytes { record in
-            guard Int(record.load(as: UInt32.self)) == key.count else { return false }
+            guard keyEnd - Self.headerSizeBytes == key.count else { return false }
             guard let mine = record.baseAddress, let other = key.baseAddress else { return true }
             // SAFETY: a record holds its header and as many key bytes as the header says, which was just compared.
             return memcmp(mine + Self.headerSizeBytes, other, key.count) == 0
         }
     }
 
-    mutating func replaceValue(_ value: UnsafeRawBufferPointer) {
+    mutating func replaceValue(_ value: UnsafeRawBufferPointer, deadline: UnixMilliseconds?) {
         let start = valueStart
         if bytes.count - start == value.count {
             // The usual case: an equal size needs no new allocation unless a reader still shares the memory.
             bytes.withUnsafeMutableBytes {
                 UnsafeMutableRawBufferPointer(rebasing: $0[start...]).copyMemory(from: value)
             }
+            self.deadline = deadline
         } else {
-            self = key.withUnsafeBytes { PairRecord(key: $0, value: value) }
+            self = key.withUnsafeBytes { PairRecord(key: $0, value: value, revision: revision, deadline: deadline) }
         }
+    }
+
+    /// Pads the value with zeros if it is too short.
+    mutating func overwriteValue(from offset: Int, with part: Bytes) {
+        appendToValue(Bytes(repeating: 0, count: max(0, offset + part.count - valueCount)))
+        let start = valueStart + offset
+        bytes.replaceSubrange(start..<(start + part.count), with: part)
     }
 
     mutating func appendToValue(_ suffix: Bytes) {

@@ -67,6 +67,35 @@ struct PairTable: Sendable {
         for index in tags.indices where tags[index] != 0 { try body(records[index]) }
     }
 
+    /// Visits the pairs whose own slot is `position`, wherever probing has put them. Returns the next position, or 0
+    /// after the last one.
+    ///
+    /// Positions count with their bits reversed, as in Redis. When the table doubles, each slot splits into two that
+    /// are neighbours in this order. So growth neither hides a pair nor repeats one.
+    func scan(_ position: Int, _ body: (PairRecord) -> Void) -> Int {
+        guard count > 0 else { return 0 }
+        let mask = tags.count - 1
+        let home = position & mask
+        var index = home
+        while tags[index] != 0 {
+            if Int(tags[index]) & mask == home { body(records[index]) }
+            index = (index + 1) & mask
+        }
+        var bit = tags.count / 2
+        while home & bit != 0 { bit /= 2 }
+        return bit == 0 ? 0 : home & (bit - 1) | bit
+    }
+
+    func randomRecord(where isWanted: (PairRecord) -> Bool) -> PairRecord? {
+        guard count > 0 else { return nil }
+        let start = Int.random(in: tags.indices)
+        for offset in tags.indices {
+            let index = (start + offset) % tags.count
+            if tags[index] != 0, isWanted(records[index]) { return records[index] }
+        }
+        return nil
+    }
+
     private mutating func grow() {
         let size = max(8, 2 * tags.count)
         var oldTags = [UInt32](repeating: 0, count: size)

@@ -1,26 +1,51 @@
 package enum StoreSnapshotError: Error, Hashable {
     case truncated
     case unknownVersion(UInt8)
+    /// A number is out of range, or a key occurs twice.
+    case invalidContent
 }
 
-/// The format: a version byte, then the pairs. A pair is the lengths of key and value in four bytes each, little
-/// endian, then their bytes. The order of the pairs has no meaning and differs between servers.
+/// The format: a version byte, then the pairs. A pair is the lengths of key and value (4 each), its revision (8), its
+/// deadline or 0 (8), then the bytes of key and value. Numbers are little endian. The order of the pairs has no meaning
+/// and differs between servers.
+///
+/// The first pair describes the store: its deadline is the store's time, and its value is `WriteHistory.numbers`.
+/// Version 1 has no such pair, no revisions and no deadlines.
 enum StoreSnapshotFormat {
-    static let version: UInt8 = 1
-    static let pairHeaderSizeBytes = 8
+    static let version: UInt8 = 2
     static let chunkSizeBytes = 64 << 10
+}
+
+extension [UInt8] {
+    fileprivate mutating func append(littleEndian number: some FixedWidthInteger) {
+        Swift.withUnsafeBytes(of: number.littleEndian) { append(contentsOf: $0) }
+    }
+
+    fileprivate mutating func appendPair(_ key: Bytes, _ value: Bytes, revision: UInt64, deadline: UnixMilliseconds) {
+        append(littleEndian: UInt32(key.count))
+        append(littleEndian: UInt32(value.count))
+        append(littleEndian: revision)
+        append(littleEndian: deadline)
+        append(contentsOf: key)
+        append(contentsOf: value)
+    }
+}
+
+extension UnsafeRawBufferPointer {
+    fileprivate func number<Number: FixedWidthInteger & BitwiseCopyable>(_: Number.Type, at offset: Int) -> Number {
+        Number(littleEndian: loadUnaligned(fromByteOffset: offset, as: Number.self))
+    }
 }
 
 extension KeyValueStore {
     func writeSnapshot(_ write: (UnsafeRawBufferPointer) throws -> Void) throws {
         var chunk = [StoreSnapshotFormat.version]
         chunk.reserveCapacity(StoreSnapshotFormat.chunkSizeBytes * 2)
-        try forEachPair { key, value in
-            for count in [key.count, value.count] {
-                withUnsafeBytes(of: UInt32(count).littleEndian) { chunk.append(contentsOf: $0) }
-            }
-            chunk.append(contentsOf: key)
-            chunk.append(contentsOf: value)
+        var numbers: [UInt8] = []
+        for number in history.numbers { numbers.append(littleEndian: number) }
+        chunk.appendPair([], numbers[...], revision: 0, deadline: time)
+        try pairs.forEachInNoOrder { record in
+            chunk.appendPair(record.key, record.value, revision: record.revision, deadline: record.deadline ?? 0)
             guard chunk.count >= StoreSnapshotFormat.chunkSizeBytes else { return }
             try chunk.withUnsafeBytes(write)
             chunk.removeAll(keepingCapacity: true)
@@ -31,25 +56,32 @@ extension KeyValueStore {
 
 /// Reads a store from chunks of any size.
 struct StoreSnapshotReader {
-    private var store = KeyValueStore()
+    private var pairs = Keyspace()
+    /// Nil until the first pair is read.
+    private var history: WriteHistory?
+    private var time: UnixMilliseconds = 0
+    private var isValid = true
     /// The bytes of an incomplete pair.
     private var rest: [UInt8] = []
-    private var hasVersion = false
+    private var version: UInt8?
+
+    private var headerSizeBytes: Int { version == 1 ? 8 : 24 }
 
     mutating func take(_ chunk: UnsafeRawBufferPointer) throws(StoreSnapshotError) {
         var chunk = chunk
-        if !hasVersion {
+        if version == nil {
             guard let version = chunk.first else { return }
-            guard version == StoreSnapshotFormat.version else { throw .unknownVersion(version) }
-            hasVersion = true
+            guard (1...StoreSnapshotFormat.version).contains(version) else { throw .unknownVersion(version) }
+            self.version = version
+            if version == 1 { history = WriteHistory() }
             chunk = UnsafeRawBufferPointer(rebasing: chunk.dropFirst())
         }
         // Only a pair that spans two chunks is copied.
         while !rest.isEmpty {
-            let missing = Self.missingBytes(rest)
+            let missing = missingBytes(rest)
             rest.append(contentsOf: chunk.prefix(missing))
             chunk = UnsafeRawBufferPointer(rebasing: chunk.dropFirst(missing))
-            guard Self.missingBytes(rest) == 0 else {
+            guard missingBytes(rest) == 0 else {
                 if chunk.isEmpty { return }
                 continue
             }
@@ -62,38 +94,51 @@ struct StoreSnapshotReader {
     }
 
     consuming func finish() throws(StoreSnapshotError) -> KeyValueStore {
-        guard hasVersion, rest.isEmpty else { throw .truncated }
-        return store
+        guard isValid else { throw .invalidContent }
+        guard let history, rest.isEmpty else { throw .truncated }
+        return KeyValueStore(pairs: pairs, history: history, time: time)
     }
 
     /// The minimum bytes that the pair still needs. Until its header is complete, counts only the header.
-    private static func missingBytes(_ pair: [UInt8]) -> Int {
-        guard pair.count >= StoreSnapshotFormat.pairHeaderSizeBytes else {
-            return StoreSnapshotFormat.pairHeaderSizeBytes - pair.count
-        }
-        return pair.withUnsafeBytes { max(0, sizeBytes(ofPair: $0, at: 0).pair - $0.count) }
+    private func missingBytes(_ pair: [UInt8]) -> Int {
+        guard pair.count >= headerSizeBytes else { return headerSizeBytes - pair.count }
+        return pair.withUnsafeBytes { max(0, sizeBytes(ofPair: $0, at: 0) - $0.count) }
     }
 
     /// Adds the complete pairs to the store. Returns the number of bytes they take.
     private mutating func takePairs(_ bytes: UnsafeRawBufferPointer) -> Int {
         var position = 0
-        while bytes.count - position >= StoreSnapshotFormat.pairHeaderSizeBytes {
-            let size = Self.sizeBytes(ofPair: bytes, at: position)
-            guard bytes.count - position >= size.pair else { break }
-            let key = position + StoreSnapshotFormat.pairHeaderSizeBytes
-            let value = key + size.key
-            position += size.pair
-            store.put(
-                UnsafeRawBufferPointer(rebasing: bytes[key..<value]),
-                UnsafeRawBufferPointer(rebasing: bytes[value..<position])
-            )
+        while bytes.count - position >= headerSizeBytes {
+            let end = position + sizeBytes(ofPair: bytes, at: position)
+            guard end <= bytes.count else { break }
+            isValid = isValid && takePair(UnsafeRawBufferPointer(rebasing: bytes[position..<end]))
+            position = end
         }
         return position
     }
 
-    private static func sizeBytes(ofPair bytes: UnsafeRawBufferPointer, at position: Int) -> (key: Int, pair: Int) {
-        let key = Int(UInt32(littleEndian: bytes.loadUnaligned(fromByteOffset: position, as: UInt32.self)))
-        let value = Int(UInt32(littleEndian: bytes.loadUnaligned(fromByteOffset: position + 4, as: UInt32.self)))
-        return (key, StoreSnapshotFormat.pairHeaderSizeBytes + key + value)
+    /// Returns false if the pair is invalid.
+    private mutating func takePair(_ pair: UnsafeRawBufferPointer) -> Bool {
+        let keyEnd = headerSizeBytes + Int(pair.number(UInt32.self, at: 0))
+        let key = UnsafeRawBufferPointer(rebasing: pair[headerSizeBytes..<keyEnd])
+        let value = UnsafeRawBufferPointer(rebasing: pair[keyEnd...])
+        let revision = version == 1 ? 0 : pair.number(UInt64.self, at: 8)
+        let deadline = version == 1 ? 0 : pair.number(Int64.self, at: 16)
+        guard deadline >= 0, key.count <= Int32.max else { return false }
+        guard history != nil else {
+            history = WriteHistory(numbers: (0..<value.count / 8).map { value.number(UInt64.self, at: 8 * $0) })
+            time = deadline
+            return history != nil && time <= BatchStamp.latestTime
+        }
+        let place = pairs.find(key)
+        guard !place.isOccupied else { return false }
+        let record = PairRecord(key: key, value: value, revision: revision, deadline: deadline == 0 ? nil : deadline)
+        pairs.insert(record, at: place)
+        return true
+    }
+
+    private func sizeBytes(ofPair bytes: UnsafeRawBufferPointer, at position: Int) -> Int {
+        let (key, value) = (bytes.number(UInt32.self, at: position), bytes.number(UInt32.self, at: position + 4))
+        return headerSizeBytes + Int(key) + Int(value)
     }
 }

@@ -1,10 +1,10 @@
 /// Several writes as one entry of the replicated log, in the order in which they are applied.
 ///
-/// Layout: a version byte, then the writes. A write is its code, then its fields. Byte strings and lists start with
-/// their length in LEB128. An amount is zigzag LEB128.
+/// Layout: a version byte, a `BatchStamp`, then the writes. A write is its code, then its fields; see `BatchField`.
+/// Version 1 has no stamp.
 package struct WriteBatch: Sendable {
     /// The first byte of every encoding. Change it when the layout changes.
-    package static let version: UInt8 = 1
+    package static let version: UInt8 = 2
 
     /// The encoded writes. Valid at any time.
     package private(set) var bytes: [UInt8] = []
@@ -14,6 +14,7 @@ package struct WriteBatch: Sendable {
     package init(reservingBytes: Int = 0) {
         bytes.reserveCapacity(reservingBytes)
         bytes.append(Self.version)
+        bytes.append(contentsOf: repeatElement(0, count: BatchStamp.sizeBytes))
     }
 
     package init(_ writes: [KeyValueWrite]) {
@@ -28,38 +29,43 @@ package struct WriteBatch: Sendable {
         switch write {
         case .set(let key, let value, let rule):
             bytes.append(Code.set(rule))
-            append(key)
-            append(value)
-        case .delete(let keys):
-            bytes.append(Code.delete)
-            append(UInt64(keys.count))
-            for key in keys { append(key) }
+            put(bytes: key)
+            put(bytes: value)
+        case .delete(let keys): put(Code.delete, keys)
         case .add(let key, let amount):
-            bytes.append(Code.add)
-            append(key)
-            append(UInt64(bitPattern: amount << 1) ^ UInt64(bitPattern: amount >> 63))
-        case .setAll(let pairs):
-            bytes.append(Code.setAll)
-            append(UInt64(pairs.count))
-            for pair in pairs {
-                append(pair.key)
-                append(pair.value)
-            }
-        case .append(let key, let suffix):
-            bytes.append(Code.append)
-            append(key)
-            append(suffix)
-        case .deleteAll:
-            bytes.append(Code.deleteAll)
+            Code.add.encode(into: &self)
+            put(bytes: key)
+            amount.encode(into: &self)
+        case .setAll(let pairs): put(Code.setAll, pairs)
+        case .append(let key, let suffix): put(Code.append, key, suffix)
+        case .deleteAll: put(Code.deleteAll)
+        case .extendedSet(let key, let value, let rule, let comparison, let expiry):
+            put(Code.extendedSet, key, value, rule, comparison, expiry)
+        case .setAllIfAbsent(let pairs): put(Code.setAllIfAbsent, pairs)
+        case .addFloat(let key, let amount): put(Code.addFloat, key, amount)
+        case .overwrite(let key, let offset, let part): put(Code.overwrite, key, offset, part)
+        case .deleteIf(let key, let comparison): put(Code.deleteIf, key, comparison)
+        case .getAndDelete(let key): put(Code.getAndDelete, key)
+        case .expire(let key, let expiry, let conditions): put(Code.expire, key, expiry, conditions)
+        case .getAndExpire(let key, let expiry): put(Code.getAndExpire, key, expiry)
+        case .rename(let key, let target, let replaces): put(Code.rename, key, target, replaces)
+        case .copy(let key, let target, let replaces): put(Code.copy, key, target, replaces)
+        case .publish(let channel, let message): put(Code.publish, channel, message)
+        case .read(let read): put(Code.read, read)
+        case .requireUnchanged(let watches): put(Code.requireUnchanged, watches)
         }
     }
 
-    private mutating func append(_ content: Bytes) {
-        append(UInt64(content.count))
+    mutating func put<each Field: BatchField>(_ fields: repeat each Field) {
+        repeat (each fields).encode(into: &self)
+    }
+
+    mutating func put(bytes content: Bytes) {
+        put(number: UInt64(content.count))
         bytes.append(contentsOf: content)
     }
 
-    private mutating func append(_ number: UInt64) {
+    mutating func put(number: UInt64) {
         var rest = number
         while rest >= 0x80 {
             bytes.append(UInt8(truncatingIfNeeded: rest) | 0x80)
@@ -69,12 +75,14 @@ package struct WriteBatch: Sendable {
     }
 
     /// The code of each kind of write. The code of SET includes its rule, since SET is by far the most frequent.
-    enum Code {
-        static let delete: UInt8 = 1
-        static let add: UInt8 = 2
-        static let setAll: UInt8 = 3
-        static let append: UInt8 = 4
-        static let deleteAll: UInt8 = 5
+    /// Logs contain the raw values, so add new cases only at the end.
+    enum Code: UInt8, BatchField {
+        case delete = 1
+        case add, setAll, append, deleteAll
+        case extendedSet = 0x20
+        case setAllIfAbsent, addFloat, overwrite, deleteIf, getAndDelete, expire, getAndExpire, rename, copy
+        case publish, read, requireUnchanged
+
         /// Bits 0 and 1: the condition. Bit 2: whether to return the old value.
         private static let set: UInt8 = 0x10
 
@@ -97,6 +105,6 @@ package enum WriteBatchError: Error, Hashable, Sendable {
     case unknownCode(UInt8)
     /// A length exceeds the payload, or the payload ends within a write.
     case truncated
-    /// A number that does not fit in 64 bits or is not in its shortest form.
+    /// A number that is out of range or is not in its shortest form.
     case invalidNumber
 }

@@ -18,12 +18,15 @@ extension WriteBatch {
 package struct WriteBatchReader: Sendable {
     private let bytes: Bytes
     private var position: Int
+    /// Nil in a batch of version 1.
+    let stamp: BatchStamp?
 
     /// - Throws: `unknownVersion` if the payload has another layout.
     package init(_ bytes: Bytes) throws(WriteBatchError) {
-        guard bytes.first == WriteBatch.version else { throw .unknownVersion(bytes.first) }
+        guard bytes.first == WriteBatch.version || bytes.first == 1 else { throw .unknownVersion(bytes.first) }
         self.bytes = bytes
-        position = bytes.startIndex + 1
+        stamp = bytes.first == 1 ? nil : try BatchStamp(of: bytes)
+        position = bytes.startIndex + 1 + (stamp == nil ? 0 : BatchStamp.sizeBytes)
     }
 
     package mutating func next() throws(WriteBatchError) -> KeyValueWrite? {
@@ -32,58 +35,46 @@ package struct WriteBatchReader: Sendable {
             let key = try takeBytes()
             return .set(key: key, value: try takeBytes(), rule)
         }
-        switch code {
-        case WriteBatch.Code.delete:
-            var keys: [Bytes] = []
-            for _ in 0..<(try takeCount()) { keys.append(try takeBytes()) }
-            return .delete(keys: keys)
-        case WriteBatch.Code.add:
-            let key = try takeBytes()
-            let zigzag = try takeNumber()
-            return .add(key: key, amount: Int64(bitPattern: zigzag >> 1) ^ -Int64(bitPattern: zigzag & 1))
-        case WriteBatch.Code.setAll:
-            var pairs: [KeyValueWrite.Pair] = []
-            for _ in 0..<(try takeCount()) {
-                let key = try takeBytes()
-                pairs.append(KeyValueWrite.Pair(key: key, value: try takeBytes()))
-            }
-            return .setAll(pairs)
-        case WriteBatch.Code.append:
-            let key = try takeBytes()
-            return .append(key: key, suffix: try takeBytes())
-        case WriteBatch.Code.deleteAll:
-            return .deleteAll
-        default:
-            throw .unknownCode(code)
+        return try takeWrite(code)
+    }
+
+    private mutating func takeWrite(_ code: UInt8) throws(WriteBatchError) -> KeyValueWrite {
+        switch WriteBatch.Code(rawValue: code) {
+        case .delete: return try .delete(keys: take())
+        case .add: return try .add(key: take(), amount: take())
+        case .setAll: return try .setAll(take())
+        case .append: return try .append(key: take(), suffix: take())
+        case .deleteAll: return .deleteAll
+        case .extendedSet: return try .extendedSet(key: take(), value: take(), take(), take(), take())
+        case .setAllIfAbsent: return try .setAllIfAbsent(take())
+        case .addFloat: return try .addFloat(key: take(), amount: take())
+        case .overwrite: return try .overwrite(key: take(), offset: take(), part: take())
+        case .deleteIf: return try .deleteIf(key: take(), take())
+        case .getAndDelete: return try .getAndDelete(key: take())
+        case .expire: return try .expire(key: take(), take(), take())
+        case .getAndExpire: return try .getAndExpire(key: take(), take())
+        case .rename: return try .rename(key: take(), to: take(), replaces: take())
+        case .copy: return try .copy(key: take(), to: take(), replaces: take())
+        case .publish: return try .publish(channel: take(), message: take())
+        case .read: return try .read(take())
+        case .requireUnchanged: return try .requireUnchanged(take())
+        case nil: throw .unknownCode(code)
         }
     }
 
-    /// Skips the next write without decoding it. Fails exactly where `next` fails. Returns false at the end.
+    /// Skips the next write. Fails exactly where `next` fails. Returns false at the end.
     mutating func skip() throws(WriteBatchError) -> Bool {
         guard let code = takeCode() else { return false }
+        // The frequent writes with long fields are not decoded.
         if WriteBatch.Code.rule(code) != nil {
             _ = try takeRange()
             _ = try takeRange()
-            return true
-        }
-        switch code {
-        case WriteBatch.Code.delete:
+        } else if code == WriteBatch.Code.setAll.rawValue {
+            for _ in 0..<(try 2 * takeCount()) { _ = try takeRange() }
+        } else if code == WriteBatch.Code.delete.rawValue {
             for _ in 0..<(try takeCount()) { _ = try takeRange() }
-        case WriteBatch.Code.add:
-            _ = try takeRange()
-            _ = try takeNumber()
-        case WriteBatch.Code.setAll:
-            for _ in 0..<(try takeCount()) {
-                _ = try takeRange()
-                _ = try takeRange()
-            }
-        case WriteBatch.Code.append:
-            _ = try takeRange()
-            _ = try takeRange()
-        case WriteBatch.Code.deleteAll:
-            break
-        default:
-            throw .unknownCode(code)
+        } else {
+            _ = try takeWrite(code)
         }
         return true
     }
@@ -99,6 +90,8 @@ package struct WriteBatchReader: Sendable {
 // MARK: - Fields
 
 extension WriteBatchReader {
+    mutating func take<Field: BatchField>() throws(WriteBatchError) -> Field { try Field(from: &self) }
+
     private mutating func takeCode() -> UInt8? {
         guard position < bytes.endIndex else { return nil }
         defer { position += 1 }
@@ -106,13 +99,13 @@ extension WriteBatchReader {
     }
 
     /// The length of a list. Each element takes at least one byte, so a larger count is invalid.
-    private mutating func takeCount() throws(WriteBatchError) -> Int {
+    mutating func takeCount() throws(WriteBatchError) -> Int {
         let count = try takeNumber()
         guard count <= UInt64(bytes.endIndex - position) else { throw .truncated }
         return Int(count)
     }
 
-    private mutating func takeBytes() throws(WriteBatchError) -> Bytes {
+    mutating func takeBytes() throws(WriteBatchError) -> Bytes {
         bytes[try takeRange()]
     }
 
@@ -124,7 +117,7 @@ extension WriteBatchReader {
         return start..<position
     }
 
-    private mutating func takeNumber() throws(WriteBatchError) -> UInt64 {
+    mutating func takeNumber() throws(WriteBatchError) -> UInt64 {
         guard position < bytes.endIndex else { throw .truncated }
         let first = bytes[position]
         position += 1

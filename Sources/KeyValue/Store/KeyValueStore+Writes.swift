@@ -1,0 +1,175 @@
+extension KeyValueStore {
+    /// Applies one write of the current batch. Returns the client's reply. A refused write changes nothing.
+    @discardableResult
+    package mutating func apply(_ write: KeyValueWrite) -> RESPReply {
+        switch write {
+        case .set(let key, let value, let rule): return set(key, value, rule)
+        case .extendedSet(let key, let value, let rule, let comparison, let expiry):
+            return set(key, value, rule, comparison, expiry)
+        case .setAll(let list):
+            for pair in list { _ = set(pair.key, pair.value, .init()) }
+            return .ok
+        case .setAllIfAbsent(let list):
+            guard list.allSatisfy({ record(of: $0.key) == nil }) else { return .integer(0) }
+            apply(.setAll(list))
+            return .integer(1)
+        case .add(let key, let amount): return add(key, amount)
+        case .addFloat(let key, let amount): return add(key, float: amount)
+        case .append(let key, let suffix): return append(key, suffix)
+        case .overwrite(let key, let offset, let part): return overwrite(key, from: offset, with: part)
+        case .delete(let keys): return .integer(keys.reduce(0) { $0 + (delete($1) == nil ? 0 : 1) })
+        case .deleteIf(let key, let comparison):
+            return .integer(comparison.holds(for: value(of: key)) && delete(key) != nil ? 1 : 0)
+        case .getAndDelete(let key): return .value(delete(key)?.value)
+        case .deleteAll:
+            removeAll()
+            return .ok
+        case .expire(let key, let expiry, let conditions): return .integer(expire(key, expiry, conditions) ? 1 : 0)
+        case .getAndExpire(let key, let expiry):
+            let value = value(of: key)
+            _ = expire(key, expiry, [])
+            return .value(value)
+        case .rename(let key, let target, let replaces): return rename(key, to: target, replaces: replaces)
+        case .copy(let key, let target, let replaces): return copy(key, to: target, replaces: replaces)
+        case .publish(let channel, let message):
+            return .integer(Int64(listener?.deliver(.message(channel: channel, payload: message)) ?? 0))
+        case .read(let read): return answer(read)
+        case .requireUnchanged(let watches): return watches.allSatisfy(isUnchanged) ? .ok : .null
+        }
+    }
+
+    // MARK: Values
+
+    private mutating func set(
+        _ key: Bytes,
+        _ value: Bytes,
+        _ rule: KeyValueWrite.SetRule,
+        _ comparison: KeyValueWrite.Comparison? = nil,
+        _ expiry: Expiry = .never
+    ) -> RESPReply {
+        let place = locate(key)
+        let old = rule.returnsOldValue ? RESPReply.value(pairs[place]?.value) : nil
+        if rule.condition == (place.isOccupied ? .ifAbsent : .ifPresent) { return old ?? .null }
+        if let comparison, !comparison.holds(for: pairs[place]?.value) { return old ?? .null }
+        let deadline = expiry.deadline(now: time, current: expiry == .unchanged ? pairs[place]?.deadline : nil)
+        let isNewDeadline = deadline != nil && expiry != .unchanged
+        if isNewDeadline, let deadline, deadline <= time {
+            remove(at: place, .del)
+        } else {
+            put(key, value, deadline: deadline, at: place)
+            emit(.set, key)
+            if isNewDeadline { emit(.expire, key) }
+        }
+        return old ?? .ok
+    }
+
+    private mutating func add(_ key: Bytes, _ amount: Int64) -> RESPReply {
+        let place = locate(key)
+        var sum = amount
+        if let value = pairs[place]?.value {
+            guard let old = Decimal.parse(value) else { return .failure(.notAnInteger) }
+            let (new, overflow) = old.addingReportingOverflow(amount)
+            if overflow { return .failure(.overflow) }
+            sum = new
+        }
+        var digits: [UInt8] = []
+        Decimal.append(sum, to: &digits)
+        let deadline = pairs[place]?.deadline
+        put(key, digits[...], deadline: deadline, at: place)
+        emit(.incrby, key)
+        return .integer(sum)
+    }
+
+    private mutating func add(_ key: Bytes, float amount: Bytes) -> RESPReply {
+        let place = locate(key)
+        do {
+            let old = pairs[place]?.value ?? [ASCII.zero]
+            let sum = try FixedPoint.sum(old, amount)[...]
+            guard hasRoom(forBytes: sum.count - old.count) else { return .failure(.outOfMemory) }
+            put(key, sum, deadline: pairs[place]?.deadline, at: place)
+            emit(.incrbyfloat, key)
+            return .bulk(sum)
+        } catch {
+            return .failure(error)
+        }
+    }
+
+    private mutating func append(_ key: Bytes, _ suffix: Bytes) -> RESPReply {
+        let place = locate(key)
+        let size = (pairs[place]?.valueCount ?? 0) + suffix.count
+        guard size <= Self.valueSizeBytesLimit else { return .failure(.tooLongValue) }
+        if place.isOccupied {
+            change(at: place) { $0.appendToValue(suffix) }
+        } else {
+            put(key, suffix, deadline: nil, at: place)
+        }
+        emit(.append, key)
+        return .integer(Int64(size))
+    }
+
+    private mutating func overwrite(_ key: Bytes, from offset: UInt64, with part: Bytes) -> RESPReply {
+        let place = locate(key)
+        let size = pairs[place]?.valueCount ?? 0
+        if part.isEmpty { return .integer(Int64(size)) }
+        guard offset <= Self.valueSizeBytesLimit - part.count else { return .failure(.tooLongValue) }
+        let end = Int(offset) + part.count
+        guard hasRoom(forBytes: end - size) else { return .failure(.outOfMemory) }
+        if !place.isOccupied { put(key, [], deadline: nil, at: place) }
+        change(at: pairs.find(key)) { $0.overwriteValue(from: Int(offset), with: part) }
+        emit(.setrange, key)
+        return .integer(Int64(max(size, end)))
+    }
+
+    // MARK: Keys
+
+    private mutating func delete(_ key: Bytes) -> PairRecord? { remove(at: locate(key), .del) }
+
+    /// Returns whether the key was changed.
+    private mutating func expire(_ key: Bytes, _ expiry: Expiry, _ conditions: Expiry.Conditions) -> Bool {
+        let place = locate(key)
+        let current = pairs[place]?.deadline
+        let deadline = expiry.deadline(now: time, current: current)
+        let isAllowed = deadline.map { conditions.allow($0, replacing: current) } ?? (current != nil)
+        guard place.isOccupied, isAllowed else { return false }
+        if let deadline, deadline <= time {
+            remove(at: place, .del)
+        } else {
+            change(at: place) { $0.deadline = deadline }
+            emit(deadline == nil ? .persist : .expire, key)
+        }
+        return true
+    }
+
+    private mutating func rename(_ key: Bytes, to target: Bytes, replaces: Bool) -> RESPReply {
+        guard let source = record(of: key) else { return .error("ERR", "no such key") }
+        guard replaces || record(of: target) == nil else { return .integer(0) }
+        if key != target {
+            create(target, like: source)
+            remove(at: pairs.find(key), .renameFrom)
+            emit(.renameTo, target)
+        }
+        return replaces ? .ok : .integer(1)
+    }
+
+    private mutating func copy(_ key: Bytes, to target: Bytes, replaces: Bool) -> RESPReply {
+        let replacedBytes = record(of: target)?.valueCount
+        guard let source = record(of: key), replaces || replacedBytes == nil else { return .integer(0) }
+        guard hasRoom(forBytes: source.valueCount - (replacedBytes ?? 0)) else { return .failure(.outOfMemory) }
+        create(target, like: source)
+        emit(.copyTo, target)
+        return .integer(1)
+    }
+
+    /// As in Redis, the key counts as new even if it replaces one.
+    private mutating func create(_ key: Bytes, like source: PairRecord) {
+        remove(at: locate(key), nil)
+        put(key, source.value, deadline: source.deadline, at: pairs.find(key))
+    }
+
+    private func isUnchanged(_ watch: Watch) -> Bool {
+        guard let record = pairs[pairs.find(watch.key)] else {
+            return !watch.existed && !history.mayHaveCreatedAndDeleted(watch.key, after: watch.revision)
+        }
+        return record.revision <= watch.revision && watch.existed != record.isOverdue(at: time)
+    }
+}
