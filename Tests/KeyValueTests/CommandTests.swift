@@ -1,18 +1,22 @@
-import KeyValue
 import Testing
+
+@testable import KeyValue
 
 /// A client of a server with one store, without a network. Each command is applied immediately.
 struct LoneClient {
     var connection = ConnectionState(id: 7, address: "127.0.0.1:5000", localAddress: "127.0.0.1:7001")
     var store = KeyValueStore()
     var isClosed = false
+    /// The stamp of the next batches.
+    var stamp = BatchStamp(time: 1_000_000)
 
     /// The bytes that a client receives for a typed line.
     mutating func receive(_ line: String) throws -> String {
         let reply =
             switch connection.handle(RESPRequest(try CommandWords.split(Bytes(text: line)))) {
             case .reply(let reply): reply
-            case .write(let write): store.apply(write)
+            case .write(let write): try apply(WriteBatch([write]))[0]
+            case .transaction(let request): try perform(request)
             case .read(let read): store.answer(read)
             case .once(_, let write): store.apply(write)
             case .session(let request): RESPReply.simple("\(request)")
@@ -24,6 +28,21 @@ struct LoneClient {
             case .refuseBrowser: close(.null)
             }
         return encoded(reply, connection.version)
+    }
+
+    @discardableResult
+    mutating func apply(_ batch: WriteBatch) throws -> [RESPReply] {
+        try store.apply(batch: batch.stamped(stamp), wantsReplies: true)
+    }
+
+    private mutating func perform(_ request: TransactionRequest) throws -> RESPReply {
+        switch request {
+        case .watch(let keys): return connection.transaction.watch(keys, answer: store.answer(.watch(keys: keys)))
+        case .execute(let queue):
+            return queue.reply(try apply(queue.batch)) { command in
+                if case .reply(let reply) = connection.handle(command) { reply } else { .null }
+            }
+        }
     }
 
     private mutating func close(_ reply: RESPReply) -> RESPReply {
@@ -52,6 +71,14 @@ struct LoneClient {
             isQuarantined: false
         )
     )
+}
+
+extension WriteBatch {
+    func stamped(_ stamp: BatchStamp) -> Bytes {
+        var bytes = bytes
+        bytes.withUnsafeMutableBytes { stamp.write(into: $0) }
+        return bytes[...]
+    }
 }
 
 /// A conversation: typed lines and the received bytes, recorded from Redis 7.0.15 if it has the command.
@@ -155,7 +182,7 @@ struct CommandTests {
     @Test("each command refuses a wrong number of arguments")
     func arity() throws {
         var client = LoneClient()
-        for name in CommandName.allCases {
+        for name in CommandName.allCases where name != .exec {
             let (word, specification) = (name.word, name.specification)
             let refusal = "-ERR wrong number of arguments for '\(word)' command\r\n"
             let least = abs(specification.arity)

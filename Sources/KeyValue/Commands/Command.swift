@@ -5,6 +5,7 @@ package enum Command: Hashable, Sendable {
     case write(KeyValueWrite)
     case read(KeyValueRead)
     case once(SessionCommand, KeyValueWrite)
+    case transaction(TransactionControl)
     case session(Session)
     case cluster(Cluster)
     case ping(Bytes?)
@@ -32,6 +33,11 @@ package enum Command: Hashable, Sendable {
     package struct Credentials: Hashable, Sendable {
         package var user: Bytes?
         package var password: Bytes
+    }
+
+    package enum TransactionControl: Hashable, Sendable {
+        case multi, exec, discard, unwatch
+        case watch([Bytes])
     }
 
     package enum Session: Hashable, Sendable {
@@ -104,6 +110,11 @@ extension Command {
         case .copy: return .write(try parseCopy(request))
         case .publish: return .write(.publish(channel: request[1], message: request[2]))
         case .flushall, .flushdb: return .write(try parseFlush(request))
+        case .multi: return .transaction(.multi)
+        case .exec: return .transaction(.exec)
+        case .discard: return .transaction(.discard)
+        case .unwatch: return .transaction(.unwatch)
+        case .watch: return .transaction(.watch(words(request, from: 1)))
         case .raftOnce: return try parseOnce(request)
         case .raftSession: return try parseSession(request)
         case .raftNode: return try parseNode(request)

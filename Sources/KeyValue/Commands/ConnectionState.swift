@@ -17,6 +17,7 @@ package struct ConnectionState: Sendable {
     var subscriptions = SubscriptionCounts()
     var meter = CommandMeter()
     package private(set) var isAuthenticated: Bool
+    var transaction = Transaction()
     private let password: Secret?
 
     package init(id: UInt64, address: String, localAddress: String, password: Secret? = nil) {
@@ -35,6 +36,7 @@ package struct ConnectionState: Sendable {
         case read(KeyValueRead)
         /// Propose this session write. A retry gets the original reply.
         case once(SessionCommand, KeyValueWrite)
+        case transaction(TransactionRequest)
         /// Propose this. The reply is the session's number or OK.
         case session(Command.Session)
         /// Pass this to the server and send its reply.
@@ -57,9 +59,10 @@ package struct ConnectionState: Sendable {
             let id = try CommandID(request)
             try admit(id)
             meter.parsed = (id, request)
+            if transaction.isOpen, let reply = transaction.enqueue(id, request) { return .reply(reply) }
             return handle(try Command.parse(id, request))
         } catch {
-            return BrowserRequest.isSign(request[0]) ? .refuseBrowser : .reply(.failure(error))
+            return BrowserRequest.isSign(request[0]) ? .refuseBrowser : .reply(transaction.reject(request, error))
         }
     }
 
@@ -80,6 +83,7 @@ package struct ConnectionState: Sendable {
         case .write(let write): return .write(write)
         case .read(let read): return .read(read)
         case .once(let label, let write): return .once(label, write)
+        case .transaction(let control): return transaction.handle(control)
         case .session(let request): return .session(request)
         case .cluster(let request): return .cluster(request)
         case .ping(let message):
@@ -94,6 +98,7 @@ package struct ConnectionState: Sendable {
             return .reply(index == 0 ? .ok : .error("ERR", "DB index is out of range"))
         case .quit: return .close(after: .ok)
         case .reset:
+            transaction = Transaction()
             version = .two
             labels = ClientFacts.Labels(libraryName: labels.libraryName, libraryVersion: labels.libraryVersion)
             subscriptions = SubscriptionCounts()

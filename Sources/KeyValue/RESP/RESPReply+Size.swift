@@ -5,6 +5,7 @@ extension RESPReply {
         return switch self {
         case .bulk(let content), .verbatim(_, let content): ownBytes + content.count
         case .array(let elements): elements.reduce(ownBytes) { $0 + $1.memoryBytes }
+        case .map(let pairs): pairs.reduce(ownBytes) { $0 + $1.key.memoryBytes + $1.value.memoryBytes }
         default: ownBytes
         }
     }

@@ -71,6 +71,9 @@ extension ClientConnection {
     private mutating func shareFacts() {
         activity.lastCommand = state.meter.runs.last?.id
         activity.version = pushVersion
+        activity.queuedCount = state.transaction.queuedCount
+        activity.queuedBytes = state.transaction.sizeBytes
+        activity.watchedCount = state.transaction.watchedCount
         activity.subscriptions = state.subscriptions
         client?.facts.withLock { [activity, labels = state.labels] in
             $0.activity = activity

@@ -38,6 +38,7 @@ struct ClientConnection: Behavior {
         var mixedWrites: [UInt8] = []
         /// Applied when the query has succeeded. See `subscribe`.
         var subscription: SubscriptionChange?
+        var transaction: TransactionRequest?
     }
 
     /// The writes of a proposal that was refused for lack of space.
@@ -226,8 +227,8 @@ extension ClientConnection {
     /// Disconnects this client if its buffered input grows while the other clients' total exceeds the limit. Pausing
     /// would not help, because the other clients may never complete their commands.
     private mutating func countInput(_ io: ConnectionIO) {
-        let bytes = io.received.count + parser.unusedCount
-        activity.inputBytes = bytes
+        activity.inputBytes = io.received.count + parser.unusedCount
+        let bytes = activity.inputBytes + state.transaction.sizeBytes
         // Clients with little input are not counted, to avoid contention on the shared counter.
         guard max(bytes, countedInput) > ClientLimits.smallInputBytes else { return }
         let others = service.countInput(bytes - countedInput) - bytes
@@ -239,6 +240,7 @@ extension ClientConnection {
         }
         ignoreInput(io)
         parser = RESPParser()
+        state.transaction = Transaction()
         service.countInput(-countedInput)
         countedInput = 0
     }
@@ -333,6 +335,9 @@ extension ClientConnection {
             state.meter.outcome = .write
             inProgress = Group(count: 1, version: state.version)
             service.server.propose(label, WriteBatch([write]).bytes, commandCompletion(myself))
+        case .transaction(let request):
+            inProgress = Group(count: 1, version: state.version, transaction: request)
+            ask(request, myself)
         case .session(let request):
             inProgress = Group(count: 1, version: state.version)
             ask(request, myself)
@@ -448,7 +453,7 @@ extension ClientConnection {
         guard var group = inProgress.take() else { preconditionFailure("a result without commands in progress") }
         switch result {
         case .success(let answers):
-            if let change = group.subscription { apply(change) } else { replies.add(answers, group.version) }
+            if let change = group.subscription { apply(change) } else { add(answers, of: group) }
             if answers.count < group.count {
                 group.reads.removeFirst(answers.count)
                 group.count = group.reads.count
@@ -458,7 +463,7 @@ extension ClientConnection {
             // No write was applied. Retry the deletions separately, because they must work when space is short.
             refused = RefusedWrites(writes: WriteBatch.writes(in: group.mixedWrites).reversed(), version: group.version)
         case .failure(let error):
-            replies.add([RESPReply](repeating: error.reply, count: group.count), group.version)
+            add([RESPReply](repeating: error.reply, count: group.count), of: group)
         }
         if case .failure = result { state.meter.outcome = .failure }
         endCommands()
@@ -489,5 +494,43 @@ extension ClientConnection {
         hasMessages = !messages.isEmpty
         isCommandDue = true
         replies.add(messages, pushVersion)
+    }
+}
+
+// MARK: - Transactions
+
+extension ClientConnection {
+    private mutating func ask(_ request: TransactionRequest, _ myself: ActorRef<Message>) {
+        switch request {
+        case .watch(let keys):
+            state.meter.outcome = .read
+            service.read([.watch(keys: keys)]) { myself.send(.finished($0)) }
+        case .execute(let queue):
+            state.meter.outcome = .write
+            service.server.propose(queue.batch.bytes, commandCompletion(myself))
+        }
+    }
+
+    /// Adds the replies to a group. The answers to a transaction become one reply.
+    private mutating func add(_ answers: [RESPReply], of group: Group) {
+        guard let request = group.transaction else { return replies.add(answers, group.version) }
+        let reply =
+            switch request {
+            case .watch(let keys): state.transaction.watch(keys, answer: answers.first ?? .null)
+            case .execute(let queue): queue.reply(answers) { perform(queued: $0) }
+            }
+        replies.add(reply, state.version)
+        // The transaction may have contained HELLO.
+        pushVersion = state.version
+    }
+
+    private mutating func perform(queued command: Command) -> RESPReply {
+        switch state.handle(command) {
+        case .reply(let reply): reply
+        case .info(let sections): service.info(sections: sections)
+        case .local(let command): perform(command)
+        case .write, .read, .once, .transaction, .session, .cluster, .subscription, .close, .refuseBrowser:
+            preconditionFailure("a queued command that has no immediate reply")
+        }
     }
 }

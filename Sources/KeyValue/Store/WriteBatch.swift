@@ -2,7 +2,7 @@
 ///
 /// Layout: a version byte, a `BatchStamp`, then the writes. A write is its code, then its fields; see `BatchField`.
 /// Version 1 has no stamp.
-package struct WriteBatch: Sendable {
+package struct WriteBatch: Hashable, Sendable {
     /// The first byte of every encoding. Change it when the layout changes.
     package static let version: UInt8 = 2
 
