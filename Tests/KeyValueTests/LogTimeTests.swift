@@ -1,0 +1,74 @@
+import Synchronization
+import TestSupport
+import Testing
+
+@testable import KeyValue
+
+@Suite("Time from the log")
+struct LogTimeTests {
+    private final class Ticks: Sendable {
+        let microseconds = Atomic<Int64>(0)
+
+        func pass(milliseconds: Int64) { microseconds.add(1000 * milliseconds, ordering: .relaxed) }
+
+        func machine(timeOfDay: UnixMilliseconds) -> KeyValueMachine {
+            let elapsed: LogClock.Reading = { self.microseconds.load(ordering: .relaxed) }
+            let clock = LogClock(timeOfDay: { 1000 * timeOfDay + elapsed() }, monotonic: elapsed)
+            return KeyValueMachine(board: StoreBoard(clock: clock))
+        }
+    }
+
+    private func lease(_ key: String, _ milliseconds: Int) -> KeyValueWrite {
+        .extendedSet(key: Bytes(text: key), value: "1", .init(), nil, .after(milliseconds: Int64(milliseconds)))
+    }
+
+    @Test("a key expires on time under a new leader whose clock is far behind")
+    func slowLeader() throws {
+        let ticks = Ticks()
+        var machine = ticks.machine(timeOfDay: 1_000)
+        _ = try machine.apply(WriteBatch([lease("a", 100)]).stamped(BatchStamp(time: 900_000)), wantsResponse: false)
+        machine.batchEnded()
+        ticks.pass(milliseconds: 60)
+        #expect(machine.answer([.deadline(key: "a", isRelative: true, inSeconds: false)]) == [.integer(40)])
+
+        // The server's own clock may not decide that the key has expired.
+        ticks.pass(milliseconds: 41)
+        #expect(machine.answer([.get(key: "b"), .get(key: "a"), .get(key: "b")]) == [.null])
+        #expect(machine.answer([.keys(pattern: "*")]).isEmpty)
+
+        var entry = WriteBatch([.read(.get(key: "a"))]).bytes
+        entry.withUnsafeMutableBytes { machine.stamp($0, memoryLimit: nil) }
+        #expect(try machine.apply(entry[...], wantsResponse: true) == [.null])
+    }
+
+    @Test("an entry removes a limited number of overdue keys, and hides the others")
+    func backlog() throws {
+        var client = LoneClient()
+        let count = 5 * KeyValueStore.expiriesPerBatch
+        try client.apply(WriteBatch((0..<count).map { lease("\($0)", 5) } + [lease("y", 6), lease("z", 6)]))
+        _ = try client.receive("WATCH y")
+        client.stamp.time += 7
+        try client.apply(WriteBatch())
+        #expect(client.store.count == count + 2 - KeyValueStore.expiriesPerBatch)
+        let dialogue = [
+            ("GET z", "$-1"), ("KEYS *", "*0"), ("RANDOMKEY", "$-1"), ("INCR z", ":1"), ("TTL z", ":-1"),
+            ("MULTI", "+OK"), ("EXEC", "*-1"), ("WATCH y", "+OK"), ("DEL y", ":0"), ("MULTI", "+OK"), ("EXEC", "*0"),
+        ]
+        for (line, reply) in dialogue { #expect(try client.receive(line) == reply + "\r\n", "\(line)") }
+    }
+
+    @Test("keys expire in the order of their latest deadlines, and free their memory")
+    func order() throws {
+        var random = TestRandom.seeded()
+        var client = LoneClient()
+        let leases = (0..<2_000).map { _ in ("\(random.below(1_000))", 1 + random.below(200)) }
+        try client.apply(WriteBatch(leases.map(lease)))
+        let recorder = EventRecorder()
+        client.store.listener = recorder
+        client.stamp.time += 201
+        try client.apply(WriteBatch())
+        let latest = Dictionary(leases) { $1 }.sorted { ($0.value, $0.key) < ($1.value, $1.key) }
+        #expect(recorder.take() == latest.map { "expired:\($0.key)" })
+        #expect(client.store.pairs.dataBytes == 0)
+    }
+}
