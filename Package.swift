@@ -19,6 +19,7 @@ let package = Package(
         .executable(name: "demo-replicated-agent", targets: ["ReplicatedAgent"]),
         .executable(name: "demo-simulated-bank", targets: ["SimulatedBank"]),
         .executable(name: "demo-job-service", targets: ["JobService"]),
+        .executable(name: "demo-fenced-lock", targets: ["FencedLock"]),
         .executable(name: "tour", targets: ["ConcurrencyTour"]),
     ],
     dependencies: [],
@@ -81,6 +82,11 @@ let package = Package(
             name: "JobService",
             dependencies: ["Conclave", "ConclaveSimulation", "DemoSupport"],
             path: "Demos/JobService"
+        ),
+        .executableTarget(
+            name: "FencedLock",
+            dependencies: ["Conclave", "ConclaveNet", "DemoSupport"],
+            path: "Demos/FencedLock"
         ),
 
         .executableTarget(
