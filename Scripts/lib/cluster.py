@@ -2,6 +2,7 @@
 
 import argparse
 import contextlib
+import ctypes
 import json
 import os
 import random
@@ -19,6 +20,8 @@ ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)
 # Exit codes of the scripts: 0 success, 1 a check failed, 2 wrong arguments (argparse), 3 a tool is missing.
 CHECK_FAILED = 1
 TOOL_MISSING = 3
+
+CLONE_NEWNET = 0x40000000
 
 
 class CheckFailed(Exception):
@@ -102,6 +105,18 @@ def require_tool(name, advice="run Scripts/install-tools"):
     return path
 
 
+def enter_empty_network():
+    """Moves this process into an empty network. Returns the reason if that is not possible, else None."""
+    if not sys.platform.startswith("linux"):
+        return "network namespaces are a feature of Linux"
+    if os.geteuid() != 0:
+        return "a network namespace needs root"
+    if ctypes.CDLL(None, use_errno=True).unshare(CLONE_NEWNET) != 0:
+        return f"no network namespace here: {os.strerror(ctypes.get_errno())}"
+    subprocess.run([require_tool("ip"), "link", "set", "lo", "up"], check=True)
+    return None
+
+
 def free_base_port(nodes=3):
     """A random first client port. All ports of a cluster are free and below the range for outgoing connections."""
     for _ in range(100):
@@ -165,7 +180,7 @@ def eventually(condition, timeout, message, pause=0.02):
 class Cluster:
     """`conclave cluster --json` as a context manager. Ends all processes at the end."""
 
-    def __init__(self, binary, nodes=3, data=None, base_port=None, keep=False, before_start=None):
+    def __init__(self, binary, nodes=3, data=None, base_port=None, keep=False, before_start=None, options=()):
         self.nodes = nodes
         self.base_port = base_port or free_base_port(nodes)
         self.ports = {number: self.base_port + number - 1 for number in range(1, nodes + 1)}
@@ -178,7 +193,8 @@ class Cluster:
         self._every_pid = set()
         self._changed = threading.Condition()
         self.launcher = subprocess.Popen(
-            [binary, "cluster", "--json", "--nodes", str(nodes), "--port", str(self.base_port), "--data", self.data],
+            [binary, "cluster", "--json", "--nodes", str(nodes), "--port", str(self.base_port), "--data", self.data,
+             *options],
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True, start_new_session=True, preexec_fn=before_start)
         self._reader = threading.Thread(target=self._read, daemon=True)
         self._reader.start()
