@@ -9,7 +9,7 @@ let package = Package(
         .library(name: "ConclaveNet", targets: ["ConclaveNet"]),
         .library(name: "ConclaveRaft", targets: ["ConclaveRaft", "RaftCore"]),
         .library(name: "ConclaveSimulation", targets: ["ConclaveSimulation"]),
-        .executable(name: "conclave", targets: ["ConclaveCommand"]),
+        .executable(name: "conclave", targets: ["ConclaveMain"]),
         .executable(name: "actor-bench", targets: ["ActorBench"]),
         .executable(name: "demo-bank", targets: ["Bank"]),
         .executable(name: "demo-agents", targets: ["Agents"]),
@@ -48,14 +48,15 @@ let package = Package(
         // Known bugs that `conclave sim --planted` and the tests inject.
         .target(name: "PlantedBugs", dependencies: ["RaftCore", "RaftScenario"]),
         .target(name: "KeyValue", dependencies: ["Conclave", "ConclaveNet", "ConclaveRaft", "RaftCore"]),
-        .executableTarget(
+        .target(
             name: "ConclaveCommand",
             dependencies: [
                 "Conclave", "ConclaveNet", "ConclavePlatform", "ConclaveRaft", "ConclaveSimulation", "KeyValue",
                 "PlantedBugs",
-                "RaftCore", "RaftLog", "RaftScenario",
+                "RaftCore", "RaftLog", "RaftScenario", "SeededRandom",
             ]
         ),
+        .executableTarget(name: "ConclaveMain", dependencies: ["ConclaveCommand"]),
 
         .executableTarget(name: "ActorBench", dependencies: ["Conclave"], path: "Demos/ActorBench"),
         .target(name: "DemoSupport", path: "Demos/DemoSupport"),
@@ -96,6 +97,11 @@ let package = Package(
         ),
 
         .executableTarget(name: "Trapping", dependencies: ["Conclave"], path: "Tests/Programs/Trapping"),
+        .executableTarget(
+            name: "PlantedConclave",
+            dependencies: ["ConclaveCommand", "ConclaveRaft", "PlantedBugs", "RaftCore", "RaftScenario"],
+            path: "Tests/Programs/PlantedConclave"
+        ),
         // Test size settings, and random numbers whose seed is printed.
         .target(name: "TestSupport", dependencies: ["SeededRandom"], path: "Tests/TestSupport"),
         .target(name: "SocketTestSupport", dependencies: ["ConclaveNet"], path: "Tests/SocketTestSupport"),

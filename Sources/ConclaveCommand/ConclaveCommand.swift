@@ -1,19 +1,21 @@
+package import ConclaveRaft
+
 #if canImport(Glibc)
     import Glibc
 #else
     import Darwin
 #endif
 
-@main
-struct ConclaveCommand {
-    static func main() async {
+package enum ConclaveCommand {
+    /// - Parameter probe: lets a test program plant a bug in its servers. Always nil in `conclave`.
+    package static func main(probe: (any ServerProbe)?) async {
         // Without this, writing to a closed pipe would kill the process without a message.
         signal(SIGPIPE, SIG_IGN)
-        let code = await run(Array(CommandLine.arguments.dropFirst()))
+        let code = await run(Array(CommandLine.arguments.dropFirst()), probe)
         exit(code.rawValue)
     }
 
-    private static func run(_ arguments: [String]) async -> ExitCode {
+    private static func run(_ arguments: [String], _ probe: (any ServerProbe)?) async -> ExitCode {
         let request: CommandLineRequest
         do {
             request = try CommandLineRequest(arguments: arguments)
@@ -22,7 +24,7 @@ struct ConclaveCommand {
             return .usage
         }
         do {
-            let code = try await run(request)
+            let code = try await run(request, probe)
             // The exit code of a cluster or a server does not depend on its output.
             if case .cluster = request { return code }
             if case .node = request { return code }
@@ -36,7 +38,7 @@ struct ConclaveCommand {
         }
     }
 
-    private static func run(_ request: CommandLineRequest) async throws -> ExitCode {
+    private static func run(_ request: CommandLineRequest, _ probe: (any ServerProbe)?) async throws -> ExitCode {
         switch request {
         case .help(let verb):
             StandardStreams.writeOutput((verb.map(HelpText.text) ?? HelpText.overview) + "\n")
@@ -46,13 +48,17 @@ struct ConclaveCommand {
             return try await runCluster(options)
         case .node(let options):
             if options.untilStdinCloses { StandardInputWatch.start() }
-            try await runNode(options)
+            try await runNode(options, probe: probe)
         case .client(let options):
             return try await runClient(options)
         case .simulate(let options):
             if options.plantsBugs { return try await runPlantedBugs(scenarios: options.scenarioDirectory) }
             if let file = options.scenario { return try playScenario(file) }
             return try await runSimulation(options)
+        case .torture(let options):
+            return try await runTorture(options)
+        case .check(let options):
+            return try runCheck(options) { StandardStreams.writeOutput($0) }
         case .recover(let options):
             return try await recoverCluster(options, ask: askPerson) { StandardStreams.writeOutput($0) }
         case .admin(let options):

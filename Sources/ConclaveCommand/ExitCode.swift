@@ -4,11 +4,11 @@ enum ExitCode: Int32, Error, Equatable {
     case success = 0
     /// A server replied with an error, or is not healthy.
     case errorReply = 1
-    /// A simulated cluster violated a guarantee.
+    /// A cluster or a recorded history violated a guarantee.
     case violation = 2
-    /// A simulated cluster made no progress after its faults were repaired.
+    /// A simulated or tortured cluster made no progress after its faults were repaired.
     case noProgress = 3
-    /// A change may or may not have been made, now or later.
+    /// A change may or may not have been made, now or later. Also: a check is undecided.
     case unknownOutcome = 4
     /// The arguments are invalid (EX_USAGE). Nothing was started.
     case usage = 64

@@ -97,7 +97,7 @@ extension AdminAction {
             }
             self = .change(words)
         case .transfer: self = .transfer(to: words.isEmpty ? nil : try id(0))
-        case .cluster, .node, .client, .sim, .recover:
+        case .cluster, .node, .client, .sim, .torture, .check, .recover:
             preconditionFailure("'\(verb.rawValue)' is not an administrative command")
         }
     }

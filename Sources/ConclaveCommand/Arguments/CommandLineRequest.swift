@@ -12,6 +12,8 @@ enum CommandLineRequest: Equatable {
     case node(NodeOptions)
     case client(ClientOptions)
     case simulate(SimulateOptions)
+    case torture(TortureOptions)
+    case check(CheckOptions)
     case admin(AdminOptions)
     case recover(RecoverOptions)
 
@@ -44,7 +46,7 @@ enum CommandLineRequest: Equatable {
     private static func parse(_ verb: Verb, _ arguments: [String]) throws(UsageError) -> Self {
         let scanned = try ScannedArguments(arguments, verb: verb, wordsEndOptions: verb == .client)
         if scanned.has("--help") { return .help(verb) }
-        if [.cluster, .node, .sim, .recover].contains(verb), let word = scanned.words.first {
+        if [.cluster, .node, .sim, .torture, .recover].contains(verb), let word = scanned.words.first {
             throw UsageError(message: "unexpected argument '\(word)': options begin with --", verb: verb)
         }
         return switch verb {
@@ -52,6 +54,8 @@ enum CommandLineRequest: Equatable {
         case .node: .node(try NodeOptions(scanned))
         case .client: .client(try ClientOptions(scanned))
         case .sim: .simulate(try SimulateOptions(scanned))
+        case .torture: .torture(try TortureOptions(scanned))
+        case .check: .check(try CheckOptions(scanned))
         case .recover:
             .recover(
                 RecoverOptions(dataDirectory: try scanned.required("--data"), isConfirmed: scanned.has("--yes"))

@@ -32,6 +32,8 @@ enum HelpText {
         case .node: nodeNotes
         case .client: clientNotes
         case .sim: simulateNotes
+        case .torture: TortureOptions.notes
+        case .check: CheckOptions.notes
         case .status, .health, .hash: questionNotes
         case .members: memberNotes
         case .add: addNotes

@@ -3,6 +3,8 @@ enum Verb: String, CaseIterable {
     case node
     case client
     case sim
+    case torture
+    case check
     case status
     case members
     case add
@@ -22,6 +24,8 @@ enum Verb: String, CaseIterable {
         case .node: "run one server"
         case .client: "send commands to a server"
         case .sim: "simulate clusters with faults"
+        case .torture: "run a real cluster under faults and check what its clients saw"
+        case .check: "check whether a recorded history is linearizable"
         case .status: "show the status of all servers"
         case .members: "list the members of a cluster and their addresses"
         case .add: "add a server to a cluster"
@@ -42,6 +46,8 @@ enum Verb: String, CaseIterable {
         case .cluster: "conclave cluster [--nodes N] [--port PORT] [--data DIR] [options]"
         case .node:
             "conclave node --id N (--peers 1=HOST:PORT,… | --join HOST:PORT) --client-port PORT --data DIR [options]"
+        case .torture: "conclave torture [--seconds N] [--nodes N] [--clients N] [--seed S] [--faults LIST] [options]"
+        case .check: "conclave check FILE [--timeline FILE]"
         case .sim:
             "conclave sim [--seed S] [--runs N] [--minutes M] [--nodes N] [--profile calm|net|disk|all] [--plan FILE]"
                 + "\n       conclave sim --scenario FILE"
@@ -64,6 +70,8 @@ enum Verb: String, CaseIterable {
         case .node: Self.nodeOptions + AccessOptions.specifications + ResourceOptions.specifications + [help]
         case .client: Self.clientOptions + [help]
         case .sim: Self.simulateOptions + [help]
+        case .torture: TortureOptions.specifications + [help]
+        case .check: CheckOptions.specifications + [help]
         case .recover: Self.recoverOptions + [help]
         case .add: [OptionSpec(name: "--learner", help: "no vote until it is promoted")] + Self.adminOptions + [help]
         case .status:

@@ -1,5 +1,7 @@
 struct LineBuffer {
     let longestLineBytes: Int
+    /// Whether any line was too long.
+    private(set) var hasDiscarded = false
     private var partial: [UInt8] = []
     /// The current line is too long, so the rest of it is discarded too.
     private var isOverlong = false
@@ -24,6 +26,7 @@ struct LineBuffer {
     private mutating func keep(_ bytes: ArraySlice<UInt8>) {
         guard !isOverlong, partial.count + bytes.count <= longestLineBytes else {
             isOverlong = true
+            hasDiscarded = true
             partial.removeAll(keepingCapacity: true)
             return
         }

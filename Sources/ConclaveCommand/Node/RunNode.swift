@@ -16,7 +16,7 @@ import RaftLog
 /// - It throws `CommandFailure`: `.dataError` for corrupt data or data of another cluster, `.unavailable` for a port in
 ///   use, `.ioError` for a file that cannot be read or written.
 /// - Its files are in `options.dataDirectory`, where the names `pid` and `log` belong to the launcher.
-func runNode(_ options: NodeOptions) async throws {
+func runNode(_ options: NodeOptions, probe: (any ServerProbe)?) async throws {
     AvailableMemory.useOneHeap(below: options.memoryLimit.totalBytes)
     for warning in options.access.warnings { StandardStreams.log("warning: \(warning)") }
     let signals = StopSignals()
@@ -28,7 +28,7 @@ func runNode(_ options: NodeOptions) async throws {
     let system = ActorSystem("node-\(options.id.rawValue)", workers: options.threads)
     let service: KeyValueService
     do {
-        service = try startNode(options, in: system) { end.yield($0) }
+        service = try startNode(options, in: system, probe: probe) { end.yield($0) }
     } catch {
         await system.shutdown()
         throw failure(of: error)
@@ -44,6 +44,7 @@ func runNode(_ options: NodeOptions) async throws {
 private func startNode(
     _ options: NodeOptions,
     in system: ActorSystem,
+    probe: (any ServerProbe)?,
     onFailure: @escaping @Sendable (ExitReason) -> Void
 ) throws -> KeyValueService {
     let wanted = options.resources.clients
@@ -111,6 +112,7 @@ private func startNode(
         recovered: recovered,
         transport: transport,
         in: system,
+        probe: probe,
         onFailure: onFailure
     )
     let information = ServerInformation(

@@ -63,6 +63,31 @@ extension Socket {
     ///   - backlog: how many connections may wait to be accepted. The kernel may use less.
     /// - Throws: ``SocketError``, for example if the port is in use.
     public static func listen(on address: SocketAddress, backlog: Int32 = 1024) throws(SocketError) -> Socket {
+        let socket = try bound(to: address)
+        #if canImport(Glibc)
+            let listening = Glibc.listen(socket.descriptor, backlog)
+        #else
+            let listening = Darwin.listen(socket.descriptor, backlog)
+        #endif
+        guard listening == 0 else { throw .last(.listen, address) }
+        return socket
+    }
+
+    /// Binds a free port without listening. While the socket is open, the kernel chooses this port for no other socket,
+    /// but a server can still listen on it at 127.0.0.1.
+    package static func reservePort() throws -> (socket: Socket, port: UInt16) {
+        #if canImport(Glibc)
+            let address = SocketAddress.loopback(port: 0)
+        #else
+            // On macOS, two sockets share a port only if their addresses differ.
+            let address = try SocketAddress(host: "0.0.0.0", port: 0, loopbackOnly: false)
+        #endif
+        let socket = try bound(to: address)
+        guard let port = socket.localAddress?.port else { throw SocketError.last(.bind, address) }
+        return (socket, port)
+    }
+
+    private static func bound(to address: SocketAddress) throws(SocketError) -> Socket {
         let socket = try open(address)
         try socket.set(SOL_SOCKET, SO_REUSEADDR)
         if address.family == .ipv6 { try socket.set(Int32(IPPROTO_IPV6), IPV6_V6ONLY) }
@@ -72,12 +97,6 @@ extension Socket {
             let bound = address.withSockaddr { Darwin.bind(socket.descriptor, $0, $1) }
         #endif
         guard bound == 0 else { throw .last(.bind, address) }
-        #if canImport(Glibc)
-            let listening = Glibc.listen(socket.descriptor, backlog)
-        #else
-            let listening = Darwin.listen(socket.descriptor, backlog)
-        #endif
-        guard listening == 0 else { throw .last(.listen, address) }
         return socket
     }
 

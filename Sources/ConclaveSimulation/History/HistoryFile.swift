@@ -45,12 +45,9 @@ public enum HistoryFile<Model: RecordableModel> {
                 throw HistoryFileError(line: lineNumber, problem: "longer than \(maximumLineBytes) bytes")
             }
             if line.allSatisfy(\.isWhitespace) { continue }
-            let fields = HistoryLine(fields: try parse(line, lineNumber), number: lineNumber)
+            let fields = try HistoryLine(line, number: lineNumber)
             if isHeaderRead {
-                guard history.operations.count < maximumOperations else {
-                    throw HistoryFileError(line: lineNumber, problem: "more than \(maximumOperations) operations")
-                }
-                history.operations.append(try operation(fields))
+                try append(fields, to: &history)
             } else {
                 try checkHeader(fields)
                 isHeaderRead = true
@@ -62,18 +59,15 @@ public enum HistoryFile<Model: RecordableModel> {
         return history
     }
 
-    private static func parse(_ line: Substring, _ number: Int) throws(HistoryFileError) -> [String: FlatJSONValue] {
-        do throws(FlatJSON.SyntaxError) {
-            return try FlatJSON.object(line)
-        } catch {
-            throw HistoryFileError(line: number, problem: "\(error.problem), at byte \(error.byte)")
+    static func append(_ line: HistoryLine, to history: inout History<Model>) throws(HistoryFileError) {
+        guard history.operations.count < maximumOperations else {
+            throw line.error("more than \(maximumOperations) operations")
         }
+        history.operations.append(try operation(line))
     }
 
     private static func checkHeader(_ line: HistoryLine) throws(HistoryFileError) {
-        let version = try line.number("conclave-history")
-        guard version == 1 else { throw line.error("version \(version) of the format is not supported") }
-        let model = try line.string("model")
+        let model = try line.modelName()
         guard model == Model.modelName else {
             throw line.error("the history has the model \(model), not \(Model.modelName)")
         }
@@ -119,9 +113,27 @@ public struct HistoryFileError: Error, Equatable, CustomStringConvertible {
     public var description: String { "line \(line): \(problem)" }
 }
 
-private struct HistoryLine {
-    var fields: [String: FlatJSONValue]
-    var number: Int
+struct HistoryLine {
+    private let fields: [String: FlatJSONValue]
+    private let number: Int
+
+    init(_ text: Substring, number: Int) throws(HistoryFileError) {
+        self.number = number
+        do throws(FlatJSON.SyntaxError) {
+            fields = try FlatJSON.object(text)
+        } catch {
+            throw HistoryFileError(line: number, problem: "\(error.problem), at byte \(error.byte)")
+        }
+    }
+
+    var isHeader: Bool { fields["conclave-history"] != nil }
+
+    /// The model that a header names.
+    func modelName() throws(HistoryFileError) -> String {
+        let version = try number("conclave-history")
+        guard version == 1 else { throw error("version \(version) of the format is not supported") }
+        return try string("model")
+    }
 
     func error(_ problem: String) -> HistoryFileError { HistoryFileError(line: number, problem: problem) }
 

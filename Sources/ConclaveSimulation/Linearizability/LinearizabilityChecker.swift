@@ -50,7 +50,7 @@ public struct LinearizabilityChecker<Model: SequentialModel>: Sendable {
 
     /// Bisects for the shortest failing prefix, since every prefix of a linearizable history is linearizable. All
     /// prefixes that end before `blocked` returns are known to pass.
-    private func shortest(
+    func shortest(
         _ key: String,
         _ operations: [RecordedOperation<Model>],
         _ blocked: Int
@@ -99,7 +99,7 @@ public struct LinearizabilityChecker<Model: SequentialModel>: Sendable {
     }
 
     /// The operations of each key in the order of their invocations, without those that certainly had no effect.
-    private static func partitions(of history: History<Model>) -> [(String, [RecordedOperation<Model>])] {
+    static func partitions(of history: History<Model>) -> [(String, [RecordedOperation<Model>])] {
         var partitions: [String: [RecordedOperation<Model>]] = [:]
         for operation in history.operations {
             if case .failed = operation.outcome { continue }

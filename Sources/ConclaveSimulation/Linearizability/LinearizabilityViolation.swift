@@ -24,12 +24,8 @@ public struct LinearizabilityViolation<Model: SequentialModel>: Sendable {
         self.state = state
     }
 
-    var statesAlongOrder: [Model.State] {
-        var state = model.initialState
-        return order.map { index in
-            _ = model.apply(operations[index].call, to: &state)
-            return state
-        }
+    var timeline: KeyTimeline<Model> {
+        KeyTimeline(key: key, operations: operations, culprit: culprit, order: order, model: model)
     }
 }
 

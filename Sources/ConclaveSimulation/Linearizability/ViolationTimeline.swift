@@ -5,11 +5,25 @@ extension LinearizabilityViolation {
     /// An HTML page without external files. Each row is a client, and each operation a bar from its invocation to its
     /// return. The bar that cannot be explained is red. The others show their place in an order that explains them.
     /// Timestamps are evenly spaced, not drawn to scale, so that short bars are readable.
-    public var timelineHTML: String {
-        let first = max(0, operations.count - Self.timelineLimit)
+    public var timelineHTML: String { timeline.page.html }
+}
+
+/// Draws the operations of one key. See `LinearizabilityViolation` for the properties.
+struct KeyTimeline<Model: SequentialModel> {
+    let key: String
+    let operations: [RecordedOperation<Model>]
+    /// Nil if `order` explains all operations.
+    let culprit: Int?
+    let order: [Int]
+    let model: Model
+
+    var page: TimelinePage {
+        let first = max(0, operations.count - LinearizabilityViolation<Model>.timelineLimit)
         let layout = TimelineLayout(operations, first: first, culprit: culprit)
         var places: [Int: (place: Int, state: Model.State)] = [:]
-        for (place, (index, state)) in zip(order, statesAlongOrder).enumerated() {
+        var state = model.initialState
+        for (place, index) in order.enumerated() {
+            _ = model.apply(operations[index].call, to: &state)
             places[index] = (place + 1, state)
         }
         var drawing = ""
@@ -19,12 +33,10 @@ extension LinearizabilityViolation {
             drawing += "<line class=\"rule\" x1=\"0\" x2=\"\(layout.width)\" y1=\"\(y + 34)\" y2=\"\(y + 34)\"/>\n"
         }
         for index in first..<operations.count { drawing += bar(index, layout, places[index]) }
-        return Self.page(
-            title: "Not linearizable: \(key)",
-            summary: summary(leftOut: first),
-            drawing: drawing,
-            width: layout.width,
-            height: layout.height
+        return TimelinePage(
+            title: "\(culprit == nil ? "Linearizable" : "Not linearizable"): \(key)",
+            body: summary(state) + (first > 0 ? "<p>\(first) earlier operations are not drawn.</p>\n" : "\n")
+                + Self.figure(drawing, width: layout.width, height: layout.height)
         )
     }
 
@@ -44,65 +56,36 @@ extension LinearizabilityViolation {
         let tip = "client \(operation.client), \(span)\n\(operation.call) = \(answer)\(after)"
         let label = "\(number)\(operation.call) = \(isOpen ? "?" : answer)"
         return """
-            <svg x="\(x)" y="\(y)" width="\(width)" height="28"><title>\(Self.escaped(tip))</title>\
+            <svg x="\(x)" y="\(y)" width="\(width)" height="28"><title>\(TimelinePage.escaped(tip))</title>\
             <rect class="\(style)" width="100%" height="100%" rx="4"/>\
-            <text x="6" y="18">\(Self.escaped(label))</text></svg>
+            <text x="6" y="18">\(TimelinePage.escaped(label))</text></svg>
 
             """
     }
 
-    private func summary(leftOut: Int) -> String {
-        let culprit = operations[culprit]
+    private func summary(_ state: Model.State) -> String {
+        guard let culprit = culprit.map({ operations[$0] }) else {
+            return "<p>No key has more unknown outcomes. The numbers show an order that explains all its answers.</p>"
+        }
         var text =
-            "<p>For the key <b>\(Self.escaped(key))</b>, no order of its first \(operations.count) operations explains "
+            "<p>For the key <b>\(TimelinePage.escaped(key))</b>, no order of its first \(operations.count) operations explains "
         text += "the <b class=\"red\">red</b> one: client \(culprit.client), "
-        text += "<code>\(Self.escaped("\(culprit.call)"))</code>. "
+        text += "<code>\(TimelinePage.escaped("\(culprit.call)"))</code>. "
         text += "The numbers show an order that explains everything before it returned. "
         text += "It places \(order.count) operations and ends in "
-        text += "<code>\(Self.escaped(String("\(state)".prefix(400))))</code>.</p>"
-        if leftOut > 0 { text += "<p>\(leftOut) earlier operations are not drawn.</p>" }
+        text += "<code>\(TimelinePage.escaped(String("\(state)".prefix(400))))</code>.</p>"
         return text
     }
 
-    private static func page(title: String, summary: String, drawing: String, width: Int, height: Int) -> String {
+    private static func figure(_ drawing: String, width: Int, height: Int) -> String {
         """
-        <!DOCTYPE html>
-        <html lang="en"><head><meta charset="utf-8"><title>\(escaped(title))</title>
-        <style>
-        body { font: 14px/1.5 system-ui, sans-serif; margin: 24px; color: #1c2330; background: #fff; }
-        h1 { font-size: 20px; margin: 0 0 8px; } p { max-width: 70em; margin: 6px 0; }
-        .red { color: #b3261e; } .timeline { overflow-x: auto; border: 1px solid #d5dae3; margin-top: 14px; }
-        text { font: 12px system-ui, sans-serif; fill: #1c2330; } .client { fill: #5a6475; }
-        .rule { stroke: #eceff4; } .placed { fill: #cfe3fb; stroke: #6b9bd6; }
-        .unplaced { fill: #f3f4f7; stroke: #a8b0bf; } .open { fill: #fdf2d0; stroke: #d0a92f; stroke-dasharray: 5 3; }
-        .culprit { fill: #f9d0cc; stroke: #b3261e; stroke-width: 2; }
-        .legend span { border: 1px solid #a8b0bf; border-radius: 4px; padding: 1px 8px; margin-right: 10px; }
-        </style></head><body>
-        <h1>\(escaped(title))</h1>
-        \(summary)
         <p class="legend"><span style="background:#f9d0cc">cannot be explained</span>\
         <span style="background:#cfe3fb">placed, with its place in the order</span>\
         <span style="background:#f3f4f7">answered, not placed</span>\
         <span style="background:#fdf2d0">outcome unknown</span> Point at a bar for its times and the state after it.</p>
         <div class="timeline"><svg width="\(width)" height="\(height)" xmlns="http://www.w3.org/2000/svg">
         \(drawing)</svg></div>
-        </body></html>
-
         """
-    }
-
-    private static func escaped(_ text: String) -> String {
-        var result = ""
-        for character in text.unicodeScalars {
-            switch character {
-            case "&": result += "&amp;"
-            case "<": result += "&lt;"
-            case ">": result += "&gt;"
-            case "\"": result += "&quot;"
-            default: result.unicodeScalars.append(character)
-            }
-        }
-        return result
     }
 }
 
@@ -117,8 +100,8 @@ private struct TimelineLayout {
     private var columns: [UInt64: Int] = [:]
     private var rows: [Int: Int] = [:]
 
-    init<Model>(_ operations: [RecordedOperation<Model>], first: Int, culprit: Int) {
-        let end = operations[culprit].returned ?? 0
+    init<Model>(_ operations: [RecordedOperation<Model>], first: Int, culprit: Int?) {
+        let end = culprit.flatMap { operations[$0].returned } ?? .max
         var times: Set<UInt64> = []
         var rowClients: [Int] = []
         var rowEnds: [UInt64] = []

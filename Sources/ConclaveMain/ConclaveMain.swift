@@ -1,0 +1,6 @@
+import ConclaveCommand
+
+@main
+enum ConclaveMain {
+    static func main() async { await ConclaveCommand.main(probe: nil) }
+}

@@ -1,0 +1,98 @@
+import Conclave
+import ConclaveNet
+import RaftCore
+import TestSupport
+import Testing
+
+@testable import ConclaveCommand
+
+@Suite("The fault proxy", .timeLimit(.minutes(2)))
+struct FaultProxyTests {
+    private static let link = Link(from: NodeID(1), to: NodeID(2))
+
+    private struct Echo: ConnectionBehavior {
+        typealias Message = Never
+        let connection: Connection
+
+        func bytesReceived(_ bytes: [UInt8], _ context: borrowing Context<Never>) throws { try connection.send(bytes) }
+    }
+
+    /// `body` gets a function that connects to an echo server through the proxy.
+    private static func withProxy(
+        _ body: @escaping @Sendable (FaultProxy, (Link) throws -> RawClient) throws -> Void
+    ) async throws {
+        let system = ActorSystem("proxy", workers: 1)
+        let socket = try Socket.listen(on: .loopback(port: 0))
+        let address = try #require(socket.localAddress)
+        try system.spawn("echo") { Listener(on: socket) { Echo(connection: $0) } }
+        let proxy = try FaultProxy(in: system)
+        try await onOwnThread {
+            try body(proxy) { link in
+                let client = try RawClient("\(proxy.address)")
+                try client.send(ProxyRoute(from: link.from.rawValue, to: link.to.rawValue, address: address).line)
+                return client
+            }
+        }
+        await system.shutdown()
+    }
+
+    @Test("a cut holds one direction's bytes until it is healed")
+    func cut() async throws {
+        try await Self.withProxy { proxy, connect in
+            let old = try connect(Self.link)
+            #expect(try old.ask("a") == "a\r\n")
+            proxy.set(.cut, on: Self.link)
+            let new = try connect(Self.link)
+            for client in [old, new] { try client.send("b\r\n") }
+            let back = try connect(Link(from: NodeID(2), to: NodeID(1)))
+            for _ in 0..<20 { #expect(try back.ask("c") == "c\r\n") }
+            #expect(proxy.links[Self.link] == LinkStatus(condition: .cut, bytes: 3))
+            proxy.healAll()
+            for client in [old, new] { #expect(client.readLine() == "b\r\n") }
+            #expect(proxy.links[Self.link] == LinkStatus(condition: .healthy, bytes: 9))
+        }
+    }
+
+    @Test("a slow link delays bytes, buffers only a few of them, and loses none")
+    func slow() async throws {
+        try await Self.withProxy { proxy, connect in
+            proxy.set(.slow(.milliseconds(50)), on: Self.link)
+            let client = try connect(Self.link)
+            var random = TestRandom(seed: 1)
+            let piece = random.bytes(4099)
+            let bytes = (0..<2000).reduce(into: [UInt8]()) { all, _ in all += piece }
+            let start = ContinuousClock.now
+            Task { try await onOwnThread { try client.send(bytes) } }
+            let isIntact = client.read(upTo: bytes.count) == bytes
+            #expect(isIntact)
+            // 8 MB do not fit into the buffer, so they are delayed in several parts.
+            #expect(ContinuousClock.now - start >= .milliseconds(150))
+        }
+    }
+
+    @Test("a connection closes if its route is garbage, remote or dead")
+    func badRoutes() async throws {
+        let unused = try Socket.reservePort()
+        try await Self.withProxy { proxy, _ in
+            var random = TestRandom.seeded("badRoutes")
+            let lines = ["LINK 1 2 10.0.0.1:80\n", "LINK 1 2 127.0.0.1:\(unused.port)\n", "GET / HTTP/1.1\r\n"]
+            let garbage = (0..<100).map { Array("LINK 1 2 [::1".utf8.prefix($0 % 14)) + random.bytes(128) }
+            for bytes in lines.map({ Array($0.utf8) }) + garbage {
+                let client = try RawClient("\(proxy.address)")
+                try client.send(bytes)
+                #expect(client.read().isEmpty)
+            }
+        }
+    }
+
+    @Test("a full delay line releases bytes late, never early")
+    func fullDelayLine() {
+        var line = DelayLine()
+        for second in 1...2000 { line.add(bytes: 1, at: .seconds(second)) }
+        let first = line.release(after: .seconds(10), at: .seconds(2000))
+        #expect(first.bytes == DelayLine.maximumArrivals - 1)
+        #expect(first.wait == .seconds(10))
+        let second = line.release(after: .seconds(10), at: .seconds(2010))
+        #expect(first.bytes + second.bytes == 2000)
+    }
+}

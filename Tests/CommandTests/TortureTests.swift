@@ -1,0 +1,91 @@
+import ConclaveSimulation
+import Foundation
+import KeyValue
+import Testing
+
+@testable import ConclaveCommand
+
+/// `Scripts/torture` tests whole runs.
+@Suite("The decisions of conclave torture")
+struct TortureTests {
+    @Test("a plan follows from its seed, has all kinds, and its faults do not overlap")
+    func plans() {
+        for seed: UInt64 in 0..<70 {
+            let options = TortureOptions(seconds: 7 + Int(seed), nodes: 3 + Int(seed % 7))
+            let faults = TorturePlan(options, seed: seed).faults
+            #expect(faults == TorturePlan(options, seed: seed).faults)
+            #expect(faults != TorturePlan(options, seed: seed + 1).faults)
+            #expect(Set(faults.prefix(7).map(\.kind)).count == 7)
+            for (fault, next) in zip(faults, faults.dropFirst().map(\.start) + [.seconds(options.seconds)]) {
+                let isMinority = 2 * fault.victims.count < options.nodes
+                #expect(fault.start + fault.duration < next)
+                #expect(isMinority || fault.kind == .kill)
+            }
+        }
+    }
+
+    @Test("the printed command has the same options", arguments: [[], [.kill, .oneWay], TortureKind.allCases])
+    func command(faults: [TortureKind]) throws {
+        let options = TortureOptions(seconds: 9, nodes: 4, clients: 2, seed: 8, faults: faults)
+        let words = options.command(seed: 8).split(separator: " ").dropFirst().map(String.init)
+        #expect(try CommandLineRequest(arguments: words) == .torture(options))
+    }
+
+    @Test("a fault excuses a gap only while it is active")
+    func gaps() {
+        var availability = Availability()
+        availability.writeAcknowledged(at: .seconds(0))
+        availability.faultBegan(.kill, at: .seconds(1))
+        availability.faultEnded(at: .seconds(6))
+        availability.writeAcknowledged(at: .seconds(8))
+        availability.recovered()
+        #expect(availability.longestGapWithoutFault == .seconds(2))
+        #expect(availability.finding(allowedGap: .seconds(3)).verdict == .passed)
+        #expect(availability.plot.hasSuffix("█·······█\n           KKKKKK  \n"))
+        availability.advance(to: .seconds(20))
+        #expect(availability.episodes[0].longestGap == .seconds(7))
+        #expect(availability.finding(allowedGap: .seconds(3)).verdict == .unavailable)
+    }
+
+    @Test("keys rotate before unknown outcomes make them hard to check")
+    func rotation() {
+        var workload = Workload(clients: 16, seed: 1)
+        var judgement = Judgement()
+        var writes: [String: Int] = [:]
+        for time: UInt64 in 0..<500 {
+            let call = workload.begin(client: 1, at: time)
+            if call.command[0] != "GET" { writes[call.command[1], default: 0] += 1 }
+            if let key = workload.end(call, reply: nil, at: time).complete { judgement.add(key.judge().judgement) }
+        }
+        #expect(writes.values.max() == KeyHistory<ListModel>.maximumUnsettledWrites)
+        #expect(workload.remainingKeys.count <= 3)
+        for key in workload.remainingKeys { judgement.add(key.judge().judgement) }
+        #expect(judgement.unknown == 500)
+        #expect(judgement.finding.verdict == .undecided)
+    }
+
+    @Test("the final read finds a lost write, and a refused write that took effect")
+    func finalReads() throws {
+        // The reply to one APPEND, whether its element is there in the end, and whether that is correct.
+        let cases: [(RESPReply?, Bool, Bool)] = [
+            (.integer(4), true, true), (.integer(4), false, false), (nil, true, true), (nil, false, true),
+            (.error("TIMEOUT", ""), true, true), (.error("CLUSTERDOWN", ""), true, false),
+            (.error("CLUSTERDOWN", ""), false, true),
+        ]
+        for (reply, isThere, isCorrect) in cases {
+            let path = FileManager.default.temporaryDirectory.appending(path: "history-\(UUID())").path
+            let archive = try HistoryArchive(path: path)
+            defer { unlink(path) }
+            var workload = Workload(clients: 1, seed: 1)
+            var call = workload.begin(client: 1, at: 1)
+            while call.command[0] != "APPEND" { call = workload.begin(client: 1, at: 1) }
+            _ = workload.end(call, reply: reply, at: 2)
+            for key in workload.remainingKeys { archive.add(key) }
+            let entry = try #require(archive.entries.first { $0.expectation.key == call.command[1] })
+            let value: RESPReply = isThere ? .bulk(text: call.command[2]) : .null
+            #expect(try archive.checkFinalValue(value, of: entry, at: 3) == isCorrect)
+            let isViolation = try runCheck(CheckOptions(file: path)) { _ in } == .violation
+            #expect(isViolation != isCorrect)
+        }
+    }
+}
