@@ -1,6 +1,9 @@
+import ConclaveRaft
 import ConclaveSimulation
 import Foundation
 import KeyValue
+import RaftCore
+import RaftLog
 import Testing
 
 @testable import ConclaveCommand
@@ -45,6 +48,25 @@ struct TortureTests {
         availability.advance(to: .seconds(20))
         #expect(availability.episodes[0].longestGap == .seconds(7))
         #expect(availability.finding(allowedGap: .seconds(3)).verdict == .unavailable)
+    }
+
+    @Test("a server notices each damage to its log", arguments: LogDamage.allCases)
+    func damage(_ damage: LogDamage) throws {
+        let disk = MemoryDisk()
+        #expect(try !damage.inflict(on: disk))
+        do {
+            let (log, _) = try WriteAheadLog.openServer(NodeID(1), of: .unnamed, on: disk)
+            for index: UInt64 in 1...5 {
+                let entry = Entry(term: Term(1), index: LogIndex(index), kind: .command, payload: [1, 2, 3])
+                try log.append(hardState: HardState(term: Term(1), vote: nil), entries: [entry])
+                try log.sync()
+            }
+        }
+        #expect(try damage.inflict(on: disk))
+        let (_, recovered) = try WriteAheadLog.openServer(NodeID(1), of: .unnamed, on: disk)
+        #expect(recovered.entries.count == 5)
+        #expect(recovered.damaged.count == (damage == .flippedBit ? 1 : 0))
+        #expect(!recovered.notes.isEmpty)
     }
 
     @Test("keys rotate before unknown outcomes make them hard to check")

@@ -91,7 +91,8 @@ final class TortureClients: Sendable {
             if ended.result == .written { state.availability.writeAcknowledged(at: now) }
             if ended.result == .unexpected, state.unexpectedReply == nil, let reply {
                 let command = call.command.joined(separator: " ")
-                state.unexpectedReply = Finding(.serverFailed, "\(command) returned \(reply)")
+                let text = if case .failure(let error) = reply { "\(error.code) \(error.message)" } else { "\(reply)" }
+                state.unexpectedReply = Finding(.serverFailed, "\(command) returned \(text)")
             }
             return ended
         }
