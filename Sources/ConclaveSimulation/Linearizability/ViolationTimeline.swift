@@ -54,7 +54,8 @@ struct KeyTimeline<Model: SequentialModel> {
             placed.map { "\nplace \($0.place) in the order, state after it: \($0.state)" } ?? "\nno place in the order"
         let span = "\(operation.invoked) to \(operation.returned.map { "\($0)" } ?? "?")"
         let tip = "client \(operation.client), \(span)\n\(operation.call) = \(answer)\(after)"
-        let label = "\(number)\(operation.call) = \(isOpen ? "?" : answer)"
+        let short = (model as? any RecordableModel)?.label(of: operation)
+        let label = number + (short ?? "\(operation.call) = \(isOpen ? "?" : answer)")
         return """
             <svg x="\(x)" y="\(y)" width="\(width)" height="28"><title>\(TimelinePage.escaped(tip))</title>\
             <rect class="\(style)" width="100%" height="100%" rx="4"/>\
@@ -65,7 +66,7 @@ struct KeyTimeline<Model: SequentialModel> {
 
     private func summary(_ state: Model.State) -> String {
         guard let culprit = culprit.map({ operations[$0] }) else {
-            return "<p>No key has more unknown outcomes. The numbers show an order that explains all its answers.</p>"
+            return "<p>This key has the most unknown outcomes. The numbers show an order that explains its answers.</p>"
         }
         var text =
             "<p>For the key <b>\(TimelinePage.escaped(key))</b>, no order of its first \(operations.count) operations explains "
@@ -86,6 +87,16 @@ struct KeyTimeline<Model: SequentialModel> {
         <div class="timeline"><svg width="\(width)" height="\(height)" xmlns="http://www.w3.org/2000/svg">
         \(drawing)</svg></div>
         """
+    }
+}
+
+extension RecordableModel {
+    /// The call and its answer in the short words of a history file.
+    fileprivate func label<Model>(of operation: RecordedOperation<Model>) -> String? {
+        guard let operation = operation as? RecordedOperation<Self> else { return nil }
+        let call = Self.text(of: operation.call)
+        guard case .answered(let answer, _) = operation.outcome else { return "\(call) = ?" }
+        return "\(call) = \(Self.text(of: answer))"
     }
 }
 
