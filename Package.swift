@@ -48,9 +48,16 @@ let package = Package(
         // Known bugs that `conclave sim --planted` and the tests inject.
         .target(name: "PlantedBugs", dependencies: ["RaftCore", "RaftScenario"]),
         .target(name: "KeyValue", dependencies: ["Conclave", "ConclaveNet", "ConclaveRaft", "RaftCore"]),
+        // The HTML, CSS and JavaScript of the live page, embedded by the C compiler.
+        .target(name: "PageAssets", exclude: ["Web"]),
+        .target(
+            name: "ClusterPage",
+            dependencies: ["Conclave", "ConclaveNet", "ConclaveRaft", "KeyValue", "PageAssets", "RaftCore"]
+        ),
         .target(
             name: "ConclaveCommand",
             dependencies: [
+                "ClusterPage",
                 "Conclave", "ConclaveNet", "ConclavePlatform", "ConclaveRaft", "ConclaveSimulation", "KeyValue",
                 "PlantedBugs",
                 "RaftCore", "RaftLog", "RaftScenario", "SeededRandom",
@@ -132,6 +139,7 @@ let package = Package(
                 "PlantedBugs", "RaftCore", "RaftLog", "TestSupport",
             ]
         ),
+        .testTarget(name: "ClusterPageTests", dependencies: ["ClusterPage", "TestSupport"]),
         .testTarget(name: "ActorBenchTests", dependencies: ["ActorBench"]),
         .testTarget(name: "ConcurrencyTourTests", dependencies: ["ConcurrencyTour", "Conclave"]),
         .testTarget(
@@ -145,7 +153,7 @@ let package = Package(
     swiftLanguageModes: [.v6]
 )
 
-for target in package.targets where !["ConclavePlatform", "SimulationPlatform"].contains(target.name) {
+for target in package.targets where !["ConclavePlatform", "PageAssets", "SimulationPlatform"].contains(target.name) {
     target.swiftSettings =
         (target.swiftSettings ?? []) + [
             .enableUpcomingFeature("ExistentialAny"),

@@ -1,3 +1,4 @@
+import ClusterPage
 import RaftCore
 import TestSupport
 import Testing
@@ -10,6 +11,9 @@ private struct PretendedMachine {
     var alive: [NodeID: Int32] = [:]
     var timers: [LauncherTimer] = []
     var pidFiles: [NodeID: Int32] = [:]
+    var paused: Set<Int32> = []
+    var change: (step: ServerReplacement.Step, id: NodeID)?
+    var removed: Set<NodeID> = []
     var nextPID: Int32 = 100
     var exitCode: ExitCode?
     var isStopping = false
@@ -23,6 +27,7 @@ private struct PretendedMachine {
             #expect(exitCode == nil || actions.isEmpty, "something is done after the end")
             for action in actions { perform(action, answers: &queue) }
         }
+        #expect(!isStopping || paused.isDisjoint(with: alive.values), "a paused server cannot stop")
     }
 
     private mutating func perform(_ action: LauncherAction, answers: inout [LauncherEvent]) {
@@ -39,8 +44,16 @@ private struct PretendedMachine {
             }
         case .writeProcessID(let id, let pid): pidFiles[id] = pid
         case .removeProcessID(let id): pidFiles[id] = nil
-        case .terminate(let pid), .kill(let pid):
+        case .terminate(let pid), .kill(let pid), .pause(let pid), .resume(let pid):
             #expect(alive.values.contains(pid), "pid \(pid) is signalled and is not ours any more")
+            if action == .pause(pid: pid) { paused.insert(pid) }
+            if action == .resume(pid: pid) { paused.remove(pid) }
+        case .changeMembership(let step, let id):
+            #expect(change == nil, "two servers are replaced at once")
+            change = (step, id)
+            removed.remove(id)
+        case .setDataAside(let id):
+            #expect(removed.contains(id) && alive[id] == nil, "\(id) loses its data while it runs or is a member")
         case .schedule(let timer, let delay):
             #expect(delay > .zero && delay <= .seconds(5))
             timers.append(timer)
@@ -54,7 +67,7 @@ private struct PretendedMachine {
     mutating func randomEvent() -> LauncherEvent? {
         let ids = launcher.servers.map(\.plan.id)
         let living = ids.filter { alive[$0] != nil }
-        switch Int.random(in: 0..<20, using: &generator) {
+        switch Int.random(in: 0..<30, using: &generator) {
         case 0..<6:
             guard let id = living.randomElement(using: &generator) else { return nil }
             let role: ServerRole = [.leader, .follower, .candidate].randomElement(using: &generator)!
@@ -71,6 +84,13 @@ private struct PretendedMachine {
         case 13..<19:
             guard !timers.isEmpty else { return nil }
             return .timerFired(timers.remove(at: Int.random(in: 0..<timers.count, using: &generator)))
+        case 19..<24: return .fault(PageFault.Process.allCases[generator.below(4)], ids[generator.below(ids.count)])
+        case 24..<26: return .replacementRequested(ids[generator.below(ids.count)])
+        case 26..<29:
+            guard let (step, id) = change.take() else { return nil }
+            if generator.below(3) == 0 { return .membershipChanged(step, id, failure: "no leader") }
+            if step == .remove { removed.insert(id) }
+            return .membershipChanged(step, id, failure: nil)
         default:
             return Bool.random(using: &generator) ? .stopRequested : .outputClosed
         }

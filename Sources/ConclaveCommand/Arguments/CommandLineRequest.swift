@@ -92,6 +92,17 @@ extension ClusterOptions {
         resources = try ResourceOptions(arguments)
         times = try ServerTimes(arguments)
         json = arguments.has("--json")
+        httpPort = try HTTPPort(arguments)
+        hasFaults = arguments.has("--faults")
+        if hasFaults, httpPort == .off {
+            throw UsageError(message: "--faults needs the page. Leave out '--http-port off'", verb: .cluster)
+        }
+        if hasFaults, !access.advertisedHost.isLoopback {
+            throw UsageError(
+                message: "--faults works only over loopback. Leave out --host and --advertise",
+                verb: .cluster
+            )
+        }
     }
 }
 
@@ -151,6 +162,7 @@ extension NodeOptions {
             adoptedTerm = Term(number)
         }
         json = arguments.has("--json")
+        httpPort = try HTTPPort(arguments)
         isNewCluster = arguments.has("--new-cluster")
         untilStdinCloses = arguments.has("--until-stdin-closes")
     }

@@ -49,6 +49,9 @@ enum HelpText {
         and log in DIR/node-<id>/. Ctrl-C stops all servers; a second Ctrl-C kills them. Run the same command again to
         resume with the same data.
 
+        A live page shows the servers, their logs and their elections, usually at http://127.0.0.1:7080/. With --faults
+        it has buttons and guided stories that break the cluster. Do not use --faults for data that you need.
+
         With nohup, the cluster keeps running after the terminal closes. If the output goes to a full disk, lines
         are lost but the cluster keeps running. If the program that reads the output exits, the cluster stops with exit
         code 74.

@@ -10,6 +10,9 @@ struct ClusterOptions: Equatable {
 
     var nodes = 3
     var basePort = 7001
+    var httpPort = HTTPPort.automatic
+    /// Links run through a proxy, and the page may inject faults.
+    var hasFaults = false
     var dataDirectory = "./conclave-data"
     /// A backup with which to fill the empty data directory.
     var restoreFile: String?
@@ -57,6 +60,7 @@ struct NodeOptions: Equatable {
     var clusterID: ClusterID?
     /// Lets a majority of `peers` found the cluster alone. Required when a single-server cluster first starts.
     var isNewCluster = false
+    var httpPort = HTTPPort.automatic
     /// The assumed limit of clock drift for lease reads, in percent. Nil turns leases off.
     var leaseDriftPercent: Int?
     var resources = ResourceOptions()

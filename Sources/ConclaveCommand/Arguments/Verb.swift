@@ -112,6 +112,8 @@ enum Verb: String, CaseIterable {
             placeholder: "DIR",
             help: "directory for the data (default ./conclave-data); created if missing"
         ),
+        HTTPPort.specification,
+        OptionSpec(name: "--faults", help: "let the live page kill, pause and replace servers, cut links, and write"),
         OptionSpec(
             name: "--restore",
             placeholder: "FILE",
@@ -140,6 +142,7 @@ enum Verb: String, CaseIterable {
             help: "join the cluster of the server at this client address, and wait for 'conclave add'"
         ),
         OptionSpec(name: "--client-port", placeholder: "PORT", help: "port for clients"),
+        HTTPPort.specification,
         OptionSpec(
             name: "--peer-port",
             placeholder: "PORT",

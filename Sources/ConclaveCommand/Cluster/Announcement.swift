@@ -13,6 +13,9 @@ enum Announcement: Equatable {
     /// A server found its log damaged when it started. It does not campaign until its log is repaired.
     case nodeQuarantined(id: NodeID, entries: ClosedRange<LogIndex>)
     case nodeRepaired(id: NodeID)
+    case nodePaused(id: NodeID)
+    case nodeResumed(id: NodeID)
+    case page(url: String)
     /// For the first time, all servers listen and there is a leader.
     case clusterReady
     case stopping
@@ -49,6 +52,11 @@ enum Announcement: Equatable {
             line.addEntries(entries)
         case .nodeRepaired(let id):
             line.begin("node-repaired", of: id)
+        case .nodePaused(let id): line.begin("node-paused", of: id)
+        case .nodeResumed(let id): line.begin("node-resumed", of: id)
+        case .page(let url):
+            line.add("event", "page")
+            line.add("url", url)
         case .clusterReady: line.add("event", "cluster-ready")
         case .stopping: line.add("event", "stopping")
         case .stopped: line.add("event", "stopped")
@@ -79,6 +87,9 @@ enum Announcement: Equatable {
             return "server \(id.rawValue) has a damaged log: entries \(entries.lowerBound.rawValue) to "
                 + "\(entries.upperBound.rawValue) may be lost. It does not campaign until the other servers have repaired it"
         case .nodeRepaired(let id): return "server \(id.rawValue) is repaired"
+        case .nodePaused(let id): return "server \(id.rawValue) is paused"
+        case .nodeResumed(let id): return "server \(id.rawValue) resumes"
+        case .page(let url): return "watch the cluster at \(url)"
         case .clusterReady: return "the cluster is ready"
         case .stopping: return "stopping all servers"
         case .stopped: return "all servers are stopped"
@@ -91,6 +102,7 @@ enum Announcement: Equatable {
     var isShownAboveTable: Bool {
         switch self {
         case .nodeExited, .nodeQuarantined, .nodeRepaired, .clusterReady, .stopping, .stopped, .error, .notice: true
+        case .nodePaused, .nodeResumed, .page: true
         case .nodeStarted, .nodeReady, .leader, .roleChanged: false
         }
     }

@@ -7,8 +7,11 @@
 struct ChildProcess {
     let pid: Int32
     let output: Int32
-    /// The write end of the child's stdin. Never written to: EOF tells the server that the launcher is gone.
+    /// The write end of the child's stdin. EOF tells the server that the launcher is gone.
     let lifeline: Int32
+
+    /// Never blocks. The request is lost if the pipe is full, as it may be when the server is paused.
+    func send(_ request: ReportRequest) { _ = write(lifeline, [request.rawValue], 1) }
 
     /// Starts this program with other arguments.
     ///
@@ -51,6 +54,7 @@ struct ChildProcess {
             close(output.readEnd)
             throw ioFailure("cannot run \(program)", fault)
         }
+        _ = fcntl(input.writeEnd, F_SETFL, O_NONBLOCK)
         return ChildProcess(pid: pid, output: output.readEnd, lifeline: input.writeEnd)
     }
 

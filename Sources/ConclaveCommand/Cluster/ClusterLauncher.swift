@@ -1,3 +1,4 @@
+import ClusterPage
 import RaftCore
 
 /// Decides how to keep the servers of a plan running. `ClusterShell` executes the decisions.
@@ -22,18 +23,20 @@ struct ClusterLauncher {
         case failed(ChildExit)
         /// The server exited while the cluster was stopping.
         case stopped
+        /// The page killed the server. It stays down until the page restarts it.
+        case killed
 
         var pid: Int32? {
             switch self {
             case .starting(let pid, _), .running(let pid, _): pid
-            case .notStarted, .restarting, .failed, .stopped: nil
+            case .notStarted, .restarting, .failed, .stopped, .killed: nil
             }
         }
 
         var startedAt: Duration? {
             switch self {
             case .starting(_, let since), .running(_, let since): since
-            case .notStarted, .restarting, .failed, .stopped: nil
+            case .notStarted, .restarting, .failed, .stopped, .killed: nil
             }
         }
     }
@@ -45,7 +48,13 @@ struct ClusterLauncher {
         var role: ServerRole?
         var term: Term?
         var backoff = ServerRestartBackoff()
+        var isPaused = false
+        /// Set while a process that the page killed has not exited yet.
+        var sequel: Sequel?
     }
+
+    /// What follows when the page kills a server.
+    enum Sequel { case stayDown, restart, restartEmpty }
 
     private enum Phase: Equatable {
         case serving
@@ -60,6 +69,7 @@ struct ClusterLauncher {
     private var phase = Phase.serving
     /// Invariant: the highest term in which a server reported that it leads.
     private var leaderTerm = Term.zero
+    private var isReplacing = false
     private var announcedReady = false
     private var exitCode = ExitCode.success
 
@@ -80,6 +90,10 @@ struct ClusterLauncher {
         case .timerFired(.stopPatience): return stopPatienceEnded()
         case .timerFired(.killPatience): return killPatienceEnded()
         case .stopRequested: return stopRequested(at: now)
+        case .fault(let fault, let id): return phase == .serving ? inject(fault, index(of: id)) : []
+        case .replacementRequested(let id): return phase == .serving ? beginReplacement(id) : []
+        case .membershipChanged(let step, let id, let failure):
+            return phase == .serving ? continueReplacement(id, after: step, failure: failure) : []
         case .outputClosed:
             guard phase == .serving else { return [] }
             exitCode = .ioError
@@ -175,12 +189,18 @@ struct ClusterLauncher {
         }
         servers[index].role = nil
         servers[index].term = nil
+        servers[index].isPaused = false
         let plan = servers[index].plan
         var actions = [LauncherAction.removeProcessID(plan.id)]
         guard phase == .serving else {
             servers[index].state = .stopped
             actions.append(.announce(.nodeExited(id: plan.id, pid: pid, status: status, restartIn: nil)))
             return actions + exitWhenAllAreGone()
+        }
+        if let sequel = servers[index].sequel.take() {
+            servers[index].state = .killed
+            actions.append(.announce(.nodeExited(id: plan.id, pid: pid, status: status, restartIn: nil)))
+            return actions + kill(index, then: sequel)
         }
         if isFinal {
             servers[index].state = .failed(status)
@@ -209,6 +229,63 @@ struct ClusterLauncher {
         return [.announce(.error("all servers have failed")), .exit(first)]
     }
 
+    // MARK: Faults from the page
+
+    private mutating func inject(_ fault: PageFault.Process, _ index: Int) -> [LauncherAction] {
+        let isKilled = servers[index].state == .killed || servers[index].sequel != nil
+        return switch fault {
+        case .kill: kill(index, then: .stayDown)
+        case .restart: kill(index, then: .restart)
+        case .pause: setPaused(true, index)
+        case .resume: isKilled ? kill(index, then: .restart) : setPaused(false, index)
+        }
+    }
+
+    private mutating func setPaused(_ isPaused: Bool, _ index: Int) -> [LauncherAction] {
+        guard let pid = servers[index].state.pid, servers[index].isPaused != isPaused else { return [] }
+        servers[index].isPaused = isPaused
+        let id = servers[index].plan.id
+        if isPaused { return [.pause(pid: pid), .announce(.nodePaused(id: id))] }
+        return [.resume(pid: pid), .announce(.nodeResumed(id: id))]
+    }
+
+    /// If the server has a process, the sequel waits for its exit.
+    private mutating func kill(_ index: Int, then sequel: Sequel) -> [LauncherAction] {
+        if let pid = servers[index].state.pid {
+            if servers[index].sequel != .restartEmpty { servers[index].sequel = sequel }
+            return [.kill(pid: pid)]
+        }
+        let id = servers[index].plan.id
+        servers[index].state = sequel == .stayDown ? .killed : .notStarted
+        return switch sequel {
+        case .stayDown: []
+        case .restart: [.spawn(id)]
+        case .restartEmpty: [.setDataAside(id), .spawn(id), .changeMembership(.add, id)]
+        }
+    }
+
+    private mutating func beginReplacement(_ id: NodeID) -> [LauncherAction] {
+        guard servers.count >= 3 else { return [.announce(.error("to replace a server, start at least three"))] }
+        guard !isReplacing else { return [.announce(.error("a server is being replaced. Try again afterwards"))] }
+        isReplacing = true
+        return [.changeMembership(.remove, id)]
+    }
+
+    /// A server loses its data only after its removal is committed (rule P28).
+    private mutating func continueReplacement(
+        _ id: NodeID,
+        after step: ServerReplacement.Step,
+        failure: String?
+    ) -> [LauncherAction] {
+        isReplacing = step == .remove && failure == nil
+        if let failure {
+            return [.announce(.error("cannot \(step) server \(id.rawValue): \(failure). Replace it again"))]
+        }
+        guard isReplacing else { return [.announce(.notice("server \(id.rawValue) was added to the cluster"))] }
+        let notice = "server \(id.rawValue) was removed from the cluster, and restarts without data"
+        return [.announce(.notice(notice))] + kill(index(of: id), then: .restartEmpty)
+    }
+
     // MARK: Stopping
 
     private mutating func stopRequested(at now: Duration) -> [LauncherAction] {
@@ -219,6 +296,7 @@ struct ClusterLauncher {
             for index in servers.indices {
                 if let pid = servers[index].state.pid {
                     actions.append(.terminate(pid: pid))
+                    actions += setPaused(false, index)
                 } else {
                     servers[index].state = .stopped
                 }

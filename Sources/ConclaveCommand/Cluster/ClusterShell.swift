@@ -1,3 +1,4 @@
+import ClusterPage
 import Dispatch
 import RaftCore
 
@@ -11,8 +12,8 @@ import RaftCore
 ///
 /// One task runs the loop and owns this value. Children, timers and signals only add events to the stream.
 struct ClusterShell {
-    /// Longer lines of a server's standard output are discarded. Normal lines have about a hundred bytes.
-    private static let longestLineBytes = 4096
+    /// Longer lines of a server's standard output are discarded.
+    private static let longestLineBytes = ServerReport.longestLineBytes
     /// A longer log is renamed to `log.old` when its server starts.
     private static let longestLogBytes: Int64 = 16 << 20
 
@@ -20,6 +21,7 @@ struct ClusterShell {
         case event(LauncherEvent)
         /// The child has exited but has not been reaped yet.
         case childEnded(NodeID)
+        case page(PageServer.Request)
     }
 
     private var plan: ClusterPlan
@@ -27,6 +29,7 @@ struct ClusterShell {
     private var launcher: ClusterLauncher
     private var display: ClusterDisplay
     private let output: LauncherOutput
+    private let page: LauncherPage?
     private let program = ProgramFile()
     /// The device and inode of the executable that each upgraded server runs.
     private var upgraded: [NodeID: [UInt64]] = [:]
@@ -39,12 +42,16 @@ struct ClusterShell {
     /// Started with `nohup`: the launcher and its servers keep running when the terminal closes.
     private let ignoresHangup = isIgnored(SIGHUP)
 
-    init(_ plan: ClusterPlan, options: ClusterOptions, _ directory: DataDirectory) {
+    init(_ plan: ClusterPlan, options: ClusterOptions, _ directory: DataDirectory) throws(CommandFailure) {
         self.plan = plan
         self.directory = directory
         launcher = ClusterLauncher(plan)
         let (occurrences, source) = AsyncStream.makeStream(of: Occurrence.self)
         (self.occurrences, self.source) = (occurrences, source)
+        // The first event comes before any request of the page.
+        source.yield(.event(.begin))
+        page = try LauncherPage(plan, options) { source.yield(.page($0)) }
+        self.plan.peerProxy = page?.proxy?.address
         output = LauncherOutput { source.yield(.event(.outputClosed)) }
         display = ClusterDisplay(plan, options: options, output: output)
     }
@@ -56,16 +63,26 @@ struct ClusterShell {
             output.finish()
         }
         display.begin()
-        source.yield(.event(.begin))
+        if let page { display.announce(.page(url: page.url)) }
         for await occurrence in occurrences {
-            let event =
+            let events: [LauncherEvent] =
                 switch occurrence {
-                case .event(let event): event
-                case .childEnded(let id): reap(id)
+                case .event(let event): [event]
+                case .childEnded(let id): [reap(id)]
+                case .page(let request): answer(request)
                 }
-            if let code = handle(event) { return code }
+            for event in events { if let code = handle(event) { return code } }
         }
         preconditionFailure("the event stream ended before the launcher did")
+    }
+
+    private func answer(_ request: PageServer.Request) -> [LauncherEvent] {
+        switch request {
+        case .faults(let faults): return faults.flatMap { page?.inject($0) ?? [] }
+        case .reports(let isTracing):
+            for child in children.values { child.send(isTracing ? .tracing : .plain) }
+            return []
+        }
     }
 
     private mutating func handle(_ event: LauncherEvent) -> ExitCode? {
@@ -82,6 +99,7 @@ struct ClusterShell {
             }
         }
         display.show(ClusterTable(rows: launcher.rows))
+        page?.show(launcher.servers)
         return nil
     }
 
@@ -97,6 +115,16 @@ struct ClusterShell {
             kill(pid, SIGTERM)
         case .kill(let pid):
             kill(pid, SIGKILL)
+        case .pause(let pid):
+            kill(pid, SIGSTOP)
+        case .resume(let pid):
+            kill(pid, SIGCONT)
+        case .changeMembership(let step, let id):
+            ServerReplacement(server: server(id), plan: plan).perform(step) { [source] in
+                source.yield(.event(.membershipChanged(step, id, failure: $0)))
+            }
+        case .setDataAside(let id):
+            setDataAside(id)
         case .schedule(let timer, let delay):
             let source = source
             DispatchQueue.global().asyncAfter(deadline: .now() + delay.dispatchInterval) {
@@ -105,6 +133,7 @@ struct ClusterShell {
         case .announce(let announcement):
             if case .leader = announcement, !directory.isFounded { noteFounding() }
             display.announce(announcement)
+            page?.announce(announcement)
         case .exit:
             preconditionFailure("the caller handles exit")
         }
@@ -116,6 +145,15 @@ struct ClusterShell {
         plan.isNewCluster = false
         do throws(CommandFailure) { try directory.noteFounding() } catch {
             display.announce(.error(error.message))
+        }
+    }
+
+    /// If this fails, the server is added again with its old data, which is safe.
+    private mutating func setDataAside(_ id: NodeID) {
+        let contact = plan.servers.first { $0.id != id }?.clientPort
+        for index in plan.servers.indices where plan.servers[index].id == id { plan.servers[index].joins = contact }
+        do throws(CommandFailure) { try ServerReplacement(server: server(id), plan: plan).setDataAside() } catch {
+            _ = perform(.announce(.error(error.message)))
         }
     }
 
@@ -195,7 +233,7 @@ struct ClusterShell {
     ///
     /// The child stays a zombie, so that its pid is not reused before the loop has handled its exit.
     private func follow(_ child: ChildProcess, id: NodeID) {
-        let source = source
+        let (source, page) = (source, page?.server)
         DispatchQueue(label: "conclave.child-\(id.rawValue)").async {
             var lines = LineBuffer(longestLineBytes: Self.longestLineBytes)
             var buffer = [UInt8](repeating: 0, count: Self.longestLineBytes)
@@ -203,7 +241,13 @@ struct ClusterShell {
                 let count = read(child.output, &buffer, buffer.count)
                 if count < 0 && errno == EINTR { continue }
                 guard count > 0 else { break }
-                for line in lines.append(buffer[..<count]) { source.yield(.event(.wrote(id, line: line))) }
+                for line in lines.append(buffer[..<count]) {
+                    if let report = ServerReport(jsonLine: line) {
+                        page?.add(report)
+                    } else {
+                        source.yield(.event(.wrote(id, line: line)))
+                    }
+                }
             }
             var info = siginfo_t()
             while waitid(P_PID, id_t(child.pid), &info, WEXITED | WNOWAIT) != 0 && errno == EINTR {}

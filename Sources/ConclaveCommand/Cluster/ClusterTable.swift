@@ -20,7 +20,8 @@ struct ClusterTable: Equatable {
                 switch server.state {
                 case .notStarted: "starting"
                 case .starting: "starting"
-                case .running: "running"
+                case .running: server.isPaused ? "paused" : "running"
+                case .killed: "killed"
                 case .restarting(let delay): "restarting in \(delay.secondsText) s"
                 case .failed(.code(let code)): "failed (exit code \(code))"
                 case .failed(.signal(let signal)): "failed (signal \(signal))"

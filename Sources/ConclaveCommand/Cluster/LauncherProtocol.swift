@@ -1,3 +1,4 @@
+import ClusterPage
 import RaftCore
 
 enum LauncherEvent: Equatable, Sendable {
@@ -12,6 +13,10 @@ enum LauncherEvent: Equatable, Sendable {
     case timerFired(LauncherTimer)
     case stopRequested
     case outputClosed
+    case fault(PageFault.Process, NodeID)
+    case replacementRequested(NodeID)
+    /// - Parameter failure: nil if the change is committed.
+    case membershipChanged(ServerReplacement.Step, NodeID, failure: String?)
 }
 
 enum LauncherTimer: Hashable, Sendable {
@@ -30,6 +35,12 @@ enum LauncherAction: Equatable {
     case removeProcessID(NodeID)
     case terminate(pid: Int32)
     case kill(pid: Int32)
+    case pause(pid: Int32)
+    case resume(pid: Int32)
+    /// Ask the cluster for the change, and answer later with `membershipChanged`.
+    case changeMembership(ServerReplacement.Step, NodeID)
+    /// Give the server an empty directory. It has no process and is not a member.
+    case setDataAside(NodeID)
     case schedule(LauncherTimer, after: Duration)
     case announce(Announcement)
     /// Always the last action.

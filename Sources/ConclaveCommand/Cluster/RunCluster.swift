@@ -39,7 +39,7 @@ func runCluster(_ options: ClusterOptions) async throws -> ExitCode {
         }
         try PortCheck.requireFree(plan)
         for server in plan.servers { try makeDirectory(server.directory) }
-        let code = await ClusterShell(plan, options: options, directory).run()
+        let code = try await ClusterShell(plan, options: options, directory).run()
         // Keeps the directory locked until here, because servers were writing to it.
         withExtendedLifetime(directory) {}
         return code

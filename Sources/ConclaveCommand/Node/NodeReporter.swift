@@ -1,3 +1,4 @@
+import ClusterPage
 import Conclave
 import ConclaveNet
 import ConclaveRaft
@@ -12,6 +13,7 @@ struct NodeReporter: Behavior {
         case standing(MemberStanding)
         case network(NetworkEvent)
         case client(ClientEvent)
+        case report(ServerReport)
     }
 
     let id: NodeID
@@ -46,6 +48,7 @@ struct NodeReporter: Behavior {
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
         switch consume message {
         case .tell(let event): write(event)
+        case .report(let report): StandardStreams.writeOutput(report.jsonLine + "\n")
         case .standing(let new): standingChanged(to: new)
         case .client(let event): if let trouble = ClientTrouble(event) { tell(trouble, now: context.now.nanoseconds) }
         case .network(let event):

@@ -1,3 +1,5 @@
+import ClusterPage
+
 #if canImport(Glibc)
     import Glibc
 #else
@@ -7,8 +9,8 @@
 enum OpenFiles {
     /// Maximum concurrent connections on the peer port.
     static let peerConnections = 64
-    /// Descriptors reserved for peer connections, the log, snapshots, and refusing a client.
-    static let reserved = 2 * peerConnections + 64
+    /// Descriptors reserved for peer connections, the page, the log, snapshots, and refusing a client.
+    static let reserved = 2 * peerConnections + PageServer.maximumConnections + 64
 
     /// Raises the soft limit of open files as far as clients need it and the hard limit allows.
     /// - Returns: the possible number of clients, at most `wanted`.

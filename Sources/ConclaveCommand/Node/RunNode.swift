@@ -9,7 +9,7 @@ import RaftLog
 ///
 /// The contract with launchers and users:
 /// - It listens only on `options.access.host`, on `options.clientPort` and `options.peerPort`.
-/// - With `options.json`, standard output has one line per `NodeEvent` and nothing else. Human-readable text goes to
+/// - With `options.json`, standard output has one line per `NodeEvent` or `ReportRequest`. Human-readable text goes to
 ///   standard error.
 /// - It returns after SIGTERM or SIGINT, when everything is stopped and on disk. The exit code is then 0. With
 ///   `--until-stdin-closes`, the end of standard input has the same effect.
@@ -132,6 +132,7 @@ private func startNode(
         onEvent: { reporter.send(.client($0)) }
     )
     try service.listen(on: clientSocket, in: system)
+    try NodePage(server: server, service: service, store: store, reporter: reporter).start(options, in: system)
     reporter.send(.tell(.ready(id: options.id, clientPort: clientPort, peerPort: peerPort)))
     return service
 }

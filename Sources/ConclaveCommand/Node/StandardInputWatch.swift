@@ -1,4 +1,5 @@
 import Dispatch
+import Synchronization
 
 #if canImport(Glibc)
     import Glibc
@@ -6,20 +7,26 @@ import Dispatch
     import Darwin
 #endif
 
-/// Stops this process as if by SIGTERM when standard input ends.
+/// Stops this process as if by SIGTERM when standard input ends. Until then, reads the launcher's requests.
 ///
 /// Only the launcher holds the other end of the pipe, so the pipe closes even if the launcher is killed. Without a
 /// launcher, the server would keep its ports and would not be restarted after a crash.
 enum StandardInputWatch {
     private static let patience = DispatchTimeInterval.seconds(5)
+    private static let handler = Mutex<(@Sendable (ReportRequest) -> Void)?>(nil)
+
+    /// Earlier requests are discarded. Of those that arrive together, `handle` gets only the last.
+    static func onRequest(_ handle: @escaping @Sendable (ReportRequest) -> Void) { handler.withLock { $0 = handle } }
 
     static func start() {
         // This queue's thread blocks in `read` for the life of the process.
         DispatchQueue(label: "conclave.stdin").async {
-            var buffer: (UInt64, UInt64) = (0, 0)
+            var buffer = [UInt8](repeating: 0, count: 4096)
             while true {
-                let count = read(STDIN_FILENO, &buffer, MemoryLayout.size(ofValue: buffer))
+                let count = read(STDIN_FILENO, &buffer, buffer.count)
                 if count == 0 || (count < 0 && errno != EINTR) { break }
+                guard count > 0, let request = ReportRequest(rawValue: buffer[count - 1]) else { continue }
+                handler.withLock { $0 }?(request)
             }
             kill(getpid(), SIGTERM)
             DispatchQueue.global().asyncAfter(deadline: .now() + patience) { _exit(ExitCode.software.rawValue) }

@@ -59,6 +59,9 @@ struct Consensus: Behavior {
     private var replacementDueAt: UInt64 = 0
     private var membership: Membership
     private var standing: MemberStanding?
+    /// How many terms this server has known a leader in, and the latest of them.
+    private var leaders = (count: 0, term: Term.zero)
+    private var trace: ConsensusTrace?
 
     init(
         core: RaftCore,
@@ -105,6 +108,7 @@ struct Consensus: Behavior {
         if !isBatchOpen || grantsLeases { lookAtClock(context) }
         switch consume message {
         case .peer(let message):
+            trace?.record(received: message, at: context.now.nanoseconds)
             membership.answerStranger(message, core)
             if !declines(message) { core.step(message) }
         case .forwarded(let proposal, let peer): accept(proposal, from: peer)
@@ -138,6 +142,7 @@ struct Consensus: Behavior {
             membership.linkDown(peer, hasMoved: hasMoved, core)
         case .membership(let message): membership.receive(message, &core, deadline: deadline)
         case .timerFired: checkTimeouts()
+        case .inspect(let isTracing, let reply): reply(inspect(isTracing: isTracing, at: context.now.nanoseconds))
         }
     }
 
@@ -357,6 +362,7 @@ struct Consensus: Behavior {
 
     private mutating func perform(_ output: RaftOutput, _ context: borrowing Context<ConsensusMessage>) {
         let myself = context.myself
+        trace?.record(output, at: context.now.nanoseconds)
         for message in output.messages { outbox.send(message) }
         if output.snapshotToInstall != nil { beginInstall() }
         write(output, myself)
@@ -429,7 +435,8 @@ struct Consensus: Behavior {
         publishStatus()
         onEvent(event)
         switch event {
-        case .leaderChanged(let leader?, _):
+        case .leaderChanged(let leader?, let term):
+            if term > leaders.term { leaders = (leaders.count + 1, term) }
             membership.leaderChanged(to: leader)
             for sequence in proposals.waiting() { submit(sequence) }
         case .transferAborted:
@@ -440,6 +447,17 @@ struct Consensus: Behavior {
             .snapshotDamaged:
             break
         }
+    }
+
+    private mutating func inspect(isTracing: Bool, at nanoseconds: UInt64) -> ConsensusInspection {
+        trace = isTracing ? trace ?? ConsensusTrace(isLeading: core.role == .leader) : nil
+        var inspection = ConsensusInspection(core, applied: status.appliedIndex)
+        inspection.leaderChanges = leaders.count
+        inspection.pendingProposals = proposals.count
+        inspection.clock = nanoseconds / 1000
+        inspection.trace = trace
+        trace?.steps = []
+        return inspection
     }
 
     private mutating func publishStatus() {

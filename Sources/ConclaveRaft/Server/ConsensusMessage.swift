@@ -28,6 +28,7 @@ enum ConsensusMessage: Sendable {
     case linkDown(NodeID, hasMoved: Bool)
     case membership(MembershipMessage)
     case timerFired
+    case inspect(isTracing: Bool, @Sendable (ConsensusInspection) -> Void)
 }
 
 package struct ConsensusOptions: Sendable {

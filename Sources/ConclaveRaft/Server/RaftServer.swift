@@ -245,6 +245,14 @@ package struct RaftServer<Machine: StateMachine>: Sendable {
 
     package func hashState(_ completion: StateHashCompletion) { applier.send(.hashState(completion)) }
 
+    /// Reports the state of consensus.
+    /// - Parameters:
+    ///   - isTracing: whether to record elections and traffic until the next inspection.
+    ///   - reply: called on the consensus actor, unless the server has stopped. Must return quickly and never block.
+    package func inspect(isTracing: Bool, _ reply: @escaping @Sendable (ConsensusInspection) -> Void) {
+        consensus.send(.inspect(isTracing: isTracing, reply))
+    }
+
     package func read(_ completion: QueryCompletion<Machine>) { consensus.send(.read(completion)) }
 }
 

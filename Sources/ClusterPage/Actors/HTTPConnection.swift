@@ -1,0 +1,77 @@
+import Conclave
+import ConclaveNet
+
+/// Serves one request.
+struct HTTPConnection: ConnectionBehavior {
+    enum Message: Sendable {
+        case respond(HTTPResponse)
+        case beginStream(mayInjectFaults: Bool)
+        case frame([UInt8])
+        case timedOut
+    }
+
+    /// The time for a request and its response together. An event stream has no limit.
+    private static let patience = Duration.seconds(10)
+
+    let connection: Connection
+    private let router: Router
+    private let hub: ActorRef<PageHub.Message>
+    /// Nil once the request is complete or refused.
+    private var parser: HTTPParser? = HTTPParser()
+    private var route: Router.Route?
+
+    init(_ connection: Connection, router: Router, hub: ActorRef<PageHub.Message>) {
+        self.connection = connection
+        self.router = router
+        self.hub = hub
+    }
+
+    mutating func started(_ context: borrowing Context<Message>) { context.after(Self.patience, send: .timedOut) }
+
+    mutating func bytesReceived(_ bytes: [UInt8], _ context: borrowing Context<Message>) {
+        do throws(HTTPRefusal) {
+            guard let request = try parser?.append(bytes) else { return }
+            let route = try router.route(request, isFromLoopback: connection.remoteAddress?.isLoopback ?? false)
+            self.route = route
+            switch route {
+            case .file(let response): respond(response, context)
+            case .metrics: hub.send(.scrape(context.myself))
+            case .events(let mayInjectFaults): hub.send(.view(context.myself, mayInjectFaults: mayInjectFaults))
+            case .faults(let faults):
+                hub.send(.inject(faults))
+                respond(HTTPResponse(status: "202 Accepted", body: ""), context)
+            }
+        } catch {
+            respond(error.response, context)
+        }
+        parser = nil
+    }
+
+    mutating func inputEnded(_ failure: SocketError?, _ context: borrowing Context<Message>) {
+        // A client that has closed only its own half still reads the metrics.
+        if failure != nil || route != .metrics { context.stop() }
+    }
+
+    mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
+        switch consume message {
+        case .respond(let response): respond(response, context)
+        case .beginStream(let mayInjectFaults):
+            let hello = "retry: 2000\nevent: hello\ndata: {\"mayInjectFaults\":\(mayInjectFaults)}\n\n"
+            send(HTTPResponse(type: "text/event-stream").bytes + Array(hello.utf8), context)
+        case .frame(let bytes): send(bytes, context)
+        case .timedOut:
+            if case .events = route { return }
+            context.stop()
+        }
+    }
+
+    private func respond(_ response: HTTPResponse, _ context: borrowing Context<Message>) {
+        send(response.bytes, context)
+        connection.finish()
+    }
+
+    /// Disconnects a client that does not read.
+    private func send(_ bytes: [UInt8], _ context: borrowing Context<Message>) {
+        do { try connection.send(bytes) } catch { context.stop() }
+    }
+}

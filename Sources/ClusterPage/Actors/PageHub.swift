@@ -1,0 +1,128 @@
+import Conclave
+import ConclaveRaft
+
+/// Collects the servers' reports for all viewers and scrapes. Without either, it has no timer and asks for nothing.
+struct PageHub: Behavior {
+    typealias Client = ActorRef<HTTPConnection.Message>
+
+    enum Message: Sendable {
+        case view(Client, mayInjectFaults: Bool)
+        case viewerLeft(Int)
+        case scrape(Client)
+        case scrapeTimedOut(Int)
+        case inject([PageFault])
+        case report(ServerReport)
+        case change(PageFrame.Change)
+        case ask
+        case publish
+    }
+
+    /// For viewers and for scrapes. Viewers leave half of the connections to other requests.
+    private static let maximumClients = PageServer.maximumConnections / 2
+    private static let scrapePatience = Duration.seconds(2)
+    /// Later reports go into the next frame.
+    private static let reportPatience = Duration.milliseconds(50)
+    private static let busyInterval = Duration.milliseconds(200)
+    private static let idleInterval = Duration.seconds(1)
+    private static let framesUntilIdle = 10
+
+    private let request: @Sendable (PageServer.Request, PageServer) -> Void
+    private var frame = PageFrame()
+    private var viewers: [Int: Client] = [:]
+    private var scrapes: [Int: (client: Client, reports: [Int: ServerReport])] = [:]
+    private var lastNumber = 0
+    private var progress: [Int: [UInt64]] = [:]
+    private var quietFrames = 0
+    /// Set while there are viewers.
+    private var timer: ActorTimer?
+
+    init(request: @escaping @Sendable (PageServer.Request, PageServer) -> Void) { self.request = request }
+
+    mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
+        switch consume message {
+        case .view(let client, let mayInjectFaults): addViewer(client, mayInjectFaults: mayInjectFaults, context)
+        case .viewerLeft(let number): removeViewer(number, context)
+        case .scrape(let client):
+            guard scrapes.count < Self.maximumClients else { return client.send(.respond(HTTPRefusal.busy.response)) }
+            lastNumber += 1
+            scrapes[lastNumber] = (client, [:])
+            context.after(Self.scrapePatience, send: .scrapeTimedOut(lastNumber))
+            askForReports(context)
+        case .scrapeTimedOut(let number): finishScrape(number)
+        case .inject(let faults): request(.faults(faults), PageServer(hub: context.myself))
+        case .report(let report): take(report, context)
+        case .change(let change):
+            frame.apply(change, at: wallTime)
+            if viewers.isEmpty { frame.removeNews() } else { hurry(context) }
+        case .ask:
+            askForReports(context)
+            schedule(.publish, after: Self.reportPatience, context)
+        case .publish: publish(context)
+        }
+    }
+
+    private func askForReports(_ context: borrowing Context<Message>) {
+        request(.reports(isTracing: !viewers.isEmpty), PageServer(hub: context.myself))
+    }
+
+    private mutating func take(_ report: ServerReport, _ context: borrowing Context<Message>) {
+        let id = Int(clamping: report.raft.id)
+        let running = frame.processes.filter { $0.value == .running }.keys
+        for number in scrapes.keys {
+            scrapes[number]?.reports[id] = report
+            if running.allSatisfy({ scrapes[number]?.reports[$0] != nil }) { finishScrape(number) }
+        }
+        guard !viewers.isEmpty else { return }
+        frame.add(report)
+        if progress.updateValue(report.progress, forKey: id) != report.progress { hurry(context) }
+    }
+
+    private mutating func finishScrape(_ number: Int) {
+        guard let (client, reports) = scrapes.removeValue(forKey: number) else { return }
+        let text = Metrics(servers: frame.processes.keys.sorted(), reports: reports).text
+        client.send(.respond(HTTPResponse(type: "text/plain; version=0.0.4", body: text)))
+    }
+
+    // MARK: Viewers
+
+    private mutating func addViewer(_ client: Client, mayInjectFaults: Bool, _ context: borrowing Context<Message>) {
+        guard viewers.count < Self.maximumClients else { return client.send(.respond(HTTPRefusal.busy.response)) }
+        lastNumber += 1
+        viewers[lastNumber] = client
+        context.monitor(client) { [lastNumber] _ in .viewerLeft(lastNumber) }
+        client.send(.beginStream(mayInjectFaults: mayInjectFaults))
+        hurry(context)
+    }
+
+    private mutating func removeViewer(_ number: Int, _ context: borrowing Context<Message>) {
+        viewers[number] = nil
+        guard viewers.isEmpty else { return }
+        if let timer = timer.take() { context.cancel(timer) }
+        frame.removeNews()
+        // This request ends the servers' traces.
+        askForReports(context)
+        if frame.isWriting { context.myself.send(.inject([.steadyWrites(false)])) }
+    }
+
+    private mutating func publish(_ context: borrowing Context<Message>) {
+        frame.time = wallTime
+        let bytes = Array("data: \(json(frame))\n\n".utf8)
+        frame.removeNews()
+        for viewer in viewers.values { viewer.send(.frame(bytes)) }
+        quietFrames += 1
+        schedule(.ask, after: (isIdle ? Self.idleInterval : Self.busyInterval) - Self.reportPatience, context)
+    }
+
+    private var isIdle: Bool { quietFrames >= Self.framesUntilIdle }
+
+    /// Switches to the short interval, because something has changed.
+    private mutating func hurry(_ context: borrowing Context<Message>) {
+        if isIdle || timer == nil { schedule(.ask, after: .zero, context) }
+        quietFrames = 0
+    }
+
+    private mutating func schedule(_ message: Message, after delay: Duration, _ context: borrowing Context<Message>) {
+        if let timer { context.cancel(timer) }
+        timer = viewers.isEmpty ? nil : context.after(delay, send: message)
+    }
+}

@@ -1,0 +1,46 @@
+package import Conclave
+package import ConclaveNet
+
+/// Serves the live page and the metrics over HTTP.
+///
+/// The owner is a launcher or a single server. It answers each `Request`, and reports changes of its processes.
+package struct PageServer: Sendable {
+    package enum Request: Equatable, Sendable {
+        /// Ask each server for a `ServerReport`, and pass it to `add`. See `RaftServer.inspect`.
+        case reports(isTracing: Bool)
+        /// Inject these faults in order.
+        case faults([PageFault])
+    }
+
+    /// Further connections are closed at once.
+    package static let maximumConnections = 32
+    private static let outputLimitBytes = 1 << 20
+
+    let hub: ActorRef<PageHub.Message>
+
+    /// Starts the actors below the root of `system`.
+    /// - Parameters:
+    ///   - password: required in every request. Without one, only requests over loopback are served.
+    ///   - faultTargets: the servers that faults may name. If empty, all faults are refused.
+    ///   - request: called on an actor. Must not block.
+    package static func start(
+        on socket: Socket,
+        in system: ActorSystem,
+        password: Secret?,
+        faultTargets: Set<UInt64> = [],
+        request: @escaping @Sendable (Request, PageServer) -> Void
+    ) throws -> PageServer {
+        let router = Router(password: password, faultTargets: faultTargets)
+        let hub = try system.spawn("page") { PageHub(request: request) }
+        try system.spawn("http", options: .permanent) {
+            Listener(on: socket, maximumConnections: maximumConnections, outputLimitBytes: outputLimitBytes) {
+                HTTPConnection($0, router: router, hub: hub)
+            }
+        }
+        return PageServer(hub: hub)
+    }
+
+    package func add(_ report: ServerReport) { hub.send(.report(report)) }
+
+    package func show(_ change: PageFrame.Change) { hub.send(.change(change)) }
+}

@@ -1,0 +1,117 @@
+import ConclaveNet
+import TestSupport
+import Testing
+
+@testable import ClusterPage
+
+@Suite("The page's HTTP")
+struct HTTPTests {
+    private let open = Router(faultTargets: [1, 2, 3])
+    private let locked = Router(password: Secret("se:cret".utf8), faultTargets: [1, 2, 3])
+
+    private func get(_ path: String, host: String = "127.0.0.1:7080", _ headers: String...) -> String {
+        "GET \(path) HTTP/1.1\r\nHost: \(host)\r\n\(headers.map { "\($0)\r\n" }.joined())\r\n"
+    }
+
+    private func post(_ body: String, host: String = "localhost", _ header: String = "Accept: */*") -> String {
+        "POST /faults HTTP/1.1\r\nHost: \(host)\r\n\(header)\r\nContent-Length: \(body.utf8.count)\r\n\r\n\(body)"
+    }
+
+    private typealias Outcome = Result<Router.Route, HTTPRefusal>
+
+    private func outcome(_ chunks: [[UInt8]], _ router: Router, isFromLoopback: Bool = true) -> Outcome? {
+        var parser = HTTPParser()
+        do throws(HTTPRefusal) {
+            for chunk in chunks {
+                guard let request = try parser.append(chunk) else { continue }
+                return .success(try router.route(request, isFromLoopback: isFromLoopback))
+            }
+            return nil
+        } catch {
+            return .failure(error)
+        }
+    }
+
+    private func check(_ router: Router, isFromLoopback: Bool = true, _ expected: Outcome, _ requests: String...) {
+        for text in requests {
+            let found = outcome([Array(text.utf8)], router, isFromLoopback: isFromLoopback)
+            #expect(found == expected, "\(text.prefix(200))")
+        }
+    }
+
+    @Test("only known methods and paths are served")
+    func paths() {
+        check(open, .success(.metrics), get("/metrics"), get("/metrics?a=b", host: "[::1]:9"))
+        check(open, .failure(.unknownPath), get("/../Package.swift"), get("//main.js"), get("/main.js/"))
+        check(open, .failure(.unknownMethod), "PUT / HTTP/1.1\r\n")
+        check(open, .failure(.wrongMethod(allowed: .post)), get("/faults"))
+        check(open, .failure(.wrongMethod(allowed: .get)), "POST / HTTP/1.1\r\nHost: localhost\r\n\r\n")
+    }
+
+    @Test("ambiguous and oversized requests are refused")
+    func strictness() {
+        check(open, .failure(.malformed), "GET / HTTP/1.1\n", "GET / HTTP/1.1\r\n\r\n", "*1\r\n", get("/\0"))
+        for header in ["Host: b", "Transfer-Encoding: chunked", "A : b", " c: d", "A: b\rc", "Content-Length: +0"] {
+            check(open, .failure(.malformed), get("/", header))
+        }
+        check(open, .failure(.headTooLarge), String(repeating: "a", count: HTTPParser.maximumHeadBytes + 1))
+        check(open, .failure(.bodyTooLarge), get("/", "Content-Length: 1"), post(String(repeating: "a", count: 257)))
+    }
+
+    @Test("requests from other sites and for other hosts are refused")
+    func crossSite() {
+        for header in [
+            "Origin: http://evil.test", "Origin: null", "Origin: http://localhost:1", "Sec-Fetch-Site: same-site",
+        ] {
+            check(open, .failure(.crossSite), post("kill 1", header), get("/events", header))
+        }
+        for host in ["evil.test", "localhost.evil.test", "127.0.0.1:1@evil.test", ""] {
+            check(open, .failure(.notLocal), get("/", host: host))
+        }
+        check(open, .success(.faults([.repair])), post("repair", "Origin: http://localhost"))
+    }
+
+    @Test("another machine needs the password, and can never inject faults")
+    func password() {
+        let (bearer, basic) = ("Authorization: Bearer se:cret", "authorization: basic bWU6c2U6Y3JldA==")
+        check(open, isFromLoopback: false, .failure(.notLocal), get("/metrics"))
+        check(
+            locked,
+            isFromLoopback: false,
+            .success(.metrics),
+            get("/metrics", host: "db", bearer),
+            get("/metrics", basic)
+        )
+        check(locked, .failure(.needsPassword), get("/"), get("/metrics", "\(bearer)s"), post("kill 1"))
+        check(locked, isFromLoopback: false, .failure(.notLocal), post("kill 1", bearer))
+        check(locked, .failure(.notLocal), post("kill 1", host: "db", bearer))
+        check(locked, isFromLoopback: false, .success(.events(mayInjectFaults: false)), get("/events", bearer))
+    }
+
+    @Test("faults must be enabled, and must name the launcher's servers")
+    func faults() {
+        let faults: [PageFault] = [.process(.kill, 1), .link(.slow, 2, 3), .split([1, 3])]
+        check(open, .success(.faults(faults)), post("kill 1\nslow 2 3\nsplit 1 3\n"))
+        check(Router(), .failure(.faultsAreOff), post("repair"))
+        for body in ["", " ", "kill", "kill 4", "kill x", "cut 1 1", "split 1 2 3", "repair\nkill 1 2"] {
+            check(open, .failure(.unknownFault), post(body))
+        }
+    }
+
+    @Test("a damaged request has the same outcome however it is divided")
+    func garbage() {
+        var random = TestRandom.seeded()
+        let samples = [post("split 1 2\nwrite 1"), get("/metrics", "Authorization: Basic bWU6c2U6Y3JldA==")]
+        for _ in 0..<testSize(quick: 500, full: 3000) {
+            var bytes = Array(samples[random.below(2)].utf8)
+            for _ in 0...random.below(3) {
+                let place = random.below(bytes.count)
+                let noise = random.below(2) == 0 ? random.bytes(random.below(4)) : [bytes[random.below(bytes.count)]]
+                bytes.replaceSubrange(place..<place + random.below(2), with: noise)
+            }
+            let (router, cut) = (random.below(2) == 0 ? open : locked, random.below(bytes.count))
+            let divided = outcome([Array(bytes[..<cut]), Array(bytes[cut...])], router)
+            #expect(divided == outcome([bytes], router))
+        }
+    }
+}
