@@ -68,6 +68,24 @@ import Testing
         #expect(options.consensus.logTail == LogTail(entries: 3, bytes: 4))
     }
 
+    @Test("a node logs an error when its peer has another secret", .timeLimit(.minutes(2)))
+    func wrongSecret() async throws {
+        let ports = [NodeID(1): try RaftPort(), NodeID(2): try RaftPort()]
+        let (errors, logged) = AsyncStream.makeStream(of: String.self)
+        var systems: [ActorSystem] = []
+        for (id, port) in ports {
+            let system = ActorSystem("\(id)")
+            systems.append(system)
+            system.onLog { if $0.level == .error { logged.yield("\($0)") } }
+            let options = RaftNodeOptions(cluster: "sum", id: id, members: Set(ports.keys))
+            let transport = RaftTransport.tcp(port, peers: ports.mapValues(\.number), secret: Secret("\(id)".utf8))
+            _ = try RaftNode(options, machine: Sum(), storage: .memory(), transport: transport, in: system)
+        }
+        let first = await errors.first { _ in true }
+        #expect(first?.contains("the cluster secrets differ") == true)
+        for system in systems { await system.shutdown() }
+    }
+
     @Test("onLog receives a node's events and the problems in its storage")
     func log() async throws {
         let directory = FileManager.default.temporaryDirectory.appending(path: "sum-\(UUID())")

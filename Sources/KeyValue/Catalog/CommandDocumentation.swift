@@ -119,7 +119,7 @@ extension CommandName {
         case .raftNode: Row("0.1.0", "[subcommand [argument]...]", "Lists and changes the servers of the cluster")
         case .raftOnce: Row("0.1.0", "session sequence first-unanswered command...", "Applies a write only once")
         case .raftSession: Row("0.1.0", "(REGISTER|KEEPALIVE session|END session)", "Manages a session")
-        case .raftSnapshot: Row("0.1.0", "", "Takes a snapshot on this server")
+        case .raftSnapshot: Row("0.1.0", "[OPEN|READ id offset]", "Takes or downloads a snapshot of this server")
         case .raftTransferLeader: Row("0.1.0", "[server]", "Transfers leadership to another server")
         }
     }
