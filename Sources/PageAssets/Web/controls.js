@@ -3,7 +3,15 @@
 import { button, element } from "./dom.js";
 import { linkName } from "./model.js";
 
-export async function inject(...faults) {
+let lastRequest = Promise.resolve();
+
+/** Waits for the previous request, because requests on separate connections could overtake each other. */
+export function inject(...faults) {
+  lastRequest = Promise.allSettled([lastRequest]).then(() => post(faults));
+  return lastRequest;
+}
+
+async function post(faults) {
   const response = await fetch("faults", { method: "POST", body: faults.join("\n") });
   if (!response.ok) throw new Error(await response.text());
 }
