@@ -53,7 +53,7 @@ struct StoreReplayTests {
         let bytes = WriteBatch(writes).stamped(BatchStamp(time: 1 << 40, memoryLimitBytes: 5 << 20))
         #expect(try WriteBatchReader.all(bytes) == writes)
         let hash = ContentHash.pair([], bytes)
-        #expect(hash == 12345)
+        #expect(hash == 1_181_315_225_704_826_515)
     }
 
     @Test("a server that restores snapshots agrees with one that applies every entry")

@@ -64,7 +64,7 @@ package enum Command: Hashable, Sendable {
 }
 
 extension Command {
-    /// - Throws: the error to send, in the words of Redis 7.
+    /// - Throws: the error to send, in the words of Redis 8.
     package static func parse(_ request: RESPRequest) throws(ReplyError) -> Command {
         try parse(try CommandID(request), request)
     }

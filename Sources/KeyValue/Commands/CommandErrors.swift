@@ -1,4 +1,4 @@
-// Errors in the exact words of Redis 7, because clients compare them.
+// Errors in the exact words of Redis 8, because clients compare them.
 
 extension ReplyError {
     static let syntax = ReplyError(message: "syntax error")
@@ -67,6 +67,7 @@ extension ReplyError {
             index += 1
         }
         let name = quote(request[0])
+        if request.count == 1 { return ReplyError(message: "unknown command '\(name)'") }
         return ReplyError(message: "unknown command '\(name)', with args beginning with: \(preview)")
     }
 
