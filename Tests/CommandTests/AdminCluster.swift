@@ -27,6 +27,7 @@ final class AdminCluster: Sendable {
     private let nodes = Mutex<[NodeID: Node]>([:])
     let founders: [NodeID]
     private let clientLimits: ClientLimits
+    private let password: Secret?
     private let memoryLimits: [NodeID: MemoryLimit]
 
     /// - Parameter others: servers that wait to be added.
@@ -34,9 +35,11 @@ final class AdminCluster: Sendable {
         _ count: UInt64,
         others: UInt64 = 0,
         clientLimits: ClientLimits = ClientLimits(),
+        password: Secret? = nil,
         memoryLimits: [NodeID: MemoryLimit] = [:]
     ) throws {
         self.clientLimits = clientLimits
+        self.password = password
         self.memoryLimits = memoryLimits
         founders = (1...count).map { NodeID($0) }
         let all = (1...count + others).map { NodeID($0) }
@@ -123,6 +126,7 @@ final class AdminCluster: Sendable {
             server,
             information: information,
             limits: clientLimits,
+            password: password,
             events: system.socketEvents()
         )
         try service.listen(on: sockets.clients, in: system)

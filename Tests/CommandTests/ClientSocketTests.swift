@@ -1,3 +1,4 @@
+import ConclaveNet
 import ConclaveRaft
 import KeyValue
 import RaftCore
@@ -8,11 +9,12 @@ import Testing
 @Suite("Client connections", .timeLimit(.minutes(2)))
 struct ClientSocketTests {
     /// Runs `body`, which blocks, against one server.
-    private static func withServer(
+    static func withServer(
         _ limits: ClientLimits = ClientLimits(),
+        password: Secret? = nil,
         _ body: @escaping @Sendable (_ address: String) throws -> Void
     ) async throws {
-        let cluster = try AdminCluster(1, clientLimits: limits)
+        let cluster = try AdminCluster(1, clientLimits: limits, password: password)
         let address = cluster.clientAddress(await cluster.leader())
         do {
             try await onOwnThread { try body(address) }

@@ -3,6 +3,7 @@ struct ClientFacts: Sendable {
     let id: UInt64
     let address: String
     let localAddress: String
+    let descriptor: Int32
     let connectedAt: Uptime
     var labels = Labels()
     var activity: Activity
@@ -40,8 +41,8 @@ struct ClientFacts: Sendable {
         let idle = now.microseconds(since: activity.lastCommandAt) / 1_000_000
         let memory = activity.inputBytes + activity.queuedBytes + backlog.sizeBytes
         return """
-            id=\(id) addr=\(address) laddr=\(localAddress) fd=-1 name=\(labels.name) age=\(ageSeconds(at: now)) \
-            idle=\(idle) flags=\(flags) db=0 sub=\(activity.subscriptions.channels) \
+            id=\(id) addr=\(address) laddr=\(localAddress) fd=\(descriptor) name=\(labels.name) \
+            age=\(ageSeconds(at: now)) idle=\(idle) flags=\(flags) db=0 sub=\(activity.subscriptions.channels) \
             psub=\(activity.subscriptions.patterns) ssub=0 multi=\(activity.queuedCount ?? -1) \
             watch=\(activity.watchedCount) qbuf=\(activity.inputBytes) qbuf-free=0 argv-mem=0 \
             multi-mem=\(activity.queuedBytes) rbs=0 rbp=0 obl=0 oll=\(backlog.count) omem=\(backlog.sizeBytes) \

@@ -12,7 +12,6 @@ package enum Command: Hashable, Sendable {
     case echo(Bytes)
     case hello(Hello)
     case authenticate(Credentials)
-    case select(Int64)
     case quit
     case reset
     case client(Client)

@@ -12,7 +12,9 @@ extension Command {
             guard request.count <= 3 else { throw .syntax }
             let user = request.count == 3 ? request[1] : nil
             return .authenticate(Credentials(user: user, password: request[request.count - 1]))
-        case .select: return .select(try integer(request[1]))
+        case .select:
+            try checkDatabase(request[1])
+            return .constant(.ok)
         case .quit: return .quit
         case .reset: return .reset
         case .info: return .info(sections: words(request, from: 1).map { $0.text.lowercased() })
@@ -30,6 +32,14 @@ extension Command {
         case .wait: return try parseWait(request)
         default: throw .unknownCommand(request)
         }
+    }
+
+    /// Only database 0 exists.
+    static func checkDatabase(_ word: Bytes) throws(ReplyError) {
+        guard let index = Int32(exactly: try integer(word)) else {
+            throw ReplyError(message: "value is out of range, value must between \(Int32.min) and \(Int32.max)")
+        }
+        guard index == 0 else { throw ReplyError(message: "DB index is out of range") }
     }
 
     private static func parseHello(_ request: RESPRequest) throws(ReplyError) -> Hello {

@@ -36,10 +36,7 @@ extension Command {
                 continue
             }
             guard word.isWord("db"), let number = options.popFirst() else { throw .syntax }
-            guard let database = Int32(exactly: try integer(number)) else {
-                throw ReplyError(message: "value is out of range, value must between \(Int32.min) and \(Int32.max)")
-            }
-            guard database == 0 else { throw ReplyError(message: "DB index is out of range") }
+            try checkDatabase(number)
         }
         guard request[1] != request[2] else { throw ReplyError(message: "source and destination objects are the same") }
         return .copy(key: request[1], to: request[2], replaces: replaces)

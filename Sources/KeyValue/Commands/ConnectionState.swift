@@ -94,8 +94,6 @@ package struct ConnectionState: Sendable {
         case .authenticate(let credentials):
             if password == nil, credentials.user == nil { return .reply(.failure(.noPassword)) }
             return .reply(authenticate(credentials) ? .ok : .failure(.wrongPassword))
-        case .select(let index):
-            return .reply(index == 0 ? .ok : .error("ERR", "DB index is out of range"))
         case .quit: return .close(after: .ok)
         case .reset:
             transaction = Transaction()

@@ -116,6 +116,7 @@ struct ClientConnection: Behavior {
             id: state.id,
             address: state.address,
             localAddress: state.localAddress,
+            descriptor: socket.descriptor,
             connectedAt: .now,
             activity: activity
         )

@@ -14,7 +14,7 @@ final class MessageHub: StoreListener {
     }
 
     private let state: Mutex<State>
-    /// Relaxed: a client's reply, and then a later write, reach the applier only through mailboxes.
+    /// Relaxed, because a write that follows a subscription reaches the applier through a mailbox, which orders them.
     private let isWatchingKeys = Atomic(false)
 
     init(totalLimitBytes: Int) { state = Mutex(State(table: SubscriptionTable(totalLimitBytes: totalLimitBytes))) }
