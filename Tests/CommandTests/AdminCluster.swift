@@ -133,6 +133,8 @@ final class AdminCluster: Sendable {
         nodes.withLock { $0[id] = Node(system: system, server: server, service: service) }
     }
 
+    func service(_ id: NodeID) -> KeyValueService? { nodes.withLock { $0[id]?.service } }
+
     func stop(_ id: NodeID) async {
         await nodes.withLock { $0.removeValue(forKey: id) }?.system.shutdown()
     }

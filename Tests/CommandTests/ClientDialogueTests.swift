@@ -1,6 +1,7 @@
 import ConclaveNet
-import KeyValue
 import Testing
+
+@testable import KeyValue
 
 extension RawClient {
     /// Sends commands, separated by semicolons, and compares the next bytes. `replies` has spaces for line ends.
@@ -91,6 +92,24 @@ struct ClientDialogueTests {
             let count = try #require(try (0..<150).first { _ in try other.ask(publish) == ":0\r\n" })
             #expect(slow.read().count < count * 200_000)
         }
+    }
+
+    @Test("restoring a snapshot disconnects subscribers and no other clients")
+    func snapshot() async throws {
+        let cluster = try AdminCluster(1)
+        let id = await cluster.leader()
+        let board = try #require(cluster.service(id)).information.store
+        try await onOwnThread {
+            let address = cluster.clientAddress(id)
+            let (subscriber, other) = (try RawClient(address), try RawClient(address))
+            try subscriber.expect("SUBSCRIBE a", "*3 $9 subscribe $1 a :1")
+            try other.expect("UNSUBSCRIBE", "*3 $11 unsubscribe $-1 :0")
+            var machine = KeyValueMachine(board: board)
+            try machine.restoreSnapshot { try KeyValueMachine(board: StoreBoard()).writeSnapshot($0) }
+            #expect(subscriber.read().isEmpty)
+            try other.expect("PUBLISH a x", ":0")
+        }
+        await cluster.shutdown()
     }
 
     @Test("CLIENT LIST and CLIENT KILL select the clients that meet all filters")

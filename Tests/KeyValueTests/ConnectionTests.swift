@@ -11,10 +11,10 @@ struct ConnectionTests {
     }
 
     private static let greeting2 =
-        "*14\r\n$6\r\nserver\r\n$5\r\nredis\r\n$7\r\nversion\r\n$5\r\n7.2.0\r\n$5\r\nproto\r\n:2\r\n$2\r\nid\r\n:7\r\n"
+        "*14\r\n$6\r\nserver\r\n$5\r\nredis\r\n$7\r\nversion\r\n$5\r\n8.4.0\r\n$5\r\nproto\r\n:2\r\n$2\r\nid\r\n:7\r\n"
         + "$4\r\nmode\r\n$10\r\nstandalone\r\n$4\r\nrole\r\n$6\r\nmaster\r\n$7\r\nmodules\r\n*0\r\n"
     private static let greeting3 =
-        "%7\r\n$6\r\nserver\r\n$5\r\nredis\r\n$7\r\nversion\r\n$5\r\n7.2.0\r\n$5\r\nproto\r\n:3\r\n$2\r\nid\r\n:7\r\n"
+        "%7\r\n$6\r\nserver\r\n$5\r\nredis\r\n$7\r\nversion\r\n$5\r\n8.4.0\r\n$5\r\nproto\r\n:3\r\n$2\r\nid\r\n:7\r\n"
         + "$4\r\nmode\r\n$10\r\nstandalone\r\n$4\r\nrole\r\n$6\r\nmaster\r\n$7\r\nmodules\r\n*0\r\n"
 
     @Test("HELLO selects the protocol; RESET and HELLO 2 select RESP2 again")
@@ -100,7 +100,7 @@ struct ConnectionTests {
             #expect(memory.contains("\r\n\(line)\r\n"))
         }
         let all = try client.receive("INFO")
-        for line in ["redis_version:7.2.0", "tcp_port:7001", "uptime_in_days:1", "db0:keys=3,expires=0,avg_ttl=0"] {
+        for line in ["redis_version:8.4.0", "tcp_port:7001", "uptime_in_days:1", "db0:keys=3,expires=0,avg_ttl=0"] {
             #expect(all.contains("\r\n\(line)\r\n"))
         }
         #expect(try client.receive("INFO default") == all)

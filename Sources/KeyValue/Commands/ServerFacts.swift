@@ -1,7 +1,7 @@
 /// What INFO reports about a server.
 package struct ServerFacts: Sendable {
     /// The Redis version whose commands and error texts are supported. Clients use it to detect features.
-    package static let redisVersion = "7.2.0"
+    package static let redisVersion = "8.4.0"
 
     package var conclaveVersion: String
     package var processID: Int
