@@ -55,9 +55,11 @@ extension TortureRun {
         }
     }
 
+    /// The fault lasts until the servers have read their logs, which takes longer on a slow machine.
     private func restart(_ servers: [TortureServer]) throws {
         note("restart \(servers.names)")
         for server in servers { try server.start(in: cluster) }
+        try require("\(servers.names) to restart") { servers.allSatisfy { $0.ask(["PING"]) != nil } }
     }
 
     /// Requests are repeated until the servers show their effect, because a new leader may discard a change.
