@@ -71,7 +71,7 @@ struct TortureTests {
 
     @Test("keys rotate before unknown outcomes make them hard to check")
     func rotation() {
-        var workload = Workload(clients: 16, seed: 1)
+        var workload = Workload(clients: 16, servers: 5, seed: 1)
         var judgement = Judgement()
         var writes: [String: Int] = [:]
         for time: UInt64 in 0..<500 {
@@ -98,7 +98,7 @@ struct TortureTests {
             let path = FileManager.default.temporaryDirectory.appending(path: "history-\(UUID())").path
             let archive = try HistoryArchive(path: path)
             defer { unlink(path) }
-            var workload = Workload(clients: 1, seed: 1)
+            var workload = Workload(clients: 1, servers: 3, seed: 1)
             var call = workload.begin(client: 1, at: 1)
             while call.command[0] != "APPEND" { call = workload.begin(client: 1, at: 1) }
             _ = workload.end(call, reply: reply, at: 2)

@@ -18,7 +18,9 @@ protocol RecordedKey: Sendable {
     var key: String { get }
     var isFull: Bool { get }
     var openCalls: Int { get }
-    mutating func begin(client: Int, at time: UInt64, _ random: inout SplitMix64) -> (number: Int, command: [String])
+    mutating func begin(client: Int, writes: Bool, at time: UInt64, _ random: inout SplitMix64) -> (
+        number: Int, command: [String]
+    )
     mutating func end(_ number: Int, reply: RESPReply?, at time: UInt64) -> CallResult
     func judge() -> JudgedKey
 }
@@ -54,10 +56,12 @@ struct KeyHistory<Model: StoredModel>: RecordedKey {
     var isFull: Bool { history.operations.count >= Self.maximumCalls || unsettledWrites >= Self.maximumUnsettledWrites }
 
     /// Draws a call. The client must send it after `time`.
-    mutating func begin(client: Int, at time: UInt64, _ random: inout SplitMix64) -> (number: Int, command: [String]) {
+    mutating func begin(client: Int, writes: Bool, at time: UInt64, _ random: inout SplitMix64) -> (
+        number: Int, command: [String]
+    ) {
         let number = history.operations.count
         var call = Model.read
-        if Int.random(in: 0..<5, using: &random) >= 2 {
+        if writes {
             call = Model.write(number: number, after: lastWrite, &random)
             lastWrite = call
             unsettledWrites += 1

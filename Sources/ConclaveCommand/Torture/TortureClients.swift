@@ -31,7 +31,8 @@ final class TortureClients: Sendable {
     init(count: Int, servers: [SocketAddress], seed: UInt64, archive: HistoryArchive) {
         self.count = count
         self.archive = archive
-        state = Mutex(State(servers: servers, workload: Workload(clients: count, seed: seed)))
+        let workload = Workload(clients: count, servers: servers.count, seed: seed)
+        state = Mutex(State(servers: servers, workload: workload))
         for client in 1...count {
             threads.enter()
             Thread.detachNewThread { [self] in

@@ -15,8 +15,14 @@ struct Workload {
     /// The current keys, and earlier ones with open calls.
     private var keys: [Int: any RecordedKey] = [:]
     private var random: SplitMix64
+    /// The number of clients that only write. The same number only read.
+    private let writers: Int
 
-    init(clients: Int, seed: UInt64) {
+    /// Clients are numbered from 1, and assigned to the servers in turn.
+    init(clients: Int, servers: Int, seed: UInt64) {
+        // A client that waits for a read cannot see a faulty server accept a write, and vice versa. So each server gets
+        // one client of each kind, if there are enough.
+        writers = clients >= 2 * servers ? servers : 0
         current = Array(0..<3 * ((clients + 15) / 16))
         random = SplitMix64(seed: seed)
     }
@@ -25,7 +31,8 @@ struct Workload {
         let place = Int.random(in: current.indices, using: &random)
         let number = current[place]
         var key = keys.removeValue(forKey: number) ?? Self.newKey(number)
-        let call = key.begin(client: client, at: time, &random)
+        let writes = client <= 2 * writers ? client <= writers : Bool.random(using: &random)
+        let call = key.begin(client: client, writes: writes, at: time, &random)
         keys[number] = key
         if key.isFull { current[place] += current.count }
         return OpenCall(command: call.command, key: number, number: call.number)
