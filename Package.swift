@@ -9,7 +9,7 @@ let package = Package(
         .library(name: "ConclaveNet", targets: ["ConclaveNet"]),
         .library(name: "ConclaveRaft", targets: ["ConclaveRaft", "RaftCore"]),
         .library(name: "ConclaveSimulation", targets: ["ConclaveSimulation"]),
-        .executable(name: "conclave", targets: ["ConclaveCommand"]),
+        .executable(name: "conclave", targets: ["ConclaveMain"]),
         .executable(name: "actor-bench", targets: ["ActorBench"]),
         .executable(name: "demo-bank", targets: ["Bank"]),
         .executable(name: "demo-agents", targets: ["Agents"]),
@@ -19,6 +19,7 @@ let package = Package(
         .executable(name: "demo-replicated-agent", targets: ["ReplicatedAgent"]),
         .executable(name: "demo-simulated-bank", targets: ["SimulatedBank"]),
         .executable(name: "demo-job-service", targets: ["JobService"]),
+        .executable(name: "demo-fenced-lock", targets: ["FencedLock"]),
         .executable(name: "tour", targets: ["ConcurrencyTour"]),
     ],
     dependencies: [],
@@ -47,14 +48,22 @@ let package = Package(
         // Known bugs that `conclave sim --planted` and the tests inject.
         .target(name: "PlantedBugs", dependencies: ["RaftCore", "RaftScenario"]),
         .target(name: "KeyValue", dependencies: ["Conclave", "ConclaveNet", "ConclaveRaft", "RaftCore"]),
-        .executableTarget(
+        // The HTML, CSS and JavaScript of the live page, embedded by the C compiler.
+        .target(name: "PageAssets", exclude: ["Web"]),
+        .target(
+            name: "ClusterPage",
+            dependencies: ["Conclave", "ConclaveNet", "ConclaveRaft", "KeyValue", "PageAssets", "RaftCore"]
+        ),
+        .target(
             name: "ConclaveCommand",
             dependencies: [
+                "ClusterPage",
                 "Conclave", "ConclaveNet", "ConclavePlatform", "ConclaveRaft", "ConclaveSimulation", "KeyValue",
                 "PlantedBugs",
-                "RaftCore", "RaftLog", "RaftScenario",
+                "RaftCore", "RaftLog", "RaftScenario", "SeededRandom",
             ]
         ),
+        .executableTarget(name: "ConclaveMain", dependencies: ["ConclaveCommand"]),
 
         .executableTarget(name: "ActorBench", dependencies: ["Conclave"], path: "Demos/ActorBench"),
         .target(name: "DemoSupport", path: "Demos/DemoSupport"),
@@ -82,6 +91,11 @@ let package = Package(
             dependencies: ["Conclave", "ConclaveSimulation", "DemoSupport"],
             path: "Demos/JobService"
         ),
+        .executableTarget(
+            name: "FencedLock",
+            dependencies: ["Conclave", "ConclaveNet", "DemoSupport"],
+            path: "Demos/FencedLock"
+        ),
 
         .executableTarget(
             name: "ConcurrencyTour",
@@ -90,6 +104,11 @@ let package = Package(
         ),
 
         .executableTarget(name: "Trapping", dependencies: ["Conclave"], path: "Tests/Programs/Trapping"),
+        .executableTarget(
+            name: "PlantedConclave",
+            dependencies: ["ConclaveCommand", "ConclaveRaft", "PlantedBugs", "RaftCore", "RaftScenario"],
+            path: "Tests/Programs/PlantedConclave"
+        ),
         // Test size settings, and random numbers whose seed is printed.
         .target(name: "TestSupport", dependencies: ["SeededRandom"], path: "Tests/TestSupport"),
         .target(name: "SocketTestSupport", dependencies: ["ConclaveNet"], path: "Tests/SocketTestSupport"),
@@ -120,6 +139,7 @@ let package = Package(
                 "PlantedBugs", "RaftCore", "RaftLog", "TestSupport",
             ]
         ),
+        .testTarget(name: "ClusterPageTests", dependencies: ["ClusterPage", "TestSupport"]),
         .testTarget(name: "ActorBenchTests", dependencies: ["ActorBench"]),
         .testTarget(name: "ConcurrencyTourTests", dependencies: ["ConcurrencyTour", "Conclave"]),
         .testTarget(
@@ -133,7 +153,7 @@ let package = Package(
     swiftLanguageModes: [.v6]
 )
 
-for target in package.targets where !["ConclavePlatform", "SimulationPlatform"].contains(target.name) {
+for target in package.targets where !["ConclavePlatform", "PageAssets", "SimulationPlatform"].contains(target.name) {
     target.swiftSettings =
         (target.swiftSettings ?? []) + [
             .enableUpcomingFeature("ExistentialAny"),

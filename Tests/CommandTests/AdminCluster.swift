@@ -27,6 +27,7 @@ final class AdminCluster: Sendable {
     private let nodes = Mutex<[NodeID: Node]>([:])
     let founders: [NodeID]
     private let clientLimits: ClientLimits
+    private let password: Secret?
     private let memoryLimits: [NodeID: MemoryLimit]
 
     /// - Parameter others: servers that wait to be added.
@@ -34,9 +35,11 @@ final class AdminCluster: Sendable {
         _ count: UInt64,
         others: UInt64 = 0,
         clientLimits: ClientLimits = ClientLimits(),
+        password: Secret? = nil,
         memoryLimits: [NodeID: MemoryLimit] = [:]
     ) throws {
         self.clientLimits = clientLimits
+        self.password = password
         self.memoryLimits = memoryLimits
         founders = (1...count).map { NodeID($0) }
         let all = (1...count + others).map { NodeID($0) }
@@ -97,10 +100,10 @@ final class AdminCluster: Sendable {
         var transport = TCPTransport.Configuration(handshake: handshake, peers: [:])
         transport.acceptsStrangers = true
         let system = ActorSystem("\(id)", workers: 2)
-        let keyCount = KeyCount()
+        let store = StoreBoard()
         let server = try RaftServer(
             configuration,
-            machine: KeyValueMachine(keyCount: keyCount),
+            machine: KeyValueMachine(board: store),
             log: log,
             recovered: recovered,
             transport: TCPTransport(
@@ -113,7 +116,7 @@ final class AdminCluster: Sendable {
         )
         let information = ServerInformation(
             of: server,
-            keyCount: keyCount,
+            store: store,
             clientPort: Int(sockets.clients.localAddress?.port ?? 0),
             conclaveVersion: conclaveVersion,
             clusterID: "\(cluster)",
@@ -123,11 +126,14 @@ final class AdminCluster: Sendable {
             server,
             information: information,
             limits: clientLimits,
+            password: password,
             events: system.socketEvents()
         )
         try service.listen(on: sockets.clients, in: system)
         nodes.withLock { $0[id] = Node(system: system, server: server, service: service) }
     }
+
+    func service(_ id: NodeID) -> KeyValueService? { nodes.withLock { $0[id]?.service } }
 
     func stop(_ id: NodeID) async {
         await nodes.withLock { $0.removeValue(forKey: id) }?.system.shutdown()

@@ -1,27 +1,48 @@
-import KeyValue
 import Testing
+
+@testable import KeyValue
 
 /// A client of a server with one store, without a network. Each command is applied immediately.
 struct LoneClient {
     var connection = ConnectionState(id: 7, address: "127.0.0.1:5000", localAddress: "127.0.0.1:7001")
     var store = KeyValueStore()
     var isClosed = false
+    /// The stamp of the next batches.
+    var stamp = BatchStamp(time: 1_000_000)
 
     /// The bytes that a client receives for a typed line.
     mutating func receive(_ line: String) throws -> String {
         let reply =
             switch connection.handle(RESPRequest(try CommandWords.split(Bytes(text: line)))) {
             case .reply(let reply): reply
-            case .write(let write): store.apply(write)
+            case .write(let write): try apply(WriteBatch([write]))[0]
+            case .transaction(let request): try perform(request)
             case .read(let read): store.answer(read)
             case .once(_, let write): store.apply(write)
             case .session(let request): RESPReply.simple("\(request)")
             case .cluster(let request): RESPReply.simple("\(request)")
+            case .local(let command): RESPReply.simple("\(command)")
+            case .subscription(let change): RESPReply.simple("\(change)")
             case .info(let sections): Self.facts.reply(sections: sections)
             case .close(let reply): close(reply)
             case .refuseBrowser: close(.null)
             }
         return encoded(reply, connection.version)
+    }
+
+    @discardableResult
+    mutating func apply(_ batch: WriteBatch) throws -> [RESPReply] {
+        try store.apply(batch: batch.stamped(stamp), wantsReplies: true)
+    }
+
+    private mutating func perform(_ request: TransactionRequest) throws -> RESPReply {
+        switch request {
+        case .watch(let keys): return connection.transaction.watch(keys, answer: store.answer(.watch(keys: keys)))
+        case .execute(let queue):
+            return queue.reply(try apply(queue.batch)) { command in
+                if case .reply(let reply) = connection.handle(command) { reply } else { .null }
+            }
+        }
     }
 
     private mutating func close(_ reply: RESPReply) -> RESPReply {
@@ -52,7 +73,15 @@ struct LoneClient {
     )
 }
 
-/// A conversation: typed lines and the received bytes, recorded from Redis 7.0.15 if it has the command.
+extension WriteBatch {
+    func stamped(_ stamp: BatchStamp) -> Bytes {
+        var bytes = bytes
+        bytes.withUnsafeMutableBytes { stamp.write(into: $0) }
+        return bytes[...]
+    }
+}
+
+/// A conversation: typed lines and the received bytes, recorded from Redis if it has the command.
 typealias Dialogue = [(line: String, bytes: String)]
 
 @Suite("Commands and their replies")
@@ -75,9 +104,8 @@ struct CommandTests {
         ])
     }
 
-    @Test("SET refuses invalid and unsupported options")
+    @Test("SET refuses invalid options")
     func setRefusals() throws {
-        let noExpiry = "-ERR expiry is not supported: use SET without EX, PX, EXAT, PXAT and KEEPTTL\r\n"
         try check([
             ("SET a", "-ERR wrong number of arguments for 'set' command\r\n"), ("SET a b c", "-ERR syntax error\r\n"),
             ("SET a 1 NX XX", "-ERR syntax error\r\n"), ("SET a 1 XX NX", "-ERR syntax error\r\n"),
@@ -85,8 +113,7 @@ struct CommandTests {
             ("SET a 1 EX 1 KEEPTTL", "-ERR syntax error\r\n"), ("SET a 1 EX 1 PX 1", "-ERR syntax error\r\n"),
             ("SET a 1 EX x", "-ERR value is not an integer or out of range\r\n"),
             ("SET a 1 EX 0", "-ERR invalid expire time in 'set' command\r\n"),
-            ("SET a 1 EX 10", noExpiry), ("SET a 1 px 10", noExpiry), ("SET a 1 EXAT 10", noExpiry),
-            ("SET a 1 PXAT 10 NX", noExpiry), ("SET a 1 KEEPTTL", noExpiry), ("DBSIZE", ":0\r\n"),
+            ("DBSIZE", ":0\r\n"),
         ])
     }
 
@@ -129,7 +156,7 @@ struct CommandTests {
         let digits = "12345678901234567890"
         let long = String(repeating: "f", count: 200)
         try check([
-            ("foo", "-ERR unknown command 'foo', with args beginning with: \r\n"),
+            ("foo", "-ERR unknown command 'foo'\r\n"),
             ("foo a b", "-ERR unknown command 'foo', with args beginning with: 'a' 'b' \r\n"),
             ("\"fo\\r\\no\" \"a\\r\\nb\"", "-ERR unknown command 'fo  o', with args beginning with: 'a  b' \r\n"),
             (
@@ -142,7 +169,6 @@ struct CommandTests {
             ("client foo", "-ERR unknown subcommand 'foo'. Try CLIENT HELP.\r\n"),
             ("client MAINT_NOTIFICATIONS ON", "-ERR unknown subcommand 'MAINT_NOTIFICATIONS'. Try CLIENT HELP.\r\n"),
             ("COMMAND FOO", "-ERR unknown subcommand 'FOO'. Try COMMAND HELP.\r\n"),
-            ("CONFIG SET save x", "-ERR unknown subcommand 'SET'. Try CONFIG HELP.\r\n"),
             ("CLIENT", "-ERR wrong number of arguments for 'client' command\r\n"),
             ("CLIENT ID x", "-ERR wrong number of arguments for 'client|id' command\r\n"),
             ("CLIENT SETNAME", "-ERR wrong number of arguments for 'client|setname' command\r\n"),
@@ -155,8 +181,8 @@ struct CommandTests {
     @Test("each command refuses a wrong number of arguments")
     func arity() throws {
         var client = LoneClient()
-        for specification in CommandName.specifications {
-            let word = specification.name.word
+        for name in CommandName.allCases where name != .exec {
+            let (word, specification) = (name.word, name.specification)
             let refusal = "-ERR wrong number of arguments for '\(word)' command\r\n"
             let least = abs(specification.arity)
             if least > 1 {

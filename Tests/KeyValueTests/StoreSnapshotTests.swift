@@ -27,13 +27,13 @@ struct StoreSnapshotTests {
     func roundTrip() throws {
         var random = TestRandom.seeded()
         for round in 0..<testSize(quick: 15, full: 60) {
-            var machine = KeyValueMachine(keyCount: KeyCount())
+            var machine = KeyValueMachine()
             let writes = (0..<random.below(400)).map { _ in
                 KeyValueWrite.set(key: random.bytes(upTo: 20)[...], value: random.bytes(upTo: 300)[...], .init())
             }
             _ = try machine.apply(WriteBatch(writes).bytes[...], wantsResponse: false)
             var store = KeyValueStore()
-            for write in writes { store.apply(write) }
+            _ = try store.apply(batch: WriteBatch(writes).bytes[...], wantsReplies: false)
             let bytes = try Self.bytes(of: machine)
             let restored = try Self.restore(bytes, upTo: [1, 7, 9, 400, 1 << 20][round % 5], &random)
             #expect(restored.count == store.count && restored.contentHash == store.contentHash)

@@ -32,6 +32,8 @@ enum HelpText {
         case .node: nodeNotes
         case .client: clientNotes
         case .sim: simulateNotes
+        case .torture: TortureOptions.notes
+        case .check: CheckOptions.notes
         case .status, .health, .hash: questionNotes
         case .members: memberNotes
         case .add: addNotes
@@ -47,6 +49,9 @@ enum HelpText {
         and log in DIR/node-<id>/. Ctrl-C stops all servers; a second Ctrl-C kills them. Run the same command again to
         resume with the same data.
 
+        A live page shows the servers, their logs and their elections, usually at http://127.0.0.1:7080/. With --faults
+        it has buttons and guided stories that break the cluster. Do not use --faults for data that you need.
+
         With nohup, the cluster keeps running after the terminal closes. If the output goes to a full disk, lines
         are lost but the cluster keeps running. If the program that reads the output exits, the cluster stops with exit
         code 74.
@@ -54,7 +59,7 @@ enum HelpText {
         If the conclave program is replaced while it runs, restarted servers run the new version, and the output says
         so. To upgrade the launcher too, stop it and run the command again.
 
-        All servers listen on 127.0.0.1 only.
+        \(AccessOptions.notes)
 
         \(ResourceOptions.notes)
         By default the servers share three quarters of the machine's memory, or the container's limit, in equal parts.
@@ -113,12 +118,14 @@ enum HelpText {
         A full disk does not stop a server: it accepts only reads and deletions (-MISCONF otherwise) until there is
         space. If it cannot store anything, the leader answers these requests for it. 'conclave health' reports this.
 
+        \(AccessOptions.notes)
+
         \(connectionNotes)
 
         \(ResourceOptions.notes)
-        By default a server may use three quarters of the machine's memory divided by the number of servers in
-        --peers, but no more than its container, service or ulimit allows. If several servers share a container, pass
-        --memory.
+        By default a server may use three quarters of the machine's memory divided by the number of servers on its
+        host in --peers, but no more than its container, service or ulimit allows. If several servers share a container,
+        pass --memory.
 
         Servers can talk to servers of the previous and the next release. To upgrade a cluster without downtime, restart
         one server at a time, and continue when 'conclave health' reports that all servers are healthy.
@@ -190,6 +197,12 @@ enum HelpText {
         """
 
     private static let snapshotNotes = """
+        With 'save FILE', downloads a backup from the first server that delivers one. It has every write that was
+        acknowledged before the command began, so a majority of the servers must run. FILE is replaced only when the
+        backup is complete and checked. To use it: conclave cluster --restore FILE --data EMPTY-DIR
+        Exit codes: 0 saved, 1 no server could make a backup, 69 no server answers, 74 FILE cannot be written.
+
+        Without 'save', the command makes no backup and only shortens the logs.
         Each server takes its own snapshot. Without --endpoints and --port, asks all members of the cluster that has a
         server on port 7001, 7002 or 7003, all at the same time, and waits for up to 60 s. Exit codes: 0 all servers are
         done, 1 a server failed or did not answer, 69 no server answers.

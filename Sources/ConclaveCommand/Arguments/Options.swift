@@ -10,10 +10,16 @@ struct ClusterOptions: Equatable {
 
     var nodes = 3
     var basePort = 7001
+    var httpPort = HTTPPort.automatic
+    /// Links run through a proxy, and the page may inject faults.
+    var hasFaults = false
     var dataDirectory = "./conclave-data"
+    /// A backup with which to fill the empty data directory.
+    var restoreFile: String?
     var leaseDriftPercent: Int?
     var resources = ResourceOptions()
     var times = ServerTimes()
+    var access = AccessOptions()
     var json = false
 }
 
@@ -44,9 +50,9 @@ struct NodeOptions: Equatable {
     var peers: [NodePeer]
     /// The client address of a server in the cluster to join.
     var join: SocketAddress?
-    /// The port for clients, on 127.0.0.1.
+    /// The port for clients.
     var clientPort: UInt16
-    /// The port for other servers, on 127.0.0.1. Must match this server's entry in `peers`.
+    /// The port for other servers. Must match this server's entry in `peers`.
     var peerPort: UInt16
     /// This server's own directory. The files `pid` and `log` in it belong to the launcher.
     var dataDirectory: String
@@ -54,12 +60,16 @@ struct NodeOptions: Equatable {
     var clusterID: ClusterID?
     /// Lets a majority of `peers` found the cluster alone. Required when a single-server cluster first starts.
     var isNewCluster = false
+    var httpPort = HTTPPort.automatic
     /// The assumed limit of clock drift for lease reads, in percent. Nil turns leases off.
     var leaseDriftPercent: Int?
     var resources = ResourceOptions()
     var times = ServerTimes()
+    var access = AccessOptions()
     /// Raises the term on disk to at least this. Always safe: any message with a later term does the same.
     var adoptedTerm: Term?
+    /// A `FaultProxy` through which this server connects to its peers.
+    var peerProxy: SocketAddress?
     /// Write one JSON object per event to standard output, see `NodeEvent`.
     var json = false
     /// Stop as on SIGTERM when standard input ends, which means that the launcher has exited or crashed.
@@ -68,9 +78,7 @@ struct NodeOptions: Equatable {
 
 struct NodePeer: Equatable {
     var id: NodeID
-    /// Always 127.0.0.1 for now.
-    var host: String
-    var port: UInt16
+    var address: SocketAddress
 }
 
 struct ClientOptions: Equatable {
@@ -78,6 +86,7 @@ struct ClientOptions: Equatable {
     var port: UInt16 = 7001
     var resp3 = false
     var patienceSeconds = 60
+    var password: Secret?
     /// The command with its arguments. Empty for a prompt, or to read commands from standard input.
     var command: [String] = []
 }

@@ -3,6 +3,8 @@ enum Verb: String, CaseIterable {
     case node
     case client
     case sim
+    case torture
+    case check
     case status
     case members
     case add
@@ -22,6 +24,8 @@ enum Verb: String, CaseIterable {
         case .node: "run one server"
         case .client: "send commands to a server"
         case .sim: "simulate clusters with faults"
+        case .torture: "run a real cluster under faults and check what its clients saw"
+        case .check: "check whether a recorded history is linearizable"
         case .status: "show the status of all servers"
         case .members: "list the members of a cluster and their addresses"
         case .add: "add a server to a cluster"
@@ -30,7 +34,7 @@ enum Verb: String, CaseIterable {
         case .demote: "turn a voter into a learner"
         case .change: "add, promote, demote and remove several servers in one step"
         case .transfer: "transfer leadership to another server"
-        case .snapshot: "take a snapshot on every server, so that logs can be truncated"
+        case .snapshot: "save a backup, or take a snapshot on every server so that logs can be truncated"
         case .health: "check whether all servers are healthy"
         case .hash: "check whether all servers have the same data"
         case .recover: "start a new cluster from one server's data after a majority is lost"
@@ -42,6 +46,8 @@ enum Verb: String, CaseIterable {
         case .cluster: "conclave cluster [--nodes N] [--port PORT] [--data DIR] [options]"
         case .node:
             "conclave node --id N (--peers 1=HOST:PORT,… | --join HOST:PORT) --client-port PORT --data DIR [options]"
+        case .torture: "conclave torture [--seconds N] [--nodes N] [--clients N] [--seed S] [--faults LIST] [options]"
+        case .check: "conclave check FILE [--timeline FILE]"
         case .sim:
             "conclave sim [--seed S] [--runs N] [--minutes M] [--nodes N] [--profile calm|net|disk|all] [--plan FILE]"
                 + "\n       conclave sim --scenario FILE"
@@ -52,20 +58,25 @@ enum Verb: String, CaseIterable {
         case .remove, .promote, .demote: "conclave \(rawValue) ID [options]"
         case .transfer: "conclave transfer [ID] [options]"
         case .recover: "conclave recover --data DIR [--yes]"
-        case .status, .members, .snapshot, .health, .hash: "conclave \(rawValue) [options]"
+        case .snapshot: "conclave snapshot [save FILE] [options]"
+        case .status, .members, .health, .hash: "conclave \(rawValue) [options]"
         }
     }
 
     var options: [OptionSpec] {
         let help = OptionSpec(name: "--help", short: self == .client ? nil : "-h", help: "print this text")
         return switch self {
-        case .cluster: Self.clusterOptions + ResourceOptions.specifications + [help]
-        case .node: Self.nodeOptions + ResourceOptions.specifications + [help]
+        case .cluster: Self.clusterOptions + AccessOptions.specifications + ResourceOptions.specifications + [help]
+        case .node: Self.nodeOptions + AccessOptions.specifications + ResourceOptions.specifications + [help]
         case .client: Self.clientOptions + [help]
         case .sim: Self.simulateOptions + [help]
+        case .torture: TortureOptions.specifications + [help]
+        case .check: CheckOptions.specifications + [help]
         case .recover: Self.recoverOptions + [help]
         case .add: [OptionSpec(name: "--learner", help: "no vote until it is promoted")] + Self.adminOptions + [help]
-        case .status, .members, .remove, .promote, .demote, .change, .transfer, .snapshot, .health, .hash:
+        case .status:
+            [OptionSpec(name: "--watch", help: "ask again every second, until Ctrl-C")] + Self.adminOptions + [help]
+        case .members, .remove, .promote, .demote, .change, .transfer, .snapshot, .health, .hash:
             Self.adminOptions + [help]
         }
     }
@@ -101,6 +112,13 @@ enum Verb: String, CaseIterable {
             placeholder: "DIR",
             help: "directory for the data (default ./conclave-data); created if missing"
         ),
+        HTTPPort.specification,
+        OptionSpec(name: "--faults", help: "let the live page kill, pause and replace servers, cut links, and write"),
+        OptionSpec(
+            name: "--restore",
+            placeholder: "FILE",
+            help: "start a new cluster from a backup; DIR must be empty"
+        ),
         OptionSpec(
             name: "--lease-reads",
             placeholder: "PERCENT",
@@ -109,7 +127,6 @@ enum Verb: String, CaseIterable {
         heartbeat,
         electionTimeout,
         OptionSpec(name: "--json", help: "print each event as a JSON object on one line"),
-        OptionSpec(name: "--host", placeholder: "HOST", help: "only 127.0.0.1 for now: there are no passwords yet"),
     ]
 
     private static let nodeOptions = [
@@ -125,6 +142,7 @@ enum Verb: String, CaseIterable {
             help: "join the cluster of the server at this client address, and wait for 'conclave add'"
         ),
         OptionSpec(name: "--client-port", placeholder: "PORT", help: "port for clients"),
+        HTTPPort.specification,
         OptionSpec(
             name: "--peer-port",
             placeholder: "PORT",
@@ -149,12 +167,16 @@ enum Verb: String, CaseIterable {
             help: "accept the others' term N, once, if the server's log says to pass this option"
         ),
         OptionSpec(
+            name: "--peer-proxy",
+            placeholder: "HOST:PORT",
+            help: "connect to the other servers through this fault proxy (for launchers)"
+        ),
+        OptionSpec(
             name: "--new-cluster",
-            help: "found the cluster with a majority, without waiting for the others; only for the first start"
+            help: "found the cluster with a majority, without waiting for the others; first start only"
         ),
         OptionSpec(name: "--json", help: "print each event as a JSON object on one line"),
         OptionSpec(name: "--until-stdin-closes", help: "stop when standard input ends (for launchers)"),
-        OptionSpec(name: "--host", placeholder: "HOST", help: "only 127.0.0.1 for now: there are no passwords yet"),
     ]
 
     private static let simulateOptions = [
@@ -186,12 +208,15 @@ enum Verb: String, CaseIterable {
             help: "client addresses to ask: 127.0.0.1:7001,127.0.0.1:7002,…"
         ),
         OptionSpec(name: "--port", short: "-p", placeholder: "PORT", help: "client port of the one server to ask"),
+        OptionSpec(name: "--host", placeholder: "HOST", help: "numeric address to ask (default 127.0.0.1)"),
+        AccessOptions.passwordSpecification,
         OptionSpec(name: "--json", help: "print JSON objects, one per line"),
     ]
 
     private static let clientOptions = [
         OptionSpec(name: "--host", short: "-h", placeholder: "HOST", help: "the server's address (default 127.0.0.1)"),
         OptionSpec(name: "--port", short: "-p", placeholder: "PORT", help: "the server's client port (default 7001)"),
+        AccessOptions.passwordSpecification,
         OptionSpec(name: "--resp3", help: "use version 3 of the protocol (default: 2)"),
     ]
 }

@@ -10,6 +10,13 @@ import RaftCore
 func runCluster(_ options: ClusterOptions) async throws -> ExitCode {
     do throws(CommandFailure) {
         sealInheritedDescriptors()
+        for warning in options.access.warnings { StandardStreams.writeError("conclave: warning: \(warning)\n") }
+        if let file = options.restoreFile {
+            let index = try DataDirectory.restore(file, options)
+            StandardStreams.writeError(
+                "conclave: restored \(file), up to entry \(index.rawValue). From now on, start without --restore\n"
+            )
+        }
         let directory = try DataDirectory(path: options.dataDirectory, nodes: options.nodes)
         if let notice = directory.notice { StandardStreams.writeError("conclave: \(notice)\n") }
         var plan = ClusterPlan(options, clusterID: directory.clusterID)
@@ -25,14 +32,14 @@ func runCluster(_ options: ClusterOptions) async throws -> ExitCode {
             StandardStreams.writeError(
                 """
                 server \(id) has no data in \(server.directory) and waits to be added again: 'conclave remove \(id)' if it is \
-                still a member, then 'conclave add \(id) 127.0.0.1:\(server.peerPort)'
+                still a member, then 'conclave add \(id) \(plan.peerAddress(of: server))'
 
                 """
             )
         }
         try PortCheck.requireFree(plan)
         for server in plan.servers { try makeDirectory(server.directory) }
-        let code = await ClusterShell(plan, options: options, directory).run()
+        let code = try await ClusterShell(plan, options: options, directory).run()
         // Keeps the directory locked until here, because servers were writing to it.
         withExtendedLifetime(directory) {}
         return code

@@ -1,3 +1,4 @@
+import ClusterPage
 import Conclave
 import ConclaveNet
 import ConclaveRaft
@@ -12,6 +13,7 @@ struct NodeReporter: Behavior {
         case standing(MemberStanding)
         case network(NetworkEvent)
         case client(ClientEvent)
+        case report(ServerReport)
     }
 
     let id: NodeID
@@ -46,6 +48,7 @@ struct NodeReporter: Behavior {
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
         switch consume message {
         case .tell(let event): write(event)
+        case .report(let report): StandardStreams.writeOutput(report.jsonLine + "\n")
         case .standing(let new): standingChanged(to: new)
         case .client(let event): if let trouble = ClientTrouble(event) { tell(trouble, now: context.now.nanoseconds) }
         case .network(let event):
@@ -111,18 +114,19 @@ struct NodeReporter: Behavior {
 
 extension NodeEvent {
     /// Writes the event to standard output as JSON, or to the log as text.
-    func print(json: Bool) {
+    func print(json: Bool, host: SocketAddress) {
         if json {
             StandardStreams.writeOutput(jsonLine + "\n")
         } else {
-            StandardStreams.log(text)
+            StandardStreams.log(text(host))
         }
     }
 
-    private var text: String {
+    private func text(_ host: SocketAddress) -> String {
         switch self {
         case .ready(let id, let clientPort, let peerPort):
-            "server \(id.rawValue) serves clients on 127.0.0.1:\(clientPort) and its peers on 127.0.0.1:\(peerPort)"
+            "server \(id.rawValue) serves clients on \(host.with(port: clientPort)) "
+                + "and its peers on \(host.with(port: peerPort))"
         case .role(let id, let role, let term, let leader):
             "server \(id.rawValue) is \(role.rawValue) in term \(term.rawValue)"
                 + (leader.map { ", the leader is \($0.rawValue)" } ?? ", no leader is known")

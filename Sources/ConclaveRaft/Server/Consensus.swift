@@ -25,6 +25,7 @@ struct Consensus: Behavior {
     let status: StatusBoard
     let disk: DiskGauge
     let codec: RequestCodec
+    private let stamper: (any CommandStamper)?
     private let onEvent: @Sendable (RaftEvent) -> Void
     private let onStanding: @Sendable (MemberStanding) -> Void
 
@@ -58,6 +59,9 @@ struct Consensus: Behavior {
     private var replacementDueAt: UInt64 = 0
     private var membership: Membership
     private var standing: MemberStanding?
+    /// How many terms this server has known a leader in, and the latest of them.
+    private var leaders = (count: 0, term: Term.zero)
+    private var trace: ConsensusTrace?
 
     init(
         core: RaftCore,
@@ -71,6 +75,7 @@ struct Consensus: Behavior {
         status: StatusBoard,
         disk: DiskGauge,
         codec: RequestCodec,
+        stamper: (any CommandStamper)?,
         onEvent: @escaping @Sendable (RaftEvent) -> Void,
         onStanding: @escaping @Sendable (MemberStanding) -> Void
     ) {
@@ -86,6 +91,7 @@ struct Consensus: Behavior {
         self.status = status
         self.disk = disk
         self.codec = codec
+        self.stamper = stamper
         self.onEvent = onEvent
         self.onStanding = onStanding
     }
@@ -102,6 +108,7 @@ struct Consensus: Behavior {
         if !isBatchOpen || grantsLeases { lookAtClock(context) }
         switch consume message {
         case .peer(let message):
+            trace?.record(received: message, at: context.now.nanoseconds)
             membership.answerStranger(message, core)
             if !declines(message) { core.step(message) }
         case .forwarded(let proposal, let peer): accept(proposal, from: peer)
@@ -135,6 +142,7 @@ struct Consensus: Behavior {
             membership.linkDown(peer, hasMoved: hasMoved, core)
         case .membership(let message): membership.receive(message, &core, deadline: deadline)
         case .timerFired: checkTimeouts()
+        case .inspect(let isTracing, let reply): reply(inspect(isTracing: isTracing, at: context.now.nanoseconds))
         }
     }
 
@@ -258,7 +266,11 @@ struct Consensus: Behavior {
 
     /// Appends a command to the log, or forwards it to the leader. Without a leader, it waits.
     private mutating func submit(_ sequence: UInt64) {
-        guard var payload = proposals.payload(sequence) else { return }
+        if core.role == .leader {
+            let stamp = stamp
+            proposals.changePayload(sequence) { stamp.write(into: &$0) }
+        }
+        guard let payload = proposals.payload(sequence) else { return }
         switch obstacle(to: payload) {
         case nil: break
         case .refusal(let refusal):
@@ -268,7 +280,6 @@ struct Consensus: Behavior {
             isHoldingBack = true
             return proposals.setTerm(sequence, nil)
         }
-        if core.role == .leader { ProposalHeader.stamp(&payload, logTime) }
         switch core.propose(payload) {
         case .appended(_, let term): proposals.setTerm(sequence, term)
         case .notLeader(let leader?) where leader != core.id:
@@ -283,7 +294,7 @@ struct Consensus: Behavior {
         guard core.role == .leader, proposal.term == core.term else { return refuse(proposal, .notLeading, from: peer) }
         guard !hasTooMuchUncommitted else { return refuse(proposal, .overloaded, from: peer) }
         if let reason = refusal(ofForwarded: proposal.payload) { return refuse(proposal, reason, from: peer) }
-        ProposalHeader.stamp(&proposal.payload, logTime)
+        stamp.write(into: &proposal.payload)
         switch core.propose(proposal.payload) {
         case .appended(let index, _): core.awaitCommit(of: index, for: peer)
         case .notLeader, .refused(.transferring): refuse(proposal, .notLeading, from: peer)
@@ -315,6 +326,8 @@ struct Consensus: Behavior {
     /// The timestamp for new entries: the log time at this leader's election, plus the monotonic time elapsed since
     /// then. This is like LogCabin's cluster time, and never uses the wall clock (rule P40).
     private var logTime: UInt64 { leadership.logTime + (now - leadership.since) * options.tick.nanoseconds }
+
+    private var stamp: LeaderStamp { LeaderStamp(logTime: logTime, stamper: stamper, memoryLimit: options.memoryLimit) }
 
     private var hasTooMuchUncommitted: Bool {
         core.role == .leader && core.lastIndex - core.commitIndex >= options.uncommittedEntries
@@ -349,6 +362,7 @@ struct Consensus: Behavior {
 
     private mutating func perform(_ output: RaftOutput, _ context: borrowing Context<ConsensusMessage>) {
         let myself = context.myself
+        trace?.record(output, at: context.now.nanoseconds)
         for message in output.messages { outbox.send(message) }
         if output.snapshotToInstall != nil { beginInstall() }
         write(output, myself)
@@ -421,7 +435,8 @@ struct Consensus: Behavior {
         publishStatus()
         onEvent(event)
         switch event {
-        case .leaderChanged(let leader?, _):
+        case .leaderChanged(let leader?, let term):
+            if term > leaders.term { leaders = (leaders.count + 1, term) }
             membership.leaderChanged(to: leader)
             for sequence in proposals.waiting() { submit(sequence) }
         case .transferAborted:
@@ -432,6 +447,17 @@ struct Consensus: Behavior {
             .snapshotDamaged:
             break
         }
+    }
+
+    private mutating func inspect(isTracing: Bool, at nanoseconds: UInt64) -> ConsensusInspection {
+        trace = isTracing ? trace ?? ConsensusTrace(isLeading: core.role == .leader) : nil
+        var inspection = ConsensusInspection(core, applied: status.appliedIndex)
+        inspection.leaderChanges = leaders.count
+        inspection.pendingProposals = proposals.count
+        inspection.clock = nanoseconds / 1000
+        inspection.trace = trace
+        trace?.steps = []
+        return inspection
     }
 
     private mutating func publishStatus() {

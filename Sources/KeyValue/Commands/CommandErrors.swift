@@ -1,10 +1,15 @@
-// Errors in the exact words of Redis 7, because clients compare them.
+// Errors in the exact words of Redis 8, because clients compare them.
 
 extension ReplyError {
     static let syntax = ReplyError(message: "syntax error")
     static let notAnInteger = ReplyError(message: "value is not an integer or out of range")
-    static let noExpiry = ReplyError(
-        message: "expiry is not supported: use SET without EX, PX, EXAT, PXAT and KEEPTTL"
+    static let notAFloat = ReplyError(message: "value is not a valid float")
+    static let notFinite = ReplyError(message: "increment would produce NaN or Infinity")
+    static let tooLongValue = ReplyError(message: "string exceeds maximum allowed size (proto-max-bulk-len)")
+    static let outOfMemory = ReplyError(code: "OOM", message: "command not allowed when used memory > 'maxmemory'.")
+    static let discardedReply = ReplyError(
+        code: "DONE",
+        message: "The command was applied, but the replies take more than \(ClientLimits.replyBytes >> 20) MB"
     )
     static let tooLongReply = ReplyError(
         message: "these values take more than \(ClientLimits.replyBytes >> 20) MB: read fewer keys at a time"
@@ -18,6 +23,21 @@ extension ReplyError {
         message: "AUTH <password> called without any password configured for the default user. "
             + "Are you sure your configuration is correct?"
     )
+    static let wrongPassword = ReplyError(
+        code: "WRONGPASS",
+        message: "invalid username-password pair or user is disabled."
+    )
+    static let tooManySubscriptions = ReplyError(
+        code: "OOM",
+        message: "The subscriptions on this server take too much memory: unsubscribe, or use another server"
+    )
+    static let subscriberDropped = ReplyError(message: "This connection has missed messages: connect again")
+    static let notAuthenticated = ReplyError(code: "NOAUTH", message: "Authentication required.")
+    static let helloNotAuthenticated = ReplyError(
+        code: "NOAUTH",
+        message: "HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> "
+            + "<pass> option can be used to authenticate the client and select the RESP protocol version at the same time"
+    )
 
     /// How many bytes of a client's command an error quotes.
     private static let quoteSizeBytes = 128
@@ -25,6 +45,18 @@ extension ReplyError {
     /// - Parameter name: in lower case, with the subcommand: `client|id`.
     static func wrongCount(_ name: String) -> ReplyError {
         ReplyError(message: "wrong number of arguments for '\(name)' command")
+    }
+
+    static func notForSubscribers(_ name: String) -> ReplyError {
+        ReplyError(
+            message:
+                "Can't execute '\(name)': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed "
+                + "in this context"
+        )
+    }
+
+    static func invalidTime(_ command: CommandName) -> ReplyError {
+        ReplyError(message: "invalid expire time in '\(command.word)' command")
     }
 
     static func unknownCommand(_ request: RESPRequest) -> ReplyError {
@@ -35,6 +67,7 @@ extension ReplyError {
             index += 1
         }
         let name = quote(request[0])
+        if request.count == 1 { return ReplyError(message: "unknown command '\(name)'") }
         return ReplyError(message: "unknown command '\(name)', with args beginning with: \(preview)")
     }
 

@@ -1,7 +1,7 @@
 /// What INFO reports about a server.
-package struct ServerFacts: Hashable, Sendable {
+package struct ServerFacts: Sendable {
     /// The Redis version whose commands and error texts are supported. Clients use it to detect features.
-    package static let redisVersion = "7.2.0"
+    package static let redisVersion = "8.4.0"
 
     package var conclaveVersion: String
     package var processID: Int
@@ -9,8 +9,21 @@ package struct ServerFacts: Hashable, Sendable {
     package var uptime: Duration
     package var clientCount: Int
     package var keyCount: Int
+    package var expiring: Expiring
     package var memory: Memory
     package var raft: Raft
+    var statistics: [Line] = []
+    var commandStatistics: [Line] = []
+
+    typealias Line = (name: String, value: String)
+
+    /// The keys that have a deadline, and their mean time to live.
+    package struct Expiring: Hashable, Sendable {
+        var count = 0
+        var meanMilliseconds: Int64 = 0
+
+        fileprivate var text: String { "expires=\(count),avg_ttl=\(meanMilliseconds)" }
+    }
 
     package struct Memory: Hashable, Sendable {
         package var usedBytes: Int
@@ -70,6 +83,7 @@ package struct ServerFacts: Hashable, Sendable {
         uptime: Duration,
         clientCount: Int,
         keyCount: Int,
+        expiring: Expiring = Expiring(),
         memory: Memory,
         raft: Raft
     ) {
@@ -79,16 +93,21 @@ package struct ServerFacts: Hashable, Sendable {
         self.uptime = uptime
         self.clientCount = clientCount
         self.keyCount = keyCount
+        self.expiring = expiring
         self.memory = memory
         self.raft = raft
     }
 
     /// The reply to INFO.
-    /// - Parameter sections: names in lower case. Empty, `all`, `everything` and `default` return all sections. Unknown
-    ///   names are ignored.
+    /// - Parameter sections: names in lower case. `all` and `everything` return all sections. Empty and `default` leave
+    ///   out Commandstats. Unknown names are ignored.
     package func reply(sections: [String]) -> RESPReply {
-        let wantsAll = sections.isEmpty || sections.contains { ["all", "everything", "default"].contains($0) }
-        let wanted = allSections.filter { wantsAll || sections.contains($0.title.lowercased()) }
+        let wantsAll = sections.contains("all") || sections.contains("everything")
+        let wantsDefault = sections.isEmpty || sections.contains("default")
+        let wanted = allSections.filter { section in
+            let name = section.title.lowercased()
+            return wantsAll || sections.contains(name) || (wantsDefault && name != "commandstats")
+        }
         let texts = wanted.map { section in
             "# \(section.title)\r\n" + section.lines.map { "\($0.name):\($0.value)\r\n" }.joined()
         }
@@ -104,7 +123,7 @@ package struct ServerFacts: Hashable, Sendable {
         return "\(hundredths / 100).\(fraction < 10 ? "0" : "")\(fraction)\(unit)"
     }
 
-    private typealias Section = (title: String, lines: [(name: String, value: String)])
+    private typealias Section = (title: String, lines: [Line])
 
     private var allSections: [Section] {
         let seconds = uptime.components.seconds
@@ -132,6 +151,9 @@ package struct ServerFacts: Hashable, Sendable {
                     ("maxmemory_policy", "noeviction"),
                 ]
             ),
+            ("Stats", statistics),
+            ("Replication", [("role", "master")]),
+            ("Commandstats", commandStatistics),
             (
                 "Raft",
                 [
@@ -147,7 +169,7 @@ package struct ServerFacts: Hashable, Sendable {
                     ("raft_quarantined", raft.isQuarantined ? "1" : "0"),
                 ]
             ),
-            ("Keyspace", keyCount == 0 ? [] : [("db0", "keys=\(keyCount),expires=0,avg_ttl=0")]),
+            ("Keyspace", keyCount == 0 ? [] : [("db0", "keys=\(keyCount),\(expiring.text)")]),
         ]
     }
 }

@@ -10,7 +10,7 @@ import RaftCore
 /// What a server tells its clients about itself: the replies to INFO, CONFIG GET and the RAFT commands.
 package struct ServerInformation: Sendable {
     private let server: RaftServer<KeyValueMachine>
-    private let keyCount: KeyCount
+    let store: StoreBoard
     private let clientPort: Int
     private let conclaveVersion: String
     private let clusterID: String
@@ -19,21 +19,38 @@ package struct ServerInformation: Sendable {
 
     package init(
         of server: RaftServer<KeyValueMachine>,
-        keyCount: KeyCount,
+        store: StoreBoard,
         clientPort: Int,
         conclaveVersion: String,
         clusterID: String,
         incarnation: UInt64
     ) {
         self.server = server
-        self.keyCount = keyCount
+        self.store = store
         self.clientPort = clientPort
         self.conclaveVersion = conclaveVersion
         self.clusterID = clusterID
         self.incarnation = incarnation
     }
 
-    var settings: ServerSettings { ServerSettings(maximumMemoryBytes: server.memoryLimit?.stateBytes ?? 0) }
+    var settings: ServerSettings {
+        ServerSettings(maximumMemoryBytes: server.memoryLimit?.stateBytes ?? 0, port: clientPort)
+    }
+
+    /// The reply to ROLE. Clients ask it to learn whether they may write, and every server accepts writes.
+    var role: RESPReply {
+        let offset = Int64(clamping: server.status.current.appliedIndex.rawValue)
+        return .array([.bulk(text: "master"), .integer(offset), .array([])])
+    }
+
+    /// The reply to WAIT. A majority has synced each acknowledged write, and one of these servers counts as the master.
+    var assuredReplicas: Int { server.status.current.voters.count / 2 }
+
+    var timeOfDay: (seconds: Int, microseconds: Int) {
+        var time = timespec()
+        clock_gettime(CLOCK_REALTIME, &time)
+        return (time.tv_sec, time.tv_nsec / 1000)
+    }
 
     var clusterFacts: ClusterFacts {
         ClusterFacts(
@@ -66,7 +83,8 @@ package struct ServerInformation: Sendable {
             clientPort: clientPort,
             uptime: ContinuousClock.now - startedAt,
             clientCount: clientCount,
-            keyCount: keyCount.value,
+            keyCount: store.keyCount,
+            expiring: store.expiring,
             memory: ServerFacts.Memory(
                 usedBytes: server.status.stateBytes,
                 maximumBytes: server.memoryLimit?.stateBytes
