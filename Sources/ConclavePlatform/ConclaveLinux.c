@@ -101,9 +101,9 @@ int conclave_allowed_processors(void) {
     return sched_getaffinity(0, sizeof allowed, &allowed) == 0 ? CPU_COUNT(&allowed) : -1;
 }
 
-void conclave_use_one_heap(void) {
+void conclave_limit_heaps(int count) {
 #if defined(M_ARENA_MAX)
-    mallopt(M_ARENA_MAX, 1);
+    mallopt(M_ARENA_MAX, count);
 #endif
 }
 

@@ -34,11 +34,13 @@ struct AvailableMemory: Equatable {
         return max(share, MemoryLimit.minimumBytes)
     }
 
-    /// Uses one heap when memory is scarce, so that threads reuse each other's freed blocks. Replacing all values took
-    /// 375 of 400 MB with per-thread heaps, and 285 MB with one. Call this before threads start.
-    static func useOneHeap(below limitBytes: Int) {
+    /// Uses one heap per worker, or only one when memory is scarce. Call this before threads start.
+    ///
+    /// By default, each thread gets its own heap and cannot reuse the free blocks of the others. Workers change threads
+    /// over time, so each heap grows to the size of the log. That doubled a server's memory in `Scripts/mixed-load`.
+    static func limitHeaps(workers: Int, limitBytes: Int) {
         #if os(Linux)
-            if limitBytes < 2 << 30 { conclave_use_one_heap() }
+            conclave_limit_heaps(limitBytes < 2 << 30 ? 1 : Int32(clamping: workers))
         #endif
     }
 

@@ -53,8 +53,8 @@ int conclave_epoll_wait(int epoll, conclave_epoll_event *events, int limit, int 
 // The number of processors that the calling thread may run on, or -1 if it is unknown.
 int conclave_allowed_processors(void);
 
-// Makes all threads of the process allocate from one heap, if the C library supports it.
-void conclave_use_one_heap(void);
+// Makes the threads of the process share at most `count` heaps, if the C library supports it.
+void conclave_limit_heaps(int count);
 
 #endif
 #endif
