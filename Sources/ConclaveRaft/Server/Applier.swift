@@ -259,8 +259,9 @@ struct Applier<Machine: StateMachine>: Behavior {
     }
 
     private func answer(_ completions: [Completion]) {
+        let machine = state.machine  // otherwise copied for each query
         for completion in completions {
-            unsafeDowncast(completion, to: QueryCompletion<Machine>.self).answer(from: state.machine)
+            unsafeDowncast(completion, to: QueryCompletion<Machine>.self).answer(from: machine)
         }
     }
 }
