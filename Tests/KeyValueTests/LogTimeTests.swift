@@ -41,6 +41,21 @@ struct LogTimeTests {
         #expect(try machine.apply(entry[...], wantsResponse: true) == [.null])
     }
 
+    // The log is ahead of the time of day. After an idle minute, a restarted leader continues from the last entry.
+    @Test("a lease from a restarted leader does not end early under the next leader")
+    func restartedLeader() throws {
+        let ticks = Ticks()
+        var machine = ticks.machine(timeOfDay: 1_000)
+        for writes in [[], [lease("a", 10_000)]] {
+            ticks.pass(milliseconds: 60_000)
+            _ = try machine.apply(WriteBatch(writes).stamped(BatchStamp(time: 900_000)), wantsResponse: false)
+            machine.batchEnded()
+        }
+        ticks.pass(milliseconds: 1_000)
+        machine.batchEnded()
+        #expect(machine.answer([.deadline(key: "a", isRelative: true, inSeconds: false)]) == [.integer(8_800)])
+    }
+
     @Test("an entry removes a limited number of overdue keys, and hides the others")
     func backlog() throws {
         var client = LoneClient()
@@ -69,6 +84,6 @@ struct LogTimeTests {
         try client.apply(WriteBatch())
         let latest = Dictionary(leases) { $1 }.sorted { ($0.value, $0.key) < ($1.value, $1.key) }
         #expect(recorder.take() == latest.map { "expired:\($0.key)" })
-        #expect(client.store.pairs.dataBytes == 0)
+        #expect(client.store.pairs.dataBytes == 0 && client.store.expiredCount == latest.count)
     }
 }

@@ -46,6 +46,11 @@ struct StoreCommandTests {
     private static let strings: [String] = [
         "SET a 1 IFEQ 0 -> $-1; SET a 1 IFNE 0 -> +OK; SET a 2 IFEQ 1 GET -> $1 1; SET a 3 IFNE 2 -> $-1",
         "SET a 1; DELEX a IFEQ 2 -> :0; DELEX a IFNE 1 -> :0; DELEX a IFEQ 1 -> :1; DELEX a IFNE 1 -> :0",
+        "SET a 1 IFNE 0 NX -> +OK; SET a 2 IFEQ 1 NX -> $-1; SET a 2 XX IFEQ 1 -> -ERR syntax error",
+        "DIGEST a -> $-1; SET a 1 IFDNE x; DELEX a IFDEQ x -> -ERR must be exactly 16 hexadecimal characters",
+        "SET a 1; SET a 2 IFDNE 65cd25028f98f158 -> $-1; DELEX a IFDEQ 65CD25028F98F158 -> :1",
+        "MULTI; GETEX a EX 0; DELEX a b c; SET a 1; DIGEST a; EXEC -> *4 $-1 :0 +OK $16 65cd25028f98f158",
+        "SET a 1; GETEX a EX 0 -> -ERR invalid expire time in 'getex' command; GETEX a PXAT 1 -> $1 1; DBSIZE -> :0",
         "SETNX a 1 -> :1; MSETNX b 2 a 2 -> :0; GET b -> $-1; GETSET a 3 -> $1 1; GETDEL a -> $1 3; TOUCH a -> :0",
         "SETRANGE a 9 '' -> :0; EXISTS a -> :0; SETRANGE a 1 xy -> :3; SETRANGE a 2 zz; GET a -> $4 \0xzz",
         "SETRANGE a 9223372036854775807 x -> -ERR string exceeds maximum allowed size (proto-max-bulk-len)",
@@ -103,6 +108,20 @@ struct StoreCommandTests {
     )
     func noConflicts(change: String) throws {
         try play("SET a 1 PX 10; WATCH a b; \(change); MULTI; SET c 1; EXEC -> *1 +OK")
+    }
+
+    @Test("DIGEST agrees with the xxHash library for each class of lengths")
+    func digests() {
+        let expected: [Int: String] = [
+            0: "2d06800538d394c2", 3: "5f4299fc161c9cbb", 4: "60dab036a58211f2", 8: "3a1c2d7c85af88f8",
+            9: "e9612598145bb9dc", 16: "8355e3a6f61770db", 17: "9ef341a99de37328", 33: "e68c56ba88991e58",
+            128: "85c6174c7ff4c46b", 129: "ec7642b431ba3e5a", 240: "375a384d957fe865", 241: "02e8cd95421c6d02",
+            1024: "e5d78bafa45b2aa5", 1025: "e95c42288f28186e", 2500: "76ebae7c9d5cdc5c",
+        ]
+        for (count, digits) in expected {
+            let value = Bytes((0..<count).map { UInt8($0 % 251) })
+            #expect(ValueDigest.digits(of: value).text == digits, "\(count) bytes")
+        }
     }
 
     @Test("EXEC applies nothing after a WATCH that failed")

@@ -26,8 +26,8 @@ private let killFilters =
 extension CommandName {
     var group: CommandDocumentation.Group {
         switch self {
-        case .append, .decr, .decrby, .delex, .get, .getdel, .getex, .getrange, .getset, .incr, .incrby, .incrbyfloat,
-            .mget, .mset, .msetnx, .psetex, .set, .setex, .setnx, .setrange, .strlen, .substr:
+        case .append, .decr, .decrby, .delex, .digest, .get, .getdel, .getex, .getrange, .getset, .incr, .incrby,
+            .incrbyfloat, .mget, .mset, .msetnx, .psetex, .set, .setex, .setnx, .setrange, .strlen, .substr:
             .string
         case .auth, .client, .echo, .hello, .ping, .quit, .reset, .select: .connection
         case .command, .config, .dbsize, .flushall, .flushdb, .info, .role, .slowlog, .time: .server
@@ -52,7 +52,9 @@ extension CommandName {
         case .decr: Row("1.0.0", "key", "Subtracts one from the integer a key holds")
         case .decrby: Row("1.0.0", "key decrement", "Subtracts a number from the integer a key holds")
         case .del: Row("1.0.0", "key...", "Deletes keys")
-        case .delex: Row("8.4.0", "key [IFEQ value|IFNE value]", "Deletes a key if its value matches")
+        case .delex:
+            Row("8.4.0", "key [IFEQ value|IFNE value|IFDEQ digest|IFDNE digest]", "Deletes a key if its value matches")
+        case .digest: Row("8.4.0", "key", "Returns a hash of a value")
         case .discard: Row("2.0.0", "", "Discards a transaction")
         case .echo: Row("1.0.0", "message", "Returns the given string")
         case .exec: Row("1.2.0", "", "Applies a transaction")
@@ -97,7 +99,11 @@ extension CommandName {
             Row("2.8.0", "cursor [MATCH pattern] [COUNT count] [TYPE type]", "Returns the keys in several steps")
         case .select: Row("1.0.0", "index", "Selects the database; only 0 exists")
         case .set:
-            Row("1.0.0", "key value [NX|XX|IFEQ value|IFNE value] [GET] [\(expiry)|KEEPTTL]", "Sets the value of a key")
+            Row(
+                "1.0.0",
+                "key value [NX|XX|IFEQ value|IFNE value|IFDEQ digest|IFDNE digest] [GET] [\(expiry)|KEEPTTL]",
+                "Sets the value of a key"
+            )
         case .setex: Row("2.0.0", "key seconds value", "Sets a key with a time to live")
         case .setnx: Row("1.0.0", "key value", "Sets a key if it does not exist")
         case .setrange: Row("2.2.0", "key offset value", "Overwrites a part of a value")

@@ -74,7 +74,7 @@ extension CommandName {
         case .exec: Row(1, [.noScript, .noData])
         case .exists, .touch: Row(-2, [.read, .fast], .all(.inspect))
         case .expire, .expireat, .pexpire, .pexpireat: Row(-3, [.write, .fast], .one(.update))
-        case .expiretime, .get, .pexpiretime, .pttl, .ttl: Row(2, [.read, .fast], .one(.read))
+        case .digest, .expiretime, .get, .pexpiretime, .pttl, .ttl: Row(2, [.read, .fast], .one(.read))
         case .flushall, .flushdb: Row(-1, .write)
         case .getdel: Row(2, [.write, .fast], .one(.readAndDelete))
         case .getex: Row(-2, [.write, .fast], .one(.readAndUpdate))

@@ -43,7 +43,7 @@ struct KeySpecification: Sendable {
         case .setWithOptions:
             let options = Command.words(request, from: 3)
             if options.contains(where: { $0.isWord("get") }) { return .readAndUpdate }
-            return options.contains { $0.isWord("ifeq") || $0.isWord("ifne") } ? .update : .overwrite
+            return options.contains { Command.comparison($0, []) != nil } ? .update : .overwrite
         case .deleteWithOptions: return request.count > 2 ? .compareAndDelete : .delete
         default: return use
         }

@@ -92,7 +92,8 @@ extension Command {
         case .getset: return .write(.set(key: request[1], value: request[2], .init(returnsOldValue: true)))
         case .getdel: return .write(.getAndDelete(key: request[1]))
         case .getex: return try parseGetAndExpire(request)
-        case .delex: return .write(try parseDeleteIf(request))
+        case .delex: return try parseDeleteIf(request)
+        case .digest: return .read(.digest(key: request[1]))
         case .setrange: return .write(try parseOverwrite(request))
         case .getrange, .substr:
             return try .read(.range(key: request[1], first: integer(request[2]), last: integer(request[3])))

@@ -7,6 +7,11 @@ extension ReplyError {
     static let notFinite = ReplyError(message: "increment would produce NaN or Infinity")
     static let tooLongValue = ReplyError(message: "string exceeds maximum allowed size (proto-max-bulk-len)")
     static let outOfMemory = ReplyError(code: "OOM", message: "command not allowed when used memory > 'maxmemory'.")
+    static let invalidDigest = ReplyError(message: "must be exactly 16 hexadecimal characters")
+    static let tooMuchWork = ReplyError(
+        message: "This command was skipped, because its transaction does too much work: split the transaction"
+    )
+    static let tooSlowPattern = ReplyError(message: "The pattern takes too long to match: use a shorter one")
     static let discardedReply = ReplyError(
         code: "DONE",
         message: "The command was applied, but the replies take more than \(ClientLimits.replyBytes >> 20) MB"

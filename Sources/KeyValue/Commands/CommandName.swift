@@ -1,6 +1,6 @@
 /// The supported commands. The raw value is the index in `specifications`.
 package enum CommandName: Int, CaseIterable, Sendable {
-    case append, auth, client, command, config, copy, dbsize, decr, decrby, del, delex, discard, echo, exec
+    case append, auth, client, command, config, copy, dbsize, decr, decrby, del, delex, digest, discard, echo, exec
     case exists, expire, expireat, expiretime, flushall, flushdb, get, getdel, getex, getrange, getset, hello
     case incr, incrby, incrbyfloat, info, keys, mget, mset, msetnx, multi, persist, pexpire, pexpireat
     case pexpiretime, ping, psetex, psubscribe, pttl, publish, pubsub, punsubscribe, quit, raftHash, raftInfo

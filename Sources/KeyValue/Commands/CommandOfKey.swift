@@ -49,6 +49,7 @@ extension Command {
         var wantsStrings = true
         var options = words(request, from: 2)[...]
         while let word = options.popFirst() {
+            if word.isWord("novalues") { throw ReplyError(message: "NOVALUES option can only be used in HSCAN") }
             guard let argument = options.popFirst() else { throw .syntax }
             if word.isWord("match") {
                 pattern = argument

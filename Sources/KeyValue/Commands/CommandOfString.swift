@@ -9,16 +9,16 @@ extension Command {
         var time: TimeArgument?
         var options = words(request, from: 3)[...]
         while let word = options.popFirst() {
-            if word.isWord("nx"), rule.condition != .ifPresent, comparison == nil {
+            if word.isWord("nx"), rule.condition != .ifPresent {
                 rule.condition = .ifAbsent
-            } else if word.isWord("xx"), rule.condition != .ifAbsent, comparison == nil {
+            } else if word.isWord("xx"), rule.condition != .ifAbsent {
                 rule.condition = .ifPresent
             } else if word.isWord("get") {
                 rule.returnsOldValue = true
             } else if word.isWord("keepttl"), time == nil {
                 keepsDeadline = true
             } else if let new = self.comparison(word, options.first), rule.condition == .always,
-                comparison?.wantsEqual != !new.wantsEqual
+                comparison?.wantsEqual != !new.wantsEqual, comparison?.isDigest != !new.isDigest
             {
                 comparison = new
                 options.removeFirst()
@@ -48,17 +48,19 @@ extension Command {
                 time = try TimeArgument(option: word, options.popFirst(), after: time)
             }
         }
-        return .write(.getAndExpire(key: request[1], try time?.positiveExpiry(in: .getex) ?? .never))
+        do {
+            return .write(.getAndExpire(key: request[1], try time?.positiveExpiry(in: .getex) ?? .never))
+        } catch {
+            return .read(.failIfPresent(key: request[1], message: Bytes(text: error.message), otherwise: nil))
+        }
     }
 
-    static func parseDeleteIf(_ request: RESPRequest) throws(ReplyError) -> KeyValueWrite {
-        if request.count == 2 { return .delete(keys: [request[1]]) }
+    static func parseDeleteIf(_ request: RESPRequest) throws(ReplyError) -> Command {
+        if request.count == 2 { return .write(.delete(keys: [request[1]])) }
         guard request.count == 4 else { throw .wrongCount("delex") }
-        if let comparison = comparison(request[2], request[3]) { return .deleteIf(key: request[1], comparison) }
-        if request[2].isWord("ifdeq") || request[2].isWord("ifdne") {
-            throw ReplyError(message: "digests are not supported: use IFEQ or IFNE")
-        }
-        throw ReplyError(message: "Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE")
+        if let comparison = comparison(request[2], request[3]) { return .write(.deleteIf(key: request[1], comparison)) }
+        let message = Bytes(text: "Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE")
+        return .read(.failIfPresent(key: request[1], message: message, otherwise: 0))
     }
 
     static func parseOverwrite(_ request: RESPRequest) throws(ReplyError) -> KeyValueWrite {
@@ -73,8 +75,10 @@ extension Command {
         return stride(from: 1, to: request.count, by: 2).map { .init(key: request[$0], value: request[$0 + 1]) }
     }
 
-    private static func comparison(_ option: Bytes, _ value: Bytes?) -> KeyValueWrite.Comparison? {
-        guard let value, option.isWord("ifeq") || option.isWord("ifne") else { return nil }
-        return KeyValueWrite.Comparison(value: value, wantsEqual: option.isWord("ifeq"))
+    static func comparison(_ option: Bytes, _ value: Bytes?) -> KeyValueWrite.Comparison? {
+        let wantsEqual = option.isWord("ifeq") || option.isWord("ifdeq")
+        let isDigest = option.isWord("ifdeq") || option.isWord("ifdne")
+        guard let value, wantsEqual || isDigest || option.isWord("ifne") else { return nil }
+        return KeyValueWrite.Comparison(value: value, wantsEqual: wantsEqual, isDigest: isDigest)
     }
 }

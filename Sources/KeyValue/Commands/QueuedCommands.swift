@@ -40,7 +40,8 @@ package struct QueuedCommands: Hashable, Sendable {
                 continue
             }
             do {
-                replies.append(budget.admit(perform(try Command.parse(RESPRequest(words)))))
+                let reply = perform(try Command.parse(RESPRequest(words)))
+                replies.append(budget.admit(reply))
             } catch {
                 replies.append(.failure(error))
             }

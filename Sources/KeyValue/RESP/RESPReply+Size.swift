@@ -28,10 +28,12 @@ extension RESPReply {
 struct ReplyBudget {
     private var usedBytes = 0
 
-    /// Returns the reply, or an error if earlier replies have used up the budget.
-    mutating func admit(_ reply: RESPReply) -> RESPReply {
+    /// Computes the reply, or returns an error if earlier replies have used up the budget.
+    /// - Parameter effortBytes: counts in addition to the reply's size.
+    mutating func admit(_ reply: @autoclosure () -> RESPReply, effortBytes: Int = 0) -> RESPReply {
         guard usedBytes < ClientLimits.replyBytes else { return .failure(.discardedReply) }
-        usedBytes += reply.memoryBytes
+        let reply = reply()
+        usedBytes += reply.memoryBytes + effortBytes
         return reply
     }
 }

@@ -17,7 +17,9 @@ extension ClientConnection {
         case .getSettings(let patterns): return service.settings.matching(patterns)
         case .setSettings(let words):
             do { try service.changeSettings(words) } catch { return .failure(error) }
-        case .resetStatistics: service.statistics.reset()
+        case .resetStatistics:
+            service.statistics.reset()
+            service.information.store.resetExpiredCount()
         case .slowCommands(let count): return service.slowLog.withLock { $0.latest(count) }
         case .countSlowCommands: return .count(service.slowLog.withLock { $0.count })
         case .resetSlowLog: service.slowLog.withLock { $0.removeAll() }

@@ -58,8 +58,11 @@ struct ClientConnection: Behavior {
     private static let groupedReads = 4096
     /// A proposal that has reached this many bytes takes no more writes.
     private static let proposalBytes = 1 << 20
-    /// Maximum writes per proposal that return an old value, so that all the values fit in the largest reply.
-    private static let groupedOldValues = ClientLimits.replyBytes / KeyValueStore.valueSizeBytesLimit
+    /// Maximum costly writes per proposal, so that a pipeline never exceeds the budgets for replies and work.
+    private static let groupedCostlyWrites = min(
+        ClientLimits.replyBytes / KeyValueStore.valueSizeBytesLimit,
+        WorkBudget.costlyWrites
+    )
     /// Bytes that are parsed, or encoded and sent, at a time.
     private static let chunkBytes = 64 << 10
     /// Bytes to send before other actors run.
@@ -354,10 +357,10 @@ extension ClientConnection {
         // Reserve room for a typical write plus the input that is waiting in the parser.
         var batch = WriteBatch(reservingBytes: 384 + parser.unusedCount)
         batch.append(first)
-        var oldValues = first.returnsValues ? 1 : 0
+        var costlyWrites = first.isCostly ? 1 : 0
         var isMixed = false
         let isShortOfSpace = service.server.isShortOfSpace
-        while batch.bytes.count < Self.proposalBytes, oldValues < Self.groupedOldValues,
+        while batch.bytes.count < Self.proposalBytes, costlyWrites < Self.groupedCostlyWrites,
             let handling = takeNextForGroup(io)
         {
             // Batches are refused as a whole, so keep deletions apart from other writes when space is short.
@@ -367,7 +370,7 @@ extension ClientConnection {
             }
             state.meter.startParsed()
             batch.append(write)
-            if write.returnsValues { oldValues += 1 }
+            if write.isCostly { costlyWrites += 1 }
             if write.freesSpace != first.freesSpace { isMixed = true }
         }
         inProgress = Group(count: batch.count, version: version, mixedWrites: isMixed ? batch.bytes : [])

@@ -36,6 +36,7 @@ package struct KeyValueMachine: StateMachine, CommandStamper {
 
     package mutating func batchEnded() {
         board.publish(store)
+        store.expiredCount = 0
         guard store.hasDeletedTables else { return }
         let garbage = Garbage(store.takeDeletedTables())
         Self.release.async { garbage.free() }
@@ -126,7 +127,7 @@ package struct KeyValueMachine: StateMachine, CommandStamper {
             let memoryBytes = answer.memoryBytes
             let isTooLong = memoryBytes > ClientLimits.replyBytes && !answer.holds(atMost: ClientLimits.replyBytes)
             answers.append(isTooLong ? .failure(.tooLongReply) : answer)
-            sizeBytes += memoryBytes
+            sizeBytes += memoryBytes + store.effortBytes(of: read)
             if sizeBytes >= Self.answerBytes { break }
         }
         return answers

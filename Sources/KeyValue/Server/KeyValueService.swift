@@ -183,6 +183,7 @@ extension KeyValueService {
     func info(sections: [String]) -> RESPReply {
         var facts = information.serverFacts(clientCount: clientCount)
         (facts.statistics, facts.commandStatistics) = statistics.infoLines
+        facts.statistics.append(("expired_keys", "\(information.store.expiredCount)"))
         facts.statistics.append(("pubsub_channels", "\(hub.read { $0.channels.clients.count })"))
         facts.statistics.append(("pubsub_patterns", "\(hub.read { $0.patterns.clients.count })"))
         return facts.reply(sections: sections)

@@ -14,9 +14,13 @@ final class LogClock: Sendable {
     /// In microseconds.
     typealias Reading = @Sendable () -> Int64
 
+    /// How far this clock may stay ahead of an entry that was just applied, unless the time of day is further ahead.
+    /// It covers the time to commit the entry, which a leader's clock would otherwise lose with each entry.
+    private static let leadMicroseconds: Int64 = 200_000
+
     private let timeOfDay: Reading
     private let monotonic: Reading
-    /// The highest difference between the log's time and `monotonic` so far. Relaxed, because it guards no other data.
+    /// The difference between the log's time and `monotonic`. Relaxed, because it guards no other data.
     private let offset = Atomic<Int64>(.min)
 
     init(
@@ -29,7 +33,15 @@ final class LogClock: Sendable {
 
     var now: UnixMilliseconds { max(timeOfDay(), monotonic() + offset.load(ordering: .relaxed)) / 1000 }
 
-    func logReached(_ time: UnixMilliseconds) { offset.max(time * 1000 - monotonic(), ordering: .relaxed) }
+    /// Call this after applying new entries, from one thread at a time.
+    ///
+    /// It may set the clock back. A leader that has restarted continues from the last entry, however old that is. If
+    /// this server stayed ahead of that leader, it would end all leases early as the next leader.
+    func logReached(_ time: UnixMilliseconds) {
+        let observed = time * 1000 - monotonic()
+        let highest = max(observed, offset.load(ordering: .relaxed))
+        offset.store(min(highest, observed + Self.leadMicroseconds), ordering: .relaxed)
+    }
 }
 
 private func microseconds(of clock: clockid_t) -> Int64 {

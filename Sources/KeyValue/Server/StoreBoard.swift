@@ -6,9 +6,11 @@ package final class StoreBoard: Sendable {
     private struct State {
         var keyCount = 0
         var expiringCount = 0
+        var expiredCount = 0
         var meanDeadline: UnixMilliseconds?
         var firstDeadline: UnixMilliseconds?
         var time: UnixMilliseconds = 0
+        var revision: UInt64 = 0
         var listener: (any StoreListener)?
         var expirer: ActorRef<Expirer.Message>?
         /// The deadline that the expirer waits for.
@@ -23,6 +25,11 @@ package final class StoreBoard: Sendable {
     package convenience init() { self.init(clock: LogClock()) }
 
     package var keyCount: Int { state.withLock { $0.keyCount } }
+
+    /// The keys that this server has removed as expired since `resetExpiredCount`.
+    var expiredCount: Int { state.withLock { $0.expiredCount } }
+
+    func resetExpiredCount() { state.withLock { $0.expiredCount = 0 } }
 
     var expiring: ServerFacts.Expiring {
         let (count, mean) = state.withLock { ($0.expiringCount, $0.meanDeadline) }
@@ -44,9 +51,11 @@ package final class StoreBoard: Sendable {
     }
 
     func publish(_ store: KeyValueStore) {
-        clock.logReached(store.time)
         let expirer: ActorRef<Expirer.Message>? = state.withLock { state in
+            if state.revision != store.history.revision { clock.logReached(store.time) }
+            state.revision = store.history.revision
             state.keyCount = store.count
+            state.expiredCount += store.expiredCount
             state.expiringCount = store.pairs.deadlines.count
             state.meanDeadline = store.pairs.deadlines.meanDeadline
             state.firstDeadline = store.pairs.deadlines.first?.deadline

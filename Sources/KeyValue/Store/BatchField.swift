@@ -95,11 +95,17 @@ extension KeyValueWrite.SetRule: BatchField {
     }
 }
 
+/// The value, then a number. Bit 0 is `wantsEqual`, bit 1 is `isDigest`.
 extension KeyValueWrite.Comparison: BatchField {
-    func encode(into batch: inout WriteBatch) { batch.put(value, wantsEqual) }
+    func encode(into batch: inout WriteBatch) {
+        let flags: UInt64 = (wantsEqual ? 1 : 0) | (isDigest ? 2 : 0)
+        batch.put(value, flags)
+    }
 
     init(from reader: inout WriteBatchReader) throws(WriteBatchError) {
-        try self.init(value: reader.take(), wantsEqual: reader.take())
+        let (value, flags) = try (reader.takeBytes(), reader.takeNumber())
+        guard flags < 4 else { throw .invalidNumber }
+        self.init(value: value, wantsEqual: flags & 1 != 0, isDigest: flags & 2 != 0)
     }
 }
 
@@ -137,6 +143,7 @@ extension KeyValueRead: BatchField {
     /// Logs contain the raw values, so add new cases only at the end.
     private enum Code: UInt8, BatchField {
         case get, getAll, countPresent, length, type, count, range, deadline, keys, scan, randomKey, watch
+        case digest, failIfPresent
     }
 
     func encode(into batch: inout WriteBatch) {
@@ -153,6 +160,8 @@ extension KeyValueRead: BatchField {
         case .scan(let cursor, let pattern, let count): batch.put(Code.scan, cursor, pattern, count)
         case .randomKey: batch.put(Code.randomKey)
         case .watch(let keys): batch.put(Code.watch, keys)
+        case .digest(let key): batch.put(Code.digest, key)
+        case .failIfPresent(let key, let message, let otherwise): batch.put(Code.failIfPresent, key, message, otherwise)
         }
     }
 
@@ -170,6 +179,9 @@ extension KeyValueRead: BatchField {
         case .scan: self = try .scan(cursor: reader.take(), pattern: reader.take(), count: reader.take())
         case .randomKey: self = .randomKey
         case .watch: self = try .watch(keys: reader.take())
+        case .digest: self = try .digest(key: reader.take())
+        case .failIfPresent:
+            self = try .failIfPresent(key: reader.take(), message: reader.take(), otherwise: reader.take())
         }
     }
 }

@@ -11,8 +11,8 @@ struct DeadlineIndex: Sendable {
             return left.key.lexicographicallyPrecedes(right.key)
         }
 
-        /// The key's allocation, and a place in a chunk that is half full.
-        fileprivate var memoryBytes: Int { key.count + 80 }
+        /// The key's allocation, the field in its pair, and a place in a chunk that is half full.
+        fileprivate var memoryBytes: Int { key.count + 88 }
     }
 
     private static let itemsPerChunk = 256

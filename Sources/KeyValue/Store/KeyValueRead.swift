@@ -16,11 +16,15 @@ package enum KeyValueRead: Hashable, Sendable {
     case randomKey
     /// Returns the store's revision, then for each key whether it exists.
     case watch(keys: [Bytes])
+    case digest(key: Bytes)
+    /// GETEX or DELEX with an argument that Redis refuses only if the key exists. Otherwise returns a number or null.
+    indirect case failIfPresent(key: Bytes, message: Bytes, otherwise: Int64?)
 
     /// The keys that the answer depends on. Nil means all keys.
     var namedKeys: [Bytes]? {
         switch self {
         case .get(let key), .length(let key), .type(let key), .range(let key, _, _), .deadline(let key, _, _): [key]
+        case .digest(let key), .failIfPresent(let key, _, _): [key]
         case .getAll(let keys), .countPresent(let keys), .watch(let keys): keys
         case .count, .keys, .scan, .randomKey: nil
         }

@@ -1,6 +1,8 @@
 extension KeyValueStore {
     /// One SCAN visits at most about this many keys, whatever its COUNT.
     private static let scannedKeysLimit: Int64 = 100_000
+    /// What KEYS and SCAN count in addition to their replies.
+    private static let searchEffortBytes = 4 << 20
 
     /// - Parameter now: the time from which TTL counts, if it is later than the store's. It never decides whether a key
     ///   exists.
@@ -15,11 +17,24 @@ extension KeyValueStore {
         case .range(let key, let first, let last): .bulk(range(of: key, Int(first), Int(last)))
         case .deadline(let key, let isRelative, let inSeconds):
             .integer(deadline(of: key, since: isRelative ? max(now, time) : 0, inSeconds: inSeconds))
-        case .keys(let pattern): keys(matching: Glob(pattern: pattern))
-        case .scan(let cursor, let pattern, let count): scan(from: cursor, Glob(pattern: pattern), count: count)
+        case .keys(let pattern): keys(matching: pattern)
+        case .scan(let cursor, let pattern, let count): scan(from: cursor, pattern, count: count)
         case .randomKey: .value(pairs.randomRecord { !$0.isOverdue(at: time) }.map { Array($0.key)[...] })
         case .watch(let keys):
             .array([.integer(Int64(history.revision))] + keys.map { .boolean(record(of: $0) != nil) })
+        case .digest(let key): .value(value(of: key).map(ValueDigest.digits))
+        case .failIfPresent(let key, let message, let otherwise):
+            record(of: key) != nil ? .error("ERR", message.text) : otherwise.map(RESPReply.integer) ?? .null
+        }
+    }
+
+    /// The work of a read that the size of its reply does not show. It counts toward the limits for replies, so that
+    /// a pipeline or a transaction cannot repeat a slow read thousands of times while entries wait.
+    func effortBytes(of read: KeyValueRead) -> Int {
+        switch read {
+        case .keys, .scan: Self.searchEffortBytes
+        case .digest(let key): record(of: key)?.valueCount ?? 0
+        default: 0
         }
     }
 
@@ -47,21 +62,23 @@ extension KeyValueStore {
         return start <= end ? Array(value.prefix(end + 1).dropFirst(start))[...] : []
     }
 
-    private func list(_ record: PairRecord, ifMatching glob: Glob, in keys: inout [RESPReply]) {
-        if !record.isOverdue(at: time), glob.matches(record.key) { keys.append(.bulk(Array(record.key)[...])) }
+    private func list(_ record: PairRecord, ifMatching matcher: inout Glob.Matcher, in keys: inout [RESPReply]) {
+        if !record.isOverdue(at: time), matcher.matches(record.key) { keys.append(.bulk(Array(record.key)[...])) }
     }
 
-    private func keys(matching glob: Glob) -> RESPReply {
+    private func keys(matching pattern: Bytes) -> RESPReply {
         var keys: [RESPReply] = []
-        pairs.forEachInNoOrder { list($0, ifMatching: glob, in: &keys) }
-        return .array(keys)
+        var matcher = Glob.Matcher(pattern)
+        pairs.forEachInNoOrder { list($0, ifMatching: &matcher, in: &keys) }
+        return matcher.isExhausted ? .failure(.tooSlowPattern) : .array(keys)
     }
 
-    private func scan(from cursor: UInt64, _ glob: Glob, count: Int64) -> RESPReply {
+    private func scan(from cursor: UInt64, _ pattern: Bytes, count: Int64) -> RESPReply {
         var keys: [RESPReply] = []
+        var matcher = Glob.Matcher(pattern)
         let count = Int(max(1, min(count, Self.scannedKeysLimit)))
-        let next = pairs.scan(from: cursor, count: count) { list($0, ifMatching: glob, in: &keys) }
-        return .array([.bulk(text: "\(next)"), .array(keys)])
+        let next = pairs.scan(from: cursor, count: count) { list($0, ifMatching: &matcher, in: &keys) }
+        return matcher.isExhausted ? .failure(.tooSlowPattern) : .array([.bulk(text: "\(next)"), .array(keys)])
     }
 
     private func deadline(of key: Bytes, since start: UnixMilliseconds, inSeconds: Bool) -> Int64 {

@@ -2,10 +2,17 @@ extension KeyValueStore {
     /// Applies one write of the current batch. Returns the client's reply. A refused write changes nothing.
     @discardableResult
     package mutating func apply(_ write: KeyValueWrite) -> RESPReply {
+        do { return try perform(write) } catch { return .failure(error) }
+    }
+
+    private mutating func perform(_ write: KeyValueWrite) throws(ReplyError) -> RESPReply {
         switch write {
         case .set(let key, let value, let rule): return set(key, value, rule)
         case .extendedSet(let key, let value, let rule, let comparison, let expiry):
-            return set(key, value, rule, comparison, expiry)
+            if let comparison, try !holds(comparison, for: key) {
+                return rule.returnsOldValue ? .value(self.value(of: key)) : .null
+            }
+            return set(key, value, rule, expiry)
         case .setAll(let list):
             for pair in list { _ = set(pair.key, pair.value, .init()) }
             return .ok
@@ -14,23 +21,24 @@ extension KeyValueStore {
             apply(.setAll(list))
             return .integer(1)
         case .add(let key, let amount): return add(key, amount)
-        case .addFloat(let key, let amount): return add(key, float: amount)
+        case .addFloat(let key, let amount): return try add(key, float: amount)
         case .append(let key, let suffix): return append(key, suffix)
-        case .overwrite(let key, let offset, let part): return overwrite(key, from: offset, with: part)
+        case .overwrite(let key, let offset, let part): return try overwrite(key, from: offset, with: part)
         case .delete(let keys): return .integer(keys.reduce(0) { $0 + (delete($1) == nil ? 0 : 1) })
         case .deleteIf(let key, let comparison):
-            return .integer(comparison.holds(for: value(of: key)) && delete(key) != nil ? 1 : 0)
+            return try .integer(holds(comparison, for: key) && delete(key) != nil ? 1 : 0)
         case .getAndDelete(let key): return .value(delete(key)?.value)
         case .deleteAll:
             removeAll()
             return .ok
-        case .expire(let key, let expiry, let conditions): return .integer(expire(key, expiry, conditions) ? 1 : 0)
+        case .expire(let key, let expiry, let conditions): return try .integer(expire(key, expiry, conditions) ? 1 : 0)
         case .getAndExpire(let key, let expiry):
-            let value = value(of: key)
-            _ = expire(key, expiry, [])
-            return .value(value)
-        case .rename(let key, let target, let replaces): return rename(key, to: target, replaces: replaces)
-        case .copy(let key, let target, let replaces): return copy(key, to: target, replaces: replaces)
+            if expiry.deadline(now: time, current: nil) ?? .max <= time { return .value(delete(key)?.value) }
+            // Reads the value last, because changing a pair copies it while its value is shared.
+            _ = try expire(key, expiry, [])
+            return .value(value(of: key))
+        case .rename(let key, let target, let replaces): return try rename(key, to: target, replaces: replaces)
+        case .copy(let key, let target, let replaces): return try copy(key, to: target, replaces: replaces)
         case .publish(let channel, let message):
             return .integer(Int64(listener?.deliver(.message(channel: channel, payload: message)) ?? 0))
         case .read(let read): return answer(read)
@@ -40,17 +48,23 @@ extension KeyValueStore {
 
     // MARK: Values
 
+    private mutating func holds(_ comparison: KeyValueWrite.Comparison, for key: Bytes) throws(ReplyError) -> Bool {
+        guard let value = value(of: key) else { return !comparison.wantsEqual }
+        guard comparison.isDigest else { return (value == comparison.value) == comparison.wantsEqual }
+        guard comparison.value.count == ValueDigest.digitCount else { throw .invalidDigest }
+        try work.spend(bytes: value.count)
+        return (ValueDigest.digits(of: value) == comparison.value.lowercased) == comparison.wantsEqual
+    }
+
     private mutating func set(
         _ key: Bytes,
         _ value: Bytes,
         _ rule: KeyValueWrite.SetRule,
-        _ comparison: KeyValueWrite.Comparison? = nil,
         _ expiry: Expiry = .never
     ) -> RESPReply {
         let place = locate(key)
         let old = rule.returnsOldValue ? RESPReply.value(pairs[place]?.value) : nil
         if rule.condition == (place.isOccupied ? .ifAbsent : .ifPresent) { return old ?? .null }
-        if let comparison, !comparison.holds(for: pairs[place]?.value) { return old ?? .null }
         let deadline = expiry.deadline(now: time, current: expiry == .unchanged ? pairs[place]?.deadline : nil)
         let isNewDeadline = deadline != nil && expiry != .unchanged
         if isNewDeadline, let deadline, deadline <= time {
@@ -80,18 +94,15 @@ extension KeyValueStore {
         return .integer(sum)
     }
 
-    private mutating func add(_ key: Bytes, float amount: Bytes) -> RESPReply {
+    private mutating func add(_ key: Bytes, float amount: Bytes) throws(ReplyError) -> RESPReply {
+        try work.spend(bytes: WorkBudget.floatBytes)
         let place = locate(key)
-        do {
-            let old = pairs[place]?.value ?? [ASCII.zero]
-            let sum = try FixedPoint.sum(old, amount)[...]
-            guard hasRoom(forBytes: sum.count - old.count) else { return .failure(.outOfMemory) }
-            put(key, sum, deadline: pairs[place]?.deadline, at: place)
-            emit(.incrbyfloat, key)
-            return .bulk(sum)
-        } catch {
-            return .failure(error)
-        }
+        let old = pairs[place]?.value ?? [ASCII.zero]
+        let sum = try FixedPoint.sum(old, amount)[...]
+        try requireRoom(forBytes: sum.count - old.count)
+        put(key, sum, deadline: pairs[place]?.deadline, at: place)
+        emit(.incrbyfloat, key)
+        return .bulk(sum)
     }
 
     private mutating func append(_ key: Bytes, _ suffix: Bytes) -> RESPReply {
@@ -107,13 +118,15 @@ extension KeyValueStore {
         return .integer(Int64(size))
     }
 
-    private mutating func overwrite(_ key: Bytes, from offset: UInt64, with part: Bytes) -> RESPReply {
+    private mutating func overwrite(_ key: Bytes, from offset: UInt64, with part: Bytes) throws(ReplyError) -> RESPReply
+    {
         let place = locate(key)
         let size = pairs[place]?.valueCount ?? 0
         if part.isEmpty { return .integer(Int64(size)) }
         guard offset <= Self.valueSizeBytesLimit - part.count else { return .failure(.tooLongValue) }
         let end = Int(offset) + part.count
-        guard hasRoom(forBytes: end - size) else { return .failure(.outOfMemory) }
+        try requireRoom(forBytes: end - size)
+        try work.spend(bytes: Int(offset) - size)
         if !place.isOccupied { put(key, [], deadline: nil, at: place) }
         change(at: pairs.find(key)) { $0.overwriteValue(from: Int(offset), with: part) }
         emit(.setrange, key)
@@ -125,7 +138,9 @@ extension KeyValueStore {
     private mutating func delete(_ key: Bytes) -> PairRecord? { remove(at: locate(key), .del) }
 
     /// Returns whether the key was changed.
-    private mutating func expire(_ key: Bytes, _ expiry: Expiry, _ conditions: Expiry.Conditions) -> Bool {
+    private mutating func expire(_ key: Bytes, _ expiry: Expiry, _ conditions: Expiry.Conditions) throws(ReplyError)
+        -> Bool
+    {
         let place = locate(key)
         let current = pairs[place]?.deadline
         let deadline = expiry.deadline(now: time, current: current)
@@ -134,34 +149,36 @@ extension KeyValueStore {
         if let deadline, deadline <= time {
             remove(at: place, .del)
         } else {
+            if current == nil { try requireRoomForDeadline() }
             change(at: place) { $0.deadline = deadline }
             emit(deadline == nil ? .persist : .expire, key)
         }
         return true
     }
 
-    private mutating func rename(_ key: Bytes, to target: Bytes, replaces: Bool) -> RESPReply {
+    private mutating func rename(_ key: Bytes, to target: Bytes, replaces: Bool) throws(ReplyError) -> RESPReply {
         guard let source = record(of: key) else { return .error("ERR", "no such key") }
         guard replaces || record(of: target) == nil else { return .integer(0) }
         if key != target {
-            create(target, like: source)
+            try create(target, like: source)
             remove(at: pairs.find(key), .renameFrom)
             emit(.renameTo, target)
         }
         return replaces ? .ok : .integer(1)
     }
 
-    private mutating func copy(_ key: Bytes, to target: Bytes, replaces: Bool) -> RESPReply {
+    private mutating func copy(_ key: Bytes, to target: Bytes, replaces: Bool) throws(ReplyError) -> RESPReply {
         let replacedBytes = record(of: target)?.valueCount
         guard let source = record(of: key), replaces || replacedBytes == nil else { return .integer(0) }
-        guard hasRoom(forBytes: source.valueCount - (replacedBytes ?? 0)) else { return .failure(.outOfMemory) }
-        create(target, like: source)
+        try requireRoom(forBytes: source.valueCount - (replacedBytes ?? 0))
+        try create(target, like: source)
         emit(.copyTo, target)
         return .integer(1)
     }
 
     /// As in Redis, the key counts as new even if it replaces one.
-    private mutating func create(_ key: Bytes, like source: PairRecord) {
+    private mutating func create(_ key: Bytes, like source: PairRecord) throws(ReplyError) {
+        try work.spend(bytes: source.valueCount)
         remove(at: locate(key), nil)
         put(key, source.value, deadline: source.deadline, at: pairs.find(key))
     }

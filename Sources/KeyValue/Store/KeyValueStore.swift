@@ -15,6 +15,10 @@ package struct KeyValueStore: Sendable {
     package private(set) var time: UnixMilliseconds = 0
     /// From the stamp of the current batch.
     private var memoryLimitBytes: Int?
+    /// What remains for the current batch.
+    var work = WorkBudget()
+    /// Keys that expired since the owner last reset this number. Not part of the replicated state.
+    var expiredCount = 0
     /// Pairs that FLUSHALL removed, until `takeDeletedTables`.
     private var deletedTables: [Keyspace] = []
     var listener: (any StoreListener)?
@@ -48,7 +52,10 @@ package struct KeyValueStore: Sendable {
         if wantsReplies { replies.reserveCapacity(count) }
         var budget = ReplyBudget()
         while let write = try reader.next() {
-            if case .read = write, !wantsReplies { continue }
+            if case .read(let read) = write {
+                if wantsReplies { replies.append(budget.admit(answer(read), effortBytes: effortBytes(of: read))) }
+                continue
+            }
             let reply = apply(write)
             if wantsReplies { replies.append(write.returnsValues ? budget.admit(reply) : reply) }
             if case .requireUnchanged = write, reply != .ok { break }
@@ -61,6 +68,7 @@ package struct KeyValueStore: Sendable {
         if stamp != nil || history.revision > 0 { history.revision += 1 }
         time = max(time, stamp?.time ?? 0)
         memoryLimitBytes = stamp?.memoryLimitBytes
+        work = WorkBudget()
         emitsKeyEvents = listener?.wantsKeyEvents ?? false
         for _ in 0..<(Self.expiriesPerBatch + writeCount) {
             guard let first = pairs.deadlines.first, first.deadline < time else { return }
@@ -124,13 +132,15 @@ extension KeyValueStore {
     mutating func remove(at place: Keyspace.Place, _ event: KeyEvent?) -> PairRecord? {
         guard let record = pairs.remove(at: place) else { return nil }
         history.keyDeleted(record.key, writtenAt: record.revision)
+        if case .expired = event { expiredCount += 1 }
         if let event { emit(event, record.key) }
         return record
     }
 
     mutating func removeAll() {
-        if count > 0 { deletedTables.append(pairs) }
-        pairs = Keyspace()
+        // Later tables are freed at once. Otherwise an entry could fill and flush the store until memory runs out.
+        if count > 0, deletedTables.isEmpty { deletedTables.append(pairs) }
+        if memoryBytes > 0 { pairs = Keyspace() }
         history.allKeysDeleted()
     }
 
@@ -139,7 +149,12 @@ extension KeyValueStore {
     }
 
     /// For writes that can add far more bytes than their entry has. The leader cannot check these before it appends.
-    func hasRoom(forBytes growth: Int) -> Bool {
-        growth <= 0 || pairs.dataBytes + growth <= memoryLimitBytes ?? .max
+    func requireRoom(forBytes growth: Int) throws(ReplyError) {
+        if let memoryLimitBytes, growth > 0, pairs.dataBytes + growth > memoryLimitBytes { throw .outOfMemory }
+    }
+
+    /// Deadlines free memory later, so they may exceed the limit by an eighth. Without a bound they could double it.
+    func requireRoomForDeadline() throws(ReplyError) {
+        if let limit = memoryLimitBytes, pairs.dataBytes > limit + limit / 8 { throw .outOfMemory }
     }
 }

@@ -47,12 +47,23 @@ package enum KeyValueWrite: Hashable, Sendable {
         }
     }
 
-    /// IFEQ or IFNE. A missing key is not equal to any value.
+    /// Whether the write may spend from the entry's `ReplyBudget` or `WorkBudget`.
+    var isCostly: Bool {
+        switch self {
+        case .rename, .copy: true
+        case .overwrite(_, let offset, _): offset > WorkBudget.freeBytes
+        case .deleteIf(_, let comparison), .extendedSet(_, _, _, let comparison?, _):
+            comparison.isDigest || returnsValues
+        default: returnsValues
+        }
+    }
+
+    /// IFEQ, IFNE, IFDEQ or IFDNE. A missing key is not equal to any value.
     package struct Comparison: Hashable, Sendable {
         var value: Bytes
         var wantsEqual: Bool
-
-        func holds(for current: Bytes?) -> Bool { (current == value) == wantsEqual }
+        /// Whether `value` is compared with the `ValueDigest` of the key's value.
+        var isDigest = false
     }
 
     package struct SetRule: Hashable, Sendable {

@@ -5,13 +5,13 @@
 #endif
 
 /// A key and its value in one allocation: the revision (8), the key's length (4), the key, the deadline (8) if there
-/// is one, the value.
+/// is or was one, the value. A removed deadline is stored as 0, so that PERSIST need not move the value.
 ///
 /// One allocation instead of two saves memory, and a lookup needs no key object.
 struct PairRecord: Sendable {
     private static let headerSizeBytes = 12
     private static let lengthOffset = 8
-    /// Set in the key's length if there is a deadline.
+    /// Set in the key's length if there is room for a deadline.
     private static let deadlineFlag: UInt32 = 1 << 31
     /// The header of an array, and of each `malloc` block.
     private static let allocationOverheadBytes = 32 + 8
@@ -41,9 +41,9 @@ struct PairRecord: Sendable {
     }
 
     private var length: UInt32 { bytes.withUnsafeBytes { $0.load(fromByteOffset: Self.lengthOffset, as: UInt32.self) } }
-    private var hasDeadline: Bool { length & Self.deadlineFlag != 0 }
+    private var hasDeadlineField: Bool { length & Self.deadlineFlag != 0 }
     private var keyEnd: Int { Self.headerSizeBytes + Int(length & ~Self.deadlineFlag) }
-    private var valueStart: Int { keyEnd + (hasDeadline ? 8 : 0) }
+    private var valueStart: Int { keyEnd + (hasDeadlineField ? 8 : 0) }
 
     /// The store's revision at the last write of this pair.
     var revision: UInt64 {
@@ -53,15 +53,19 @@ struct PairRecord: Sendable {
 
     /// The last millisecond in which the pair exists. Invariant: positive.
     var deadline: UnixMilliseconds? {
-        get { hasDeadline ? bytes.withUnsafeBytes { $0.loadUnaligned(fromByteOffset: keyEnd, as: Int64.self) } : nil }
+        get {
+            guard hasDeadlineField else { return nil }
+            let stored = bytes.withUnsafeBytes { $0.loadUnaligned(fromByteOffset: keyEnd, as: Int64.self) }
+            return stored == 0 ? nil : stored
+        }
         set {
-            if hasDeadline != (newValue != nil) {
+            if hasDeadlineField {
+                let offset = keyEnd
+                bytes.withUnsafeMutableBytes { $0.storeBytes(of: newValue ?? 0, toByteOffset: offset, as: Int64.self) }
+            } else if newValue != nil {
                 self = key.withUnsafeBytes { key in
                     value.withUnsafeBytes { PairRecord(key: key, value: $0, revision: revision, deadline: newValue) }
                 }
-            } else if let newValue {
-                let offset = keyEnd
-                bytes.withUnsafeMutableBytes { $0.storeBytes(of: newValue, toByteOffset: offset, as: Int64.self) }
             }
         }
     }
@@ -76,7 +80,8 @@ struct PairRecord: Sendable {
     var valueCount: Int { bytes.count - valueStart }
 
     /// The pair's heap usage, in 16-byte blocks. Underestimates by at most an eighth; see `appendToValue`.
-    var memoryBytes: Int { (bytes.count + Self.allocationOverheadBytes + 15) & ~15 }
+    /// Excludes the deadline's field, because a server that restored a snapshot has no unused ones.
+    var memoryBytes: Int { (keyEnd + valueCount + Self.allocationOverheadBytes + 15) & ~15 }
 
     var spareBytes: Int { bytes.capacity - bytes.count }
 

@@ -132,9 +132,14 @@ struct SubscriptionTable: Sendable {
     mutating func publish(_ payload: Bytes, to channel: Bytes) -> Int {
         var audiences: [(prefix: [RESPReply], clients: Set<UInt64>)] = []
         if let clients = channels.clients[channel] { audiences.append(([.bulk(text: "message")], clients)) }
-        for (pattern, clients) in patterns.clients where Glob(pattern: pattern).matches(channel) {
-            audiences.append(([.bulk(text: "pmessage"), .bulk(pattern)], clients))
+        var undecided: Set<UInt64> = []
+        for (pattern, clients) in patterns.clients {
+            var matcher = Glob.Matcher(pattern)
+            if matcher.matches(channel) { audiences.append(([.bulk(text: "pmessage"), .bulk(pattern)], clients)) }
+            if matcher.isExhausted { undecided.formUnion(clients) }
         }
+        // These clients may have missed the message.
+        defer { for client in undecided { drop(client) } }
         guard !audiences.isEmpty else { return 0 }
         // Copy, because the slices keep a whole log entry in memory.
         let content: [RESPReply] = [.bulk(Array(channel)[...]), .bulk(Array(payload)[...])]
