@@ -43,7 +43,20 @@ struct CheckTests {
         {:process 0, :type :invoke, :f :get, :key "k", :value nil}
         {:process 0, :type :ok, :f :get, :key "k", :value "a b"}
         """
-    private static let samples = [sections, jepsen, log, porcupine]
+    private static let prettyPrinted = """
+        ; A comment with { and "
+        ({:type :invoke, :f :write, :value 1, :process 0} {:type :info,
+          :f :write, ; }
+          :error
+          {:text "a ; \\" }
+          b"},
+          :process 0}
+         {:type :invoke, :f :read, :process 1}
+         {:type :ok, :f :read, :value 1
+          :process 1}
+        )
+        """
+    private static let samples = [sections, jepsen, prettyPrinted, log, porcupine]
 
     private func check(_ text: String) throws -> (code: ExitCode, output: String) {
         let file = FileManager.default.temporaryDirectory.appending(path: "history-\(UUID())")
@@ -71,6 +84,7 @@ struct CheckTests {
             (Self.sections, "\"returned\":null", "\"returned\":2"), (Self.sections, "add 2", "add 3"),
             (Self.sections, "count 1", "count 2"), (Self.jepsen, ":info", ":fail"), (Self.jepsen, "[8", "[7"),
             (Self.log, ":info", ":fail"), (Self.log, "[3 4]", "[2 4]"), (Self.porcupine, "a b", "b"),
+            (Self.prettyPrinted, ":info", ":fail"),
         ]
         for (text, old, new) in changes {
             #expect(try check(text.replacing(old, with: new)).code == .violation, "\(new)")
@@ -87,6 +101,8 @@ struct CheckTests {
             (Self.log + "\n2 :ok :read 4", "line 8: process 2 has not invoked"),
             (Self.log + "\n" + String(repeating: "x", count: 1_100_000), "a line of more than"),
             (String(repeating: "{", count: 10_000), "nested"),
+            (String(Self.prettyPrinted.dropLast(3)), "line 9: } is missing"),
+            ("{" + String(repeating: String(repeating: "x", count: 600_000) + "\n", count: 2), "does not end within"),
         ]
         for (text, message) in files {
             let result = try check(text)

@@ -19,7 +19,7 @@ struct CheckOptions: Equatable {
           list       read: elements V V…                 append V: count N
         V is - for no value and % for an empty one. Write spaces, % and bytes outside of ASCII as %20, %25 and so on.
 
-        Histories of Jepsen and Porcupine have one event in each line, with :read, :write, :cas, :get, :put or :append:
+        Histories of Jepsen and Porcupine are lists of events with :read, :write, :cas, :get, :put or :append:
           {:process 3, :type :invoke, :f :write, :value 5}
           INFO  jepsen.util - 3  :ok  :write  5
 

@@ -30,10 +30,10 @@ enum EDN: Equatable {
     }
 }
 
-/// Parses the EDN values of one line. Ignores comments, and tags such as `#jepsen.history.Op`.
+/// Parses EDN values from a text without comments. Ignores tags such as `#jepsen.history.Op`.
 struct EDNParser {
     private static let maximumDepth = 32
-    private static let spaces = Array(" \t\r,".utf8)
+    private static let spaces = Array(" \t\r\n,".utf8)
     private static let delimiters = spaces + "()[]{}\";".utf8
 
     private var rest: ArraySlice<UInt8>
@@ -73,7 +73,7 @@ struct EDNParser {
         while true {
             skipSpace()
             if take(end) { return items }
-            guard !rest.isEmpty else { throw error("\(end) is missing; write each event on one line") }
+            guard !rest.isEmpty else { throw error("\(end) is missing") }
             items.append(try value(depth: depth + 1))
         }
     }
@@ -94,10 +94,7 @@ struct EDNParser {
         return .string(String(decoding: start.dropLast(rest.count + 1), as: UTF8.self))
     }
 
-    private mutating func skipSpace() {
-        rest = rest.drop(while: Self.spaces.contains)
-        if take(";") { rest = [] }
-    }
+    private mutating func skipSpace() { rest = rest.drop(while: Self.spaces.contains) }
 
     private mutating func take(_ character: Unicode.Scalar) -> Bool {
         guard rest.first == UInt8(ascii: character) else { return false }

@@ -39,6 +39,7 @@ package struct HistoryJudge {
     /// - Throws: if there was no operation, because the file is then probably not a history.
     package mutating func finish() throws(HistoryFileError) -> Judgement {
         section?.check(into: &judgement)
+        try jepsen?.finish()
         if let jepsen { judgement.check(jepsen.history, with: LinearizabilityChecker(JepsenModel())) }
         guard judgement.keys > 0 else {
             throw HistoryFileError(line: max(lineNumber, 1), problem: "the file ends without any operation")

@@ -10,6 +10,7 @@ struct JepsenHistory {
     private(set) var history = History<JepsenModel>()
     private(set) var skippedLines = 0
     private let isLog: Bool
+    private var lines = EDNLines()
     private var line = 0
     private var time: UInt64 = 0
     /// Each process's unfinished operation. `isKeyed` means that its values have the form `[key value]`.
@@ -20,7 +21,13 @@ struct JepsenHistory {
     mutating func read(_ text: String, number: Int) throws(HistoryFileError) {
         line = number
         if isLog { return try readLog(text) }
-        var parser = EDNParser(text, line: line)
+        if let parser = try lines.append(text, number: number) { try readEvents(parser) }
+    }
+
+    /// Throws if the last event is incomplete.
+    mutating func finish() throws(HistoryFileError) { try readEvents(lines.takeRest()) }
+
+    private mutating func readEvents(_ parser: consuming EDNParser) throws(HistoryFileError) {
         while parser.skipBrackets() {
             let event = try parser.value()
             guard let process = event[":process"], let type = event[":type"], let function = event[":f"] else {
