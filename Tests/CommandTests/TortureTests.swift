@@ -50,6 +50,13 @@ struct TortureTests {
         #expect(availability.finding(allowedGap: .seconds(3)).verdict == .unavailable)
     }
 
+    @Test("a run without an acknowledged write does not pass")
+    func noWrites() {
+        var availability = Availability()
+        availability.advance(to: .seconds(2))
+        #expect(availability.finding(allowedGap: .seconds(3)).verdict == .undecided)
+    }
+
     @Test("a server notices each damage to its log", arguments: LogDamage.allCases)
     func damage(_ damage: LogDamage) throws {
         let disk = MemoryDisk()

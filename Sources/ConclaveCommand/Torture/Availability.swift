@@ -46,8 +46,13 @@ struct Availability {
 
     func finding(allowedGap: Duration) -> Finding {
         let text = "without a fault, the longest gap between writes was \(longestGapWithoutFault.hundredthsText)"
-        guard longestGapWithoutFault > allowedGap else { return Finding(.passed, text) }
-        return Finding(.unavailable, "\(text). On a busy machine, raise --allowed-gap")
+        guard longestGapWithoutFault <= allowedGap else {
+            return Finding(.unavailable, "\(text). On a busy machine, raise --allowed-gap")
+        }
+        guard writesPerSecond.contains(where: { $0 > 0 }) else {
+            return Finding(.undecided, "no write was acknowledged; let the run last longer")
+        }
+        return Finding(.passed, text)
     }
 }
 

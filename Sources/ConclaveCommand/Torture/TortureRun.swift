@@ -118,12 +118,13 @@ final class TortureRun {
         note(interrupts.first.isUp ? "interrupted; final checks" : "final checks")
     }
 
-    /// Starts the servers that are down. Waits until each accepts a write and reports no error.
+    /// Starts the servers that are down. Waits until each answers a write and a read, and reports no error.
     private func awaitHealth() throws {
         for server in members { try server.start(in: cluster) }
         for server in members {
             try require("\(server.name) to be healthy (see \(server.logFile))") {
                 server.ask(["RAFT.INFO"])?.field("errors") == .array([]) && server.ask(["INCR", "probes"]) != nil
+                    && server.ask(["GET", "probes"]) != nil
             }
         }
     }
