@@ -17,6 +17,31 @@
             system.timers.add(TimerCallback { _ in action() }, deadline: deadline)
         }
 
+        /// Returns when a worker has begun `action`. An ask would not do, because it may run on this task's thread.
+        private func begin(on agent: Agent<Int>, _ action: @escaping @Sendable () -> Void) async {
+            await withCheckedContinuation { began in
+                agent.send { _ in
+                    began.resume()
+                    action()
+                }
+            }
+        }
+
+        @Test("a system that has stopped releases its alarms, which own descriptors")
+        func released() async throws {
+            let system = try system(watchdog: .milliseconds(100))
+            weak var timers: (any Alarm)?
+            weak var watchdog: (any Alarm)?
+            timers = try system.poller(EpollPoller.init)?.timerAlarm
+            watchdog = try system.poller(EpollPoller.init)?.watchdogAlarm
+            try await system.clock.sleep(for: .milliseconds(1))
+            #expect(timers != nil && watchdog != nil)
+            await system.shutdown()
+            // A thread that is leaving the system may still hold them.
+            while timers != nil || watchdog != nil, !Task.isCancelled { await Task.yield() }
+            withExtendedLifetime(system) {}
+        }
+
         @Test("an idle worker fires timers itself")
         func onWorker() async throws {
             let system = try system(watchdog: .seconds(1000))
@@ -36,7 +61,7 @@
         func order(isBlocked: Bool) async throws {
             let system = try system(watchdog: .seconds(1000))
             let gate = DispatchSemaphore(value: 0)
-            if isBlocked { Agent(0, in: system).send { _ in gate.wait() } }
+            if isBlocked { await begin(on: Agent(0, in: system)) { gate.wait() } }
             let (fired, sink) = AsyncStream<UInt64>.makeStream()
             let start = system.timers.now
             let deadlines = (1...200).map { start + $0 * 100_000 }
@@ -51,14 +76,9 @@
             let system = try system(watchdog: .milliseconds(10))
             let (blocked, other) = (Agent(0, in: system), Agent(0, in: system))
             for wakeUps in 0..<12 {
-                for _ in 0..<wakeUps { await other.settled() }
+                for _ in 0..<wakeUps { await begin(on: other) {} }
                 let gate = DispatchSemaphore(value: 0)
-                await withCheckedContinuation { began in
-                    blocked.send { _ in
-                        began.resume()
-                        gate.wait()
-                    }
-                }
+                await begin(on: blocked) { gate.wait() }
                 other.send { _ in gate.signal() }
                 #expect(await blocked.settled())
             }
