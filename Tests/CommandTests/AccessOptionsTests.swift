@@ -39,6 +39,8 @@ import Testing
             ("cluster --host :: --advertise fd00::1 BOTH", ":: as fd00::1"),
             ("cluster --host 10.0.0.1 --password-file FILE", "Pass --cluster-secret-file FILE,"),
             ("cluster --host 10.0.0.1 --cluster-secret-file FILE", "Pass --password-file FILE,"),
+            ("cluster --host 10.0.0.1 --advertise 127.0.0.1 BOTH", "Leave out --advertise"),
+            ("node --join 127.0.0.1:1 --advertise ::1", "Leave out --advertise"),
             ("cluster --host example.org BOTH", "names are not looked up"),
             ("node --peers 1=10.0.0.1:1,2=10.0.0.2:1 BOTH", "10.0.0.1 as 10.0.0.1"),
             ("node --peers 1=10.0.0.1:1 --host 0.0.0.0 BOTH", "0.0.0.0 as 10.0.0.1"),

@@ -106,6 +106,9 @@ extension AccessOptions {
                 "--host is \(host.host), but --peers says \(ownHost.host) for this server. Use one address in both"
             )
         }
+        if own == nil, advertisedHost.isLoopback, advertisedHost != host, !host.isWildcard {
+            throw refusal("a server on \(host.host) cannot be reached at \(advertisedHost.host). Leave out --advertise")
+        }
         if own == nil, !arguments.has("--host"), !(contacts + [advertisedHost]).allSatisfy(\.isLoopback) {
             throw refusal("other machines cannot reach a server on 127.0.0.1. Pass this machine's address: --host HOST")
         }
