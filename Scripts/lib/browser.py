@@ -9,7 +9,7 @@ import signal
 import subprocess
 import tempfile
 
-from cluster import check, eventually
+from cluster import CheckFailed, check, eventually
 
 
 class Browser:
@@ -17,31 +17,44 @@ class Browser:
 
     def __init__(self, program):
         self.errors = []
-        self._profile = tempfile.mkdtemp(prefix="conclave-browser-")
+        # Chromium creates a socket below TMPDIR, and crashes if its path has more than about 100 bytes.
+        self._profile = tempfile.mkdtemp(prefix="conclave-browser-", dir="/tmp")
+        self._log = tempfile.TemporaryFile("w+", errors="replace")
+        self._loaded = set()
         self._buffer = b""
         self._last_id = 0
         self._session = {}
         # Chromium reads descriptor 3 and writes descriptor 4. Its sandbox does not work in most containers.
         self._process = subprocess.Popen(
-            ["sh", "-c", 'exec "$@" 3<&0 4>&1 </dev/null >/dev/null 2>&1', "sh", program, "--headless", "--no-sandbox",
+            ["sh", "-c", 'exec "$@" 3<&0 4>&1 </dev/null >&2', "sh", program, "--headless", "--no-sandbox",
              "--remote-debugging-pipe", "--disable-gpu", "--disable-dev-shm-usage", "--disable-background-networking",
              "--disable-extensions", "--no-proxy-server", "--hide-scrollbars", "--disable-lcd-text",
-             f"--user-data-dir={self._profile}", "about:blank"],
-            stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0, start_new_session=True)
+             "--no-first-run", "--password-store=basic", f"--user-data-dir={self._profile}", "about:blank"],
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=self._log, bufsize=0, start_new_session=True,
+            env={**os.environ, "TMPDIR": self._profile, "XDG_CONFIG_HOME": self._profile})
 
     def __enter__(self):
+        with contextlib.ExitStack() as on_failure:
+            on_failure.push(self)
+            self._open_tab()
+            on_failure.pop_all()
+        return self
+
+    def _open_tab(self):
         target = self.call("Target.createTarget", url="about:blank")
         self._session = self.call("Target.attachToTarget", flatten=True, **target)
         self.call("Runtime.enable")
         self.call("Log.enable")
+        self.call("Page.enable")
+        self.call("Page.setLifecycleEventsEnabled", enabled=True)
         self.call("Emulation.setFocusEmulationEnabled", enabled=True)
         self.emulate(1280)
-        return self
 
     def __exit__(self, *_):
         with contextlib.suppress(ProcessLookupError):
             os.killpg(self._process.pid, signal.SIGKILL)
         self._process.wait()
+        self._log.close()
         shutil.rmtree(self._profile, ignore_errors=True)
 
     def call(self, method, **parameters):
@@ -54,14 +67,28 @@ class Browser:
             if message.get("id") == self._last_id:
                 check("error" not in message, f"{method}: {message.get('error')}")
                 return message["result"]
-            details = message.get("params", {})
-            if "exceptionDetails" in details or "error" in (details.get("type"), details.get("entry", {}).get("level")):
-                self.errors.append(details)
+            self._note(message)
+
+    def visit(self, url):
+        """Waits until the page has loaded, because an expression fails if its document is replaced meanwhile."""
+        answer = self.call("Page.navigate", url=url)
+        check("errorText" not in answer, f"cannot open {url}: {answer}")
+        while answer["loaderId"] not in self._loaded:
+            self._note(self._read())
+
+    def _note(self, event):
+        details = event.get("params", {})
+        if details.get("name") == "load":
+            self._loaded.add(details["loaderId"])
+        if "exceptionDetails" in details or "error" in (details.get("type"), details.get("entry", {}).get("level")):
+            self.errors.append(details)
 
     def _read(self):
         while b"\0" not in self._buffer:
             chunk = self._process.stdout.read(1 << 20)
-            check(chunk, "the browser has ended")
+            if not chunk:
+                self._log.seek(0)
+                raise CheckFailed(f"the browser has ended:\n{self._log.read()[-4000:]}")
             self._buffer += chunk
         text, _, self._buffer = self._buffer.partition(b"\0")
         return json.loads(text)
@@ -79,7 +106,10 @@ class Browser:
         return answer["result"].get("value")
 
     def wait(self, expression):
-        return eventually(lambda: self.evaluate(expression), 120, expression, pause=0.1)
+        try:
+            return eventually(lambda: self.evaluate(expression), 120, expression, pause=0.1)
+        except CheckFailed as failure:
+            raise CheckFailed(f"{failure}\nthe page shows: {self.evaluate('document.body.innerText')!r}") from None
 
     def read(self, selector, pattern):
         """Waits until an element's text matches. Returns the match and its groups."""

@@ -113,8 +113,8 @@ def enter_empty_network():
         return "a network namespace needs root"
     if ctypes.CDLL(None, use_errno=True).unshare(CLONE_NEWNET) != 0:
         return f"no network namespace here: {os.strerror(ctypes.get_errno())}"
-    subprocess.run([require_tool("ip"), "link", "set", "lo", "up"], check=True)
-    return None
+    done = subprocess.run([require_tool("ip"), "link", "set", "lo", "up"], stderr=subprocess.PIPE, text=True)
+    return f"cannot configure a network here: {done.stderr.strip()}" if done.returncode else None
 
 
 def free_base_port(nodes=3):

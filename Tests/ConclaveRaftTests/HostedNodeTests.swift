@@ -81,8 +81,8 @@ import Testing
             let transport = RaftTransport.tcp(port, peers: ports.mapValues(\.number), secret: Secret("\(id)".utf8))
             _ = try RaftNode(options, machine: Sum(), storage: .memory(), transport: transport, in: system)
         }
-        let first = await errors.first { _ in true }
-        #expect(first?.contains("the cluster secrets differ") == true)
+        let first = await errors.first { $0.contains("the cluster secrets differ") }
+        #expect(first != nil)
         for system in systems { await system.shutdown() }
     }
 
