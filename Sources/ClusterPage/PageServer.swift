@@ -12,8 +12,10 @@ package struct PageServer: Sendable {
         case faults([PageFault])
     }
 
+    /// The limit for each of three kinds: viewers, scrapes, and connections without an accepted request.
+    static let connectionsOfAKind = 16
     /// Further connections are closed at once.
-    package static let maximumConnections = 32
+    package static let maximumConnections = 3 * connectionsOfAKind
     private static let outputLimitBytes = 1 << 20
 
     let hub: ActorRef<PageHub.Message>
@@ -32,9 +34,10 @@ package struct PageServer: Sendable {
     ) throws -> PageServer {
         let router = Router(password: password, faultTargets: faultTargets)
         let hub = try system.spawn("page") { PageHub(request: request) }
+        let unproven = UnprovenConnections(limit: connectionsOfAKind, dismissal: HTTPConnection.Message.displaced)
         try system.spawn("http", options: .permanent) {
             Listener(on: socket, maximumConnections: maximumConnections, outputLimitBytes: outputLimitBytes) {
-                HTTPConnection($0, router: router, hub: hub)
+                HTTPConnection($0, router: router, hub: hub, unproven: unproven)
             }
         }
         return PageServer(hub: hub)

@@ -8,6 +8,7 @@ struct HTTPConnection: ConnectionBehavior {
         case beginStream(mayInjectFaults: Bool)
         case frame([UInt8])
         case timedOut
+        case displaced
     }
 
     /// The time for a request and its response together. An event stream has no limit.
@@ -16,23 +17,38 @@ struct HTTPConnection: ConnectionBehavior {
     let connection: Connection
     private let router: Router
     private let hub: ActorRef<PageHub.Message>
+    private let unproven: UnprovenConnections<Message>
     /// Nil once the request is complete or refused.
     private var parser: HTTPParser? = HTTPParser()
     private var route: Router.Route?
 
-    init(_ connection: Connection, router: Router, hub: ActorRef<PageHub.Message>) {
+    init(
+        _ connection: Connection,
+        router: Router,
+        hub: ActorRef<PageHub.Message>,
+        unproven: UnprovenConnections<Message>
+    ) {
         self.connection = connection
         self.router = router
         self.hub = hub
+        self.unproven = unproven
     }
 
-    mutating func started(_ context: borrowing Context<Message>) { context.after(Self.patience, send: .timedOut) }
+    mutating func started(_ context: borrowing Context<Message>) {
+        context.after(Self.patience, send: .timedOut)
+        unproven.add(context.myself, from: connection.remoteAddress)
+    }
+
+    mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) {
+        unproven.remove(context.myself)
+    }
 
     mutating func bytesReceived(_ bytes: [UInt8], _ context: borrowing Context<Message>) {
         do throws(HTTPRefusal) {
             guard let request = try parser?.append(bytes) else { return }
             let route = try router.route(request, isFromLoopback: connection.remoteAddress?.isLoopback ?? false)
             self.route = route
+            unproven.remove(context.myself)
             switch route {
             case .file(let response): respond(response, context)
             case .metrics: hub.send(.scrape(context.myself))
@@ -59,6 +75,7 @@ struct HTTPConnection: ConnectionBehavior {
             let hello = "retry: 2000\nevent: hello\ndata: {\"mayInjectFaults\":\(mayInjectFaults)}\n\n"
             send(HTTPResponse(type: "text/event-stream").bytes + Array(hello.utf8), context)
         case .frame(let bytes): send(bytes, context)
+        case .displaced: if route == nil { context.stop() }
         case .timedOut:
             if case .events = route { return }
             context.stop()

@@ -17,8 +17,8 @@ struct PageHub: Behavior {
         case publish
     }
 
-    /// For viewers and for scrapes. Viewers leave half of the connections to other requests.
-    private static let maximumClients = PageServer.maximumConnections / 2
+    /// For viewers and for scrapes.
+    private static let maximumClients = PageServer.connectionsOfAKind
     private static let scrapePatience = Duration.seconds(2)
     /// Later reports go into the next frame.
     private static let reportPatience = Duration.milliseconds(50)

@@ -17,7 +17,7 @@ package struct PeerConnection: Behavior {
         /// Nil accepts peers without a secret.
         package var terms: SecretExchange.Terms?
         /// Shared by the connections of a listener.
-        package var unproven: UnprovenConnections?
+        package var unproven: UnprovenConnections<Message>?
         package var codec = FrameCodec()
         package var limits = ConnectionLimits()
         /// How long the peer may take for its greeting. The two round trips for a secret add `patience`.

@@ -1,23 +1,28 @@
-import Conclave
+package import Conclave
 import Synchronization
 
-/// Limits the connections of one listener that have not proved the secret yet.
+/// Limits the connections of one listener whose other side has not yet shown that it may connect.
 ///
-/// Refusing new connections at the limit would let a few idle sockets lock out all peers. Instead, a new connection
+/// Refusing new connections at the limit would let a few idle sockets lock out all others. Instead, a new connection
 /// displaces the oldest one of the host that has the most.
-package final class UnprovenConnections: Sendable {
+package final class UnprovenConnections<Message: Sendable>: Sendable {
     private struct Waiting {
-        var connection: ActorRef<PeerConnection.Message>
+        var connection: ActorRef<Message>
         var host: SocketAddress?
     }
 
     private let limit: Int
+    private let dismissal: Message
     /// Oldest first. Invariant: at most `limit`.
     private let waiting = Mutex<[Waiting]>([])
 
-    package init(limit: Int) { self.limit = limit }
+    /// - Parameter dismissal: sent to a displaced connection, which must then close.
+    package init(limit: Int, dismissal: Message) {
+        self.limit = limit
+        self.dismissal = dismissal
+    }
 
-    func add(_ connection: ActorRef<PeerConnection.Message>, from address: SocketAddress?) {
+    package func add(_ connection: ActorRef<Message>, from address: SocketAddress?) {
         let displaced: Waiting? = waiting.withLock { waiting in
             waiting.append(Waiting(connection: connection, host: address?.with(port: 0)))
             guard waiting.count > limit else { return nil }
@@ -25,10 +30,10 @@ package final class UnprovenConnections: Sendable {
             let most = counts.values.max()
             return waiting.firstIndex { counts[$0.host] == most }.map { waiting.remove(at: $0) }
         }
-        displaced?.connection.send(.handshakeTimeout)
+        displaced?.connection.send(dismissal)
     }
 
-    func remove(_ connection: ActorRef<PeerConnection.Message>) {
+    package func remove(_ connection: ActorRef<Message>) {
         waiting.withLock { $0.removeAll { $0.connection == connection } }
     }
 }

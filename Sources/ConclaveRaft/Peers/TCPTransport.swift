@@ -123,7 +123,10 @@ package final class TCPTransport: Transport {
         let (configuration, events, socket) = (configuration, events, socket)
         var accepting = PeerConnection.Configuration(configuration.handshake.greeting(versions: configuration.versions))
         accepting.terms = configuration.terms(toReach: configuration.handshake.node)
-        accepting.unproven = UnprovenConnections(limit: max(1, configuration.maximumConnections / 2))
+        accepting.unproven = UnprovenConnections(
+            limit: max(1, configuration.maximumConnections / 2),
+            dismissal: .handshakeTimeout
+        )
         accepting.codec = configuration.codec
         accepting.limits = configuration.limits
         accepting.handshakeTimeout = configuration.handshakeTimeout

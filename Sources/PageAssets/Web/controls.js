@@ -12,7 +12,9 @@ export function inject(...faults) {
 }
 
 async function post(faults) {
-  const response = await fetch("faults", { method: "POST", body: faults.join("\n") });
+  // A relative address would inherit a password from the page's address, and fetch refuses such addresses.
+  const address = new URL("faults", location.origin + location.pathname);
+  const response = await fetch(address, { method: "POST", body: faults.join("\n") });
   if (!response.ok) throw new Error(await response.text());
 }
 
