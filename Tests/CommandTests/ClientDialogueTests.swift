@@ -1,9 +1,13 @@
 import ConclaveNet
+import ConclaveRaft
 import Testing
 
 @testable import KeyValue
 
 extension RawClient {
+    /// Repeats a command that fails, as it may during an election.
+    func insist(_ command: String) throws { while try ask(command).hasPrefix("-") {} }
+
     /// Sends commands, separated by semicolons, and compares the next bytes. `replies` has spaces for line ends.
     fileprivate func expect(_ commands: String, _ replies: String, at place: SourceLocation = #_sourceLocation) throws {
         try send(commands.split(separator: ";").map { "\($0)\r\n" }.joined())
@@ -92,6 +96,90 @@ struct ClientDialogueTests {
             let count = try #require(try (0..<150).first { _ in try other.ask(publish) == ":0\r\n" })
             #expect(slow.read().count < count * 200_000)
         }
+    }
+
+    @Test("the replies to PING and QUIT follow all earlier messages", arguments: ["PING", "QUIT"])
+    func barrier(command: String) async throws {
+        try await ClientSocketTests.withServer { address in
+            let client = try RawClient(address)
+            _ = try client.wholeReply("HELLO 3")
+            try client.expect("SUBSCRIBE a", ">3 $9 subscribe $1 a :1")
+            let publish = "PUBLISH a \(String(repeating: "x", count: 30_000))\r\n"
+            try client.send("MULTI\r\n\(String(repeating: publish, count: 12))EXEC\r\n\(command)\r\n")
+            client.endInput()
+            let received = client.read()
+            #expect(received.count > 360_000 && received.suffix(7).contains(UInt8(ascii: "+")))
+        }
+    }
+
+    @Test("a transaction may subscribe unless it uses the store, and may always unsubscribe")
+    func subscriptionInTransaction() async throws {
+        try await ClientSocketTests.withServer { address in
+            let client = try RawClient(address)
+            for start in ["MULTI\r\nGET a", "WATCH a\r\nMULTI"] {
+                #expect(try client.wholeReply("\(start)\r\nSUBSCRIBE a\r\nEXEC").contains("-EXECABORT"))
+            }
+            _ = try client.wholeReply("HELLO 3")
+            try client.expect(
+                "MULTI;SUBSCRIBE a b;EXEC",
+                "+OK +QUEUED *1 >3 $9 subscribe $1 a :1 >3 $9 subscribe $1 b :2"
+            )
+            try client.expect("MULTI;PUBLISH a x;UNSUBSCRIBE b;WAIT 9 0", "+OK +QUEUED +QUEUED +QUEUED")
+            try client.expect("EXEC", "*3 :1 >3 $11 unsubscribe $1 b :1 :0 >3 $7 message $1 a $1 x")
+        }
+    }
+
+    @Test("WAIT counts the replicas that have the write, at every server")
+    func waitForReplicas() async throws {
+        let cluster = try AdminCluster(3)
+        let leader = await cluster.leader()
+        let stopped = try #require(cluster.founders.first { $0 != leader })
+        try await onOwnThread {
+            for id in cluster.founders {
+                let client = try RawClient(cluster.clientAddress(id))
+                try client.insist("SET a 1")
+                try client.expect("WAIT 2 0", ":2")
+            }
+        }
+        await cluster.stop(stopped)
+        try await onOwnThread {
+            for id in cluster.founders where id != stopped {
+                let client = try RawClient(cluster.clientAddress(id))
+                try client.insist("SET a 2")
+                try client.expect("WAIT 2 50;WAIT 1 0", ":1 :1")
+            }
+        }
+        await cluster.shutdown()
+    }
+
+    @Test("a WAIT without a timeout ends with CLIENT UNBLOCK or with the client's input")
+    func endOfWait() async throws {
+        try await ClientSocketTests.withServer { address in
+            let (client, other) = (try RawClient(address), try RawClient(address))
+            let id = try client.ask("CLIENT ID").filter(\.isNumber)
+            try client.send("WAIT 1 0\r\n")
+            while try !other.wholeReply("INFO clients").contains("blocked_clients:1") {}
+            try other.expect("CLIENT UNBLOCK \(id) ERROR", ":1")
+            #expect(client.readLine().hasPrefix("-UNBLOCKED"))
+            try other.expect("CLIENT UNBLOCK \(id)", ":0")
+            try client.send("WAIT 1 0\r\nWAIT 1 4000000000000000000\r\n")
+            client.endInput()
+            #expect(client.read() == Array(":0\r\n:0\r\n".utf8))
+        }
+    }
+
+    @Test("a server that has lost its cluster disconnects its subscribers")
+    func lostCluster() async throws {
+        var limits = ClientLimits()
+        limits.subscriberCheckInterval = .milliseconds(20)
+        let cluster = try AdminCluster(2, clientLimits: limits)
+        _ = await cluster.leader()
+        let subscriber = try RawClient(cluster.clientAddress(cluster.founders[0]))
+        try await onOwnThread { try subscriber.insist("SUBSCRIBE a") }
+        await cluster.stop(cluster.founders[1])
+        // Returns only when the connection is closed.
+        _ = try await onOwnThread { subscriber.read() }
+        await cluster.shutdown()
     }
 
     @Test("restoring a snapshot disconnects subscribers and no other clients")

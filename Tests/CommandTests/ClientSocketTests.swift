@@ -32,7 +32,7 @@ struct ClientSocketTests {
             _ = try client.ask("INFO clients")
             _ = client.readLine()
             count = client.readLine()
-            _ = client.readLine()
+            while client.readLine().contains(":") {}
         }
     }
 

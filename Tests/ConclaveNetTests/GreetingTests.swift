@@ -20,7 +20,7 @@ struct GreetingTests {
 
     @Test("a greeting is read as it was written, with and without a refusal")
     func roundTrip() throws {
-        #expect(Self.hello.encode() == Array("CONCLAVE".utf8) + [3, 0, 0, 0, 4, 0, 0, 0, 1, 2, 3])
+        #expect(Self.hello.encode() == Array("CONCLAVE".utf8) + [3, 0, 0, 0, 5, 0, 0, 0, 1, 2, 3])
         for refusal in [nil, .badMagic, .version, .other, Self.tooBusy] as [LinkRefusal?] {
             let received = try #require(try Self.decode(Self.hello.encode(refusal: refusal)))
             #expect(received.introduction == [1, 2, 3] && received.versions == ProtocolVersion.spoken)
@@ -59,7 +59,7 @@ struct GreetingTests {
 
     @Test("without a common version a greeting is refused before the rest is read")
     func version() {
-        for versions in [2...2, 5...6] as [ClosedRange<UInt16>] {
+        for versions in [2...2, 98...99] as [ClosedRange<UInt16>] {
             let other = Greeting([1, 2, 3], versions: Self.versions(versions))
             #expect(throws: LinkRefusal.version) { try Self.decode(Array(other.encode()[..<14])) }
         }

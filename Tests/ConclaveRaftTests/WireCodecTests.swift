@@ -93,7 +93,8 @@ struct WireCodecTests {
                 .response([]), .response([1, 2]), .unknown, .session(.answerForgotten),
             ] + RaftError.Refusal.allCases.map { .notDone($0) }
         let remote: [WireMessage] =
-            [.request(1, .query([7])), .request(.max, .command([8, 9]))] + answers.map { .answer(5, $0) }
+            [.request(1, .query([7])), .request(.max, .command([8, 9])), .request(2, .progress)]
+            + answers.map { .answer(5, $0) }
         return raft + refusals + remote + [
             .proposal(ForwardedProposal(term: Term(9), payload: [UInt8](0..<40))),
             .introduction(record), .introduction(MemberRecord(NodeID(1))), .notMember(LogIndex(77)),

@@ -22,6 +22,7 @@ struct LoneClient {
             case .session(let request): RESPReply.simple("\(request)")
             case .cluster(let request): RESPReply.simple("\(request)")
             case .local(let command): RESPReply.simple("\(command)")
+            case .wait(let wait): RESPReply.simple("\(wait)")
             case .subscription(let change): RESPReply.simple("\(change)")
             case .info(let sections): Self.facts.reply(sections: sections)
             case .close(let reply): close(reply)
@@ -39,9 +40,9 @@ struct LoneClient {
         switch request {
         case .watch(let keys): return connection.transaction.watch(keys, answer: store.answer(.watch(keys: keys)))
         case .execute(let queue):
-            return queue.reply(try apply(queue.batch)) { command in
-                if case .reply(let reply) = connection.handle(command) { reply } else { .null }
-            }
+            return queue.replies(try apply(queue.batch)) { command in
+                if case .reply(let reply) = connection.handle(command) { [reply] } else { [.null] }
+            }[0]
         }
     }
 

@@ -71,15 +71,18 @@ struct InspectionTests {
     @Test("the slow log keeps the latest commands, shortened and without passwords")
     func slowLog() {
         var log = SlowLog()
-        log.limit(to: 3)
+        log.limit(to: 4)
         let client = ConnectionState(id: 1, address: "", localAddress: "")
         let long = RESPRequest(Array(repeating: Array(repeating: 65, count: 130), count: 40))
-        let secret = [request("AUTH", "sesame"), request("HELLO", "3", "AUTH", "default", "sesame")]
+        let secret = [
+            request("AUTH", "sesame"), request("HELLO", "3", "AUTH", "default", "sesame"),
+            request("CONFIG", "SET", "port", "1", "tls-key-file-pass", "sesame"),
+        ]
         for command in Array(repeating: request("old"), count: 8) + secret + [long] {
             log.add(SlowLog.Entry(command, unixSeconds: 0, microseconds: 0, of: client))
         }
         let text = encoded(log.latest(10), .two)
-        for part in ["*3\r\n*6\r\n:10\r\n", "A... (2 more bytes)", "... (9 more arguments)", "(redacted)"] {
+        for part in ["*4\r\n*6\r\n:11\r\n", "A... (2 more bytes)", "... (9 more arguments)", "(redacted)"] {
             #expect(text.contains(part))
         }
         for part in ["sesame", "old"] { #expect(!text.contains(part)) }

@@ -149,6 +149,13 @@ struct StoreCommandTests {
         #expect(recorder.take().joined(separator: " ") == (wantsKeyEvents ? all : "c:hi"))
     }
 
+    @Test("SET, COPY and RENAME announce that they overwrite a key")
+    func overwritten() throws {
+        let recorder = EventRecorder(wantsKeyEvents: true)
+        try play("MSET a 1 b 1; SET a 2; INCR a; COPY a b REPLACE; RENAME b a; RENAME a c", listener: recorder)
+        #expect(recorder.take().filter { $0.hasPrefix("overwritten") }.map(\.last) == ["a", "b", "a"])
+    }
+
     @Test("a session refuses PUBLISH, whose reply differs between servers")
     func publishInSession() throws {
         var client = LoneClient()

@@ -63,6 +63,15 @@ struct SubscriptionTableTests {
         #expect(table.takeActions() == [.disconnect(0)])
     }
 
+    @Test("the limit for one client counts bytes on the wire")
+    func burst() {
+        var table = SubscriptionTable(totalLimitBytes: .max)
+        table.backlogLimitBytes = 5000
+        _ = table.apply(Self.subscribe("a"), for: 1)
+        for _ in 0..<100 { _ = table.publish("x", to: "a") }
+        #expect(table.takeActions() == [.wake(1)])
+    }
+
     @Test("a dropped client cannot subscribe again on the same connection")
     func dropped() {
         var table = SubscriptionTable(totalLimitBytes: 1000)

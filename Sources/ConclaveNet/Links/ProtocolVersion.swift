@@ -1,7 +1,7 @@
 /// A version of the protocol between servers.
 ///
-/// A build speaks its own version and the one before, so that the servers of a cluster can be upgraded one after the
-/// other. Two servers speak the newest version that both know.
+/// A build speaks its own version and at least the one before, so that the servers of a cluster can be upgraded one
+/// after the other. Two servers speak the newest version that both know.
 ///
 /// To extend the protocol, add a version here and make it the upper bound of `spoken`. Send new kinds of frames with
 /// this version, see `PeerLink.Message.send`. They are dropped on links to older servers.
@@ -15,5 +15,7 @@ package struct ProtocolVersion: RawRepresentable, Hashable, Comparable, Sendable
     package static let v3 = ProtocolVersion(rawValue: 3)
     /// Frames have checksums. Both sides send empty frames as keepalives. The accepting side sends no other frames.
     package static let v4 = ProtocolVersion(rawValue: 4)
-    package static let spoken = v3...v4
+    /// A server may ask the leader how far its log is replicated.
+    package static let v5 = ProtocolVersion(rawValue: 5)
+    package static let spoken = v3...v5
 }

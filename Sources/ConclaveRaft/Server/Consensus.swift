@@ -115,6 +115,7 @@ struct Consensus: Behavior {
         case .refused(let refused): wasRefused(refused)
         case .propose(let purpose, let command, let completion): propose(purpose, command, completion)
         case .read(let completion): read(completion)
+        case .reportProgress(let completion): reportProgress(to: completion)
         case .persisted(let ticket, let writes):
             openWrites -= writes
             if let ticket { core.persisted(ticket) }

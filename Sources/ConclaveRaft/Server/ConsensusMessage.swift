@@ -9,6 +9,7 @@ enum ConsensusMessage: Sendable {
     /// A client of this server sends a command or a request for its session.
     case propose(ProposalPurpose, [UInt8], Completion)
     case read(Completion)
+    case reportProgress(ProgressCompletion)
     /// Writes are durable, up to the ticket if there is one.
     case persisted(PersistTicket?, writes: Int)
     /// The hard state of this term is durable, but earlier entries still wait for disk space.

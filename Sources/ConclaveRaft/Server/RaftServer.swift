@@ -253,6 +253,9 @@ package struct RaftServer<Machine: StateMachine>: Sendable {
         consensus.send(.inspect(isTracing: isTracing, reply))
     }
 
+    /// Asks the leader how far its log is replicated.
+    package func reportProgress(_ completion: ProgressCompletion) { consensus.send(.reportProgress(completion)) }
+
     package func read(_ completion: QueryCompletion<Machine>) { consensus.send(.read(completion)) }
 }
 

@@ -2,16 +2,19 @@ import Conclave
 import RaftCore
 import RaftLog
 
-/// A request that a server sends to the leader on behalf of its client, because its own log cannot grow.
+/// A request that a server sends to the leader on behalf of its client. It sends queries and commands only if its own
+/// log cannot grow.
 package enum RemoteRequest: Hashable, Sendable {
     /// A query, encoded by `StateMachine.encode(query:)`.
     case query([UInt8])
     /// A command, as the payload of a log entry with its purpose.
     case command([UInt8])
+    /// Asks for the `ReplicationProgress`.
+    case progress
 }
 
 package enum RemoteAnswer: Hashable, Sendable {
-    /// Encoded by `StateMachine.encode(_:)`.
+    /// Encoded by `StateMachine.encode(_:)`, or a `ReplicationProgress`.
     case response([UInt8])
     /// The request was certainly not applied.
     case notDone(RaftError.Refusal)
@@ -139,6 +142,12 @@ extension Consensus {
         return true
     }
 
+    mutating func reportProgress(to completion: ProgressCompletion) {
+        if let progress = ReplicationProgress(core) { return completion.succeed(progress) }
+        guard let leader = core.leader, leader != core.id else { return completion.fail(.noLeader) }
+        passOn(.progress, 0, completion, to: leader)
+    }
+
     private mutating func passOn(
         _ request: RemoteRequest,
         _ sizeBytes: Int,
@@ -147,7 +156,7 @@ extension Consensus {
     ) {
         guard sizeBytes <= WriteAheadLog.maximumPayloadBytes else { return completion.fail(.tooLarge) }
         guard remoteRequests.count < options.remoteRequests else { return completion.fail(.overloaded) }
-        let isQuery = if case .query = request { true } else { false }
+        let isQuery = if case .command = request { false } else { true }
         let id = remoteRequests.add(completion, isQuery: isQuery, deadline: deadline)
         outbox.send(.request(id, request), to: leader)
     }
@@ -164,6 +173,7 @@ extension Consensus {
         case .command(let payload):
             guard let (header, start) = try? ProposalHeader.decode(payload) else { return answer(.notDone(.noLeader)) }
             propose(header.purpose, Array(payload[start...]), codec.command(answer))
+        case .progress: answer(ReplicationProgress(core).map { .response($0.encoded) } ?? .notDone(.noLeader))
         }
     }
 
@@ -171,6 +181,10 @@ extension Consensus {
         guard let request = remoteRequests.take(id) else { return }
         switch answer {
         case .response(let bytes):
+            if let completion = request.completion as? ProgressCompletion {
+                guard let progress = ReplicationProgress(decoding: bytes) else { return fail(request) }
+                return completion.succeed(progress)
+            }
             let isRead =
                 request.isQuery
                 ? codec.answerQuery(request.completion, bytes) : codec.answerCommand(request.completion, bytes)

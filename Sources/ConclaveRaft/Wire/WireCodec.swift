@@ -59,6 +59,7 @@ extension WireMessage {
     var since: ProtocolVersion {
         switch self {
         case .proposalRefused(let refused): refused.reason.since
+        case .request(_, .progress): .v5
         case .request, .answer: .v4
         case .raft(let message): if case .acknowledged = message.kind { .v4 } else { .v3 }
         case .hasNoLog: .v4
@@ -156,6 +157,7 @@ package enum WireCodec {
             switch request {
             case .query(let bytes): (0, bytes)
             case .command(let bytes): (1, bytes)
+            case .progress: (2, [])
             }
         return encoded(kind: Kind.request, reserving: bytes.count + 16) { writer in
             writer.put(id)

@@ -111,6 +111,7 @@ struct WireReader {
         switch code {
         case 0: return .query(bytes)
         case 1: return .command(bytes)
+        case 2 where bytes.isEmpty: return .progress
         default: throw .badRequest
         }
     }

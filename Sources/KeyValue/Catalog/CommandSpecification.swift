@@ -22,11 +22,12 @@ package struct CommandSpecification: Sendable {
         /// Allowed before the client has authenticated.
         static let noAuth = Flags(rawValue: 1 << 8)
         static let allowBusy = Flags(rawValue: 1 << 9)
+        static let blocking = Flags(rawValue: 1 << 10)
 
         private static let names: [(flag: Flags, name: String)] = [
             (.write, "write"), (.read, "readonly"), (.grows, "denyoom"), (.admin, "admin"), (.pubsub, "pubsub"),
             (.noScript, "noscript"), (.noData, "loading"), (.noData, "stale"), (.fast, "fast"), (.noAuth, "no_auth"),
-            (.allowBusy, "allow_busy"),
+            (.allowBusy, "allow_busy"), (.blocking, "blocking"),
         ]
 
         /// The names that Redis uses, in its order.
@@ -102,7 +103,7 @@ extension CommandName {
         case .strlen, .type: Row(2, [.read, .fast], .one(.inspect))
         case .time: Row(1, [.noData, .fast])
         case .unlink: Row(-2, [.write, .fast], .all(.delete))
-        case .wait: Row(3, [])
+        case .wait: Row(3, .blocking)
         case .watch: Row(-2, [.noScript, .noData, .fast, .allowBusy], .all(.inspect))
         case .raftHash, .raftInfo: Row(1, .noData)
         case .raftNode, .raftSnapshot, .raftTransferLeader: Row(-1, [.admin, .noData])

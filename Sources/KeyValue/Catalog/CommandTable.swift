@@ -121,6 +121,7 @@ extension CommandID {
         if flags.contains(.pubsub) { categories.append("pubsub") }
         if isAdmin { categories.append("admin") }
         categories.append(flags.contains(.fast) ? "fast" : "slow")
+        if flags.contains(.blocking) { categories.append("blocking") }
         if isAdmin || dangerous.contains(name) { categories.append("dangerous") }
         if name.group == .connection, !flags.isEmpty { categories.append("connection") }
         if name == .command || name == .wait { categories.append("connection") }

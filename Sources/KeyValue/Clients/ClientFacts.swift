@@ -1,3 +1,5 @@
+import Conclave
+
 /// What CLIENT LIST reports about a connection.
 struct ClientFacts: Sendable {
     let id: UInt64
@@ -7,6 +9,8 @@ struct ClientFacts: Sendable {
     let connectedAt: Uptime
     var labels = Labels()
     var activity: Activity
+    /// Set while the client is blocked in WAIT.
+    var waiter: ActorRef<ReplicaWaiter.Message>?
 
     /// What the client says about itself. Texts are empty if it has set none.
     struct Labels: Sendable {
@@ -29,6 +33,7 @@ struct ClientFacts: Sendable {
         var queuedBytes = 0
         var watchedCount = 0
         var inputBytes = 0
+        var readCount = 0
         var receivedBytes = 0
         var sentBytes = 0
     }
@@ -46,18 +51,31 @@ struct ClientFacts: Sendable {
             psub=\(activity.subscriptions.patterns) ssub=0 multi=\(activity.queuedCount ?? -1) \
             watch=\(activity.watchedCount) qbuf=\(activity.inputBytes) qbuf-free=0 argv-mem=0 \
             multi-mem=\(activity.queuedBytes) rbs=0 rbp=0 obl=0 oll=\(backlog.count) omem=\(backlog.sizeBytes) \
-            tot-mem=\(memory) events=r cmd=\(activity.lastCommand?.word ?? "NULL") user=default redir=-1 \
+            omem-shared=\(backlog.sizeBytes) omem-unshared=0 tot-mem=\(memory) \
+            events=r cmd=\(activity.lastCommand?.word ?? "NULL") user=default redir=-1 \
             resp=\(activity.version.rawValue) lib-name=\(labels.libraryName) lib-ver=\(labels.libraryVersion) \
             io-thread=0 tot-net-in=\(activity.receivedBytes) tot-net-out=\(activity.sentBytes) \
-            tot-cmds=\(activity.commandCount)
+            tot-cmds=\(activity.commandCount) read-events=\(activity.readCount) \
+            avg-pipeline-len-sum=\(activity.commandCount) avg-pipeline-len-cnt=\(activity.readCount)
 
             """
+    }
+
+    /// Lines for INFO's section Clients.
+    static func infoLines(_ clients: [ClientFacts]) -> [ServerFacts.Line] {
+        let blocked = clients.count { $0.waiter != nil }
+        let subscribed = clients.count { $0.activity.subscriptions.total > 0 }
+        let watching = clients.count { $0.activity.watchedCount > 0 }
+        return [
+            ("blocked_clients", "\(blocked)"), ("pubsub_clients", "\(subscribed)"), ("watching_clients", "\(watching)"),
+        ]
     }
 
     private var flags: String {
         var flags = ""
         if activity.subscriptions.total > 0 { flags += "P" }
         if activity.queuedCount != nil { flags += "x" }
+        if waiter != nil { flags += "b" }
         if labels.isNoEvict { flags += "e" }
         if labels.isNoTouch { flags += "T" }
         return flags.isEmpty ? "N" : flags

@@ -16,6 +16,7 @@ package enum Command: Hashable, Sendable {
     case reset
     case client(Client)
     case local(Local)
+    case wait(Wait)
     case subscription(SubscriptionChange)
     /// The requested sections in lower case. Empty means all.
     case info(sections: [String])
@@ -32,6 +33,12 @@ package enum Command: Hashable, Sendable {
     package struct Credentials: Hashable, Sendable {
         package var user: Bytes?
         package var password: Bytes
+    }
+
+    package struct Wait: Hashable, Sendable {
+        var replicaCount: Int64
+        /// Nil means no limit.
+        var timeout: Duration?
     }
 
     package enum TransactionControl: Hashable, Sendable {

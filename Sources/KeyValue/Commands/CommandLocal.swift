@@ -5,6 +5,7 @@ extension Command {
         case killClients(ClientFilter)
         /// The old form of CLIENT KILL, which has other replies.
         case killClient(address: String)
+        case unblockClient(id: UInt64, withError: Bool)
         case setReplyMode(ReplyMode)
         /// The part of RESET that `ConnectionState` cannot do.
         case reset
@@ -20,7 +21,6 @@ extension Command {
         case countPatterns
         case role
         case time
-        case wait
     }
 
     /// The argument of CLIENT REPLY.
@@ -73,23 +73,24 @@ extension Command {
         }
     }
 
-    /// Only checks the arguments. See `ServerInformation.assuredReplicas`.
     static func parseWait(_ request: RESPRequest) throws(ReplyError) -> Command {
-        _ = try integer(request[1])
+        let replicaCount = try integer(request[1])
         guard let timeout = Decimal.parse(request[2]) else {
             throw ReplyError(message: "timeout is not an integer or out of range")
         }
         guard timeout >= 0 else { throw ReplyError(message: "timeout is negative") }
         guard timeout <= Int64.max / 2 else { throw ReplyError(message: "timeout is out of range") }
-        return .local(.wait)
+        // More than 30 years count as no limit, so that a timer's nanoseconds cannot overflow.
+        let hasLimit = timeout > 0 && timeout < 1_000_000_000_000
+        return .wait(Wait(replicaCount: replicaCount, timeout: hasLimit ? .milliseconds(timeout) : nil))
     }
 
     private static func parseUnblock(_ request: RESPRequest) throws(ReplyError) -> Command {
-        if let reason = try optionalLastWord(3, request), !reason.isWord("timeout"), !reason.isWord("error") {
+        let reason = try optionalLastWord(3, request)?.keyword ?? "timeout"
+        guard reason == "timeout" || reason == "error" else {
             throw ReplyError(message: "CLIENT UNBLOCK reason should be TIMEOUT or ERROR")
         }
-        _ = try integer(request[2])
-        return .constant(.integer(0))
+        return .local(.unblockClient(id: UInt64(clamping: try integer(request[2])), withError: reason == "error"))
     }
 
     private static func slowCount(_ request: RESPRequest) throws(ReplyError) -> Int {

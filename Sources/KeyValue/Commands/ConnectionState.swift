@@ -43,6 +43,8 @@ package struct ConnectionState: Sendable {
         case cluster(Command.Cluster)
         /// Answer this from what the server knows.
         case local(Command.Local)
+        /// Reply when enough replicas have the earlier writes.
+        case wait(Command.Wait)
         /// Apply this and send its confirmations before the next request is handled.
         case subscription(SubscriptionChange)
         /// Send `ServerFacts.reply(sections:)`.
@@ -104,6 +106,7 @@ package struct ConnectionState: Sendable {
             return .local(.reset)
         case .client(let command): return handle(command)
         case .local(let command): return .local(command)
+        case .wait(let wait): return .wait(wait)
         case .subscription(let change): return .subscription(change)
         case .info(let sections): return .info(sections: sections)
         case .constant(let reply): return .reply(reply)

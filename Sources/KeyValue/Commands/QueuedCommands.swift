@@ -2,7 +2,7 @@
 package indirect enum TransactionRequest: Hashable, Sendable {
     /// Read `KeyValueRead.watch`, and pass the answer to `Transaction.watch`.
     case watch([Bytes])
-    /// Propose the batch, and pass its replies to `QueuedCommands.reply`.
+    /// Propose the batch, and pass its replies to `QueuedCommands.replies`.
     case execute(QueuedCommands)
 }
 
@@ -16,6 +16,7 @@ package struct QueuedCommands: Hashable, Sendable {
     init(watches: [Watch]) { batch = WriteBatch([.requireUnchanged(watches)]) }
 
     var count: Int { batch.count - 1 + localCommands.count }
+    var usesStore: Bool { count > localCommands.count }
 
     /// Returns the size of the encoded write, in bytes.
     mutating func append(_ write: KeyValueWrite) -> Int {
@@ -26,12 +27,13 @@ package struct QueuedCommands: Hashable, Sendable {
 
     mutating func append(local command: [[UInt8]]) { localCommands[count] = command }
 
-    /// The reply to EXEC.
+    /// The reply to EXEC. A subscription has one confirmation for each name. As in Redis, the array still has one
+    /// element for each command, and the remaining replies follow it.
     /// - Parameter answers: the replies to the batch, or one error.
-    func reply(_ answers: [RESPReply], performing perform: (Command) -> RESPReply) -> RESPReply {
+    func replies(_ answers: [RESPReply], performing perform: (Command) -> [RESPReply]) -> [RESPReply] {
         var answers = answers[...]
-        guard let verdict = answers.popFirst(), verdict != .null else { return .nullArray }
-        guard verdict == .ok else { return verdict }
+        guard let verdict = answers.popFirst(), verdict != .null else { return [.nullArray] }
+        guard verdict == .ok else { return [verdict] }
         var budget = ReplyBudget()
         var replies: [RESPReply] = []
         for position in 0..<count {
@@ -40,12 +42,11 @@ package struct QueuedCommands: Hashable, Sendable {
                 continue
             }
             do {
-                let reply = perform(try Command.parse(RESPRequest(words)))
-                replies.append(budget.admit(reply))
+                for reply in perform(try Command.parse(RESPRequest(words))) { replies.append(budget.admit(reply)) }
             } catch {
                 replies.append(.failure(error))
             }
         }
-        return .array(replies)
+        return [.array(Array(replies.prefix(count)))] + replies.dropFirst(count)
     }
 }

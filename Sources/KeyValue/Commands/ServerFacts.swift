@@ -12,6 +12,7 @@ package struct ServerFacts: Sendable {
     package var expiring: Expiring
     package var memory: Memory
     package var raft: Raft
+    var clients: [Line] = []
     var statistics: [Line] = []
     var commandStatistics: [Line] = []
 
@@ -102,16 +103,16 @@ package struct ServerFacts: Sendable {
     /// - Parameter sections: names in lower case. `all` and `everything` return all sections. Empty and `default` leave
     ///   out Commandstats. Unknown names are ignored.
     package func reply(sections: [String]) -> RESPReply {
-        let wantsAll = sections.contains("all") || sections.contains("everything")
-        let wantsDefault = sections.isEmpty || sections.contains("default")
-        let wanted = allSections.filter { section in
-            let name = section.title.lowercased()
-            return wantsAll || sections.contains(name) || (wantsDefault && name != "commandstats")
-        }
+        let wanted = allSections.filter { Self.includes($0.title.lowercased(), in: sections) }
         let texts = wanted.map { section in
             "# \(section.title)\r\n" + section.lines.map { "\($0.name):\($0.value)\r\n" }.joined()
         }
         return .verbatim(format: "txt", text: Bytes(text: texts.joined(separator: "\r\n")))
+    }
+
+    static func includes(_ name: String, in sections: [String]) -> Bool {
+        if [name, "all", "everything"].contains(where: sections.contains) { return true }
+        return name != "commandstats" && (sections.isEmpty || sections.contains("default"))
     }
 
     /// As Redis writes it: `1.50M`.
@@ -140,7 +141,7 @@ package struct ServerFacts: Sendable {
                     ("uptime_in_days", "\(seconds / 86_400)"),
                 ]
             ),
-            ("Clients", [("connected_clients", "\(clientCount)")]),
+            ("Clients", [("connected_clients", "\(clientCount)")] + clients),
             (
                 "Memory",
                 [

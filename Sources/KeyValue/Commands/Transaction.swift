@@ -12,6 +12,7 @@ struct Transaction: Sendable {
     private var queue: QueuedCommands?
     /// A command could not be queued.
     private var isAborted = false
+    private var subscribes = false
     /// Estimated memory.
     private(set) var sizeBytes = 0
 
@@ -38,13 +39,14 @@ struct Transaction: Sendable {
         switch try? Command.parse(id, request) {
         case .transaction(.multi), .transaction(.exec), .transaction(.discard), .transaction(.watch), .quit, .reset:
             return nil
-        case .once, .session, .cluster, .subscription:
+        case .once, .session, .cluster:
             return abort(ReplyError(message: "Command not allowed inside a transaction"))
         case .write(let write): return enqueue(write)
         case .read(let read): return enqueue(.read(read))
         default:
             // As in Redis, invalid arguments are reported by EXEC.
             guard !isAborted else { return .queued }
+            if id.name == .subscribe || id.name == .psubscribe { subscribes = true }
             let words = request.arguments
             queue?.append(local: words)
             return grow(by: words.reduce(0) { $0 + $1.count + Self.overheadBytes })
@@ -97,6 +99,8 @@ struct Transaction: Sendable {
         guard let queue, !isAborted else {
             return .reply(.error("EXECABORT", "Transaction discarded because of previous errors."))
         }
+        // A subscription starts some time after the entry. The client would miss the changes in between.
+        if subscribes, queue.usesStore || !watches.isEmpty { return .reply(.failure(.subscriptionWithData)) }
         return hasLostWatch ? .reply(.nullArray) : .transaction(.execute(queue))
     }
 }
@@ -106,6 +110,10 @@ extension RESPReply {
 }
 
 extension ReplyError {
+    fileprivate static let subscriptionWithData = ReplyError(
+        code: "EXECABORT",
+        message: "Transaction discarded because it subscribes and uses keys or PUBLISH: subscribe before MULTI"
+    )
     fileprivate static let tooLongTransaction = ReplyError(
         message: "The transaction is too long for an entry of the replicated log: split it"
     )

@@ -1,3 +1,4 @@
+import Conclave
 import Synchronization
 
 // Commands that the server answers without the cluster, and what a connection records for them.
@@ -9,6 +10,10 @@ extension ClientConnection {
         case .killClients(let filter): return .count(killClients(filter))
         case .killClient(let address):
             guard killClients(ClientFilter(address: address)) > 0 else { return .error("ERR", "No such client") }
+        case .unblockClient(let id, let withError):
+            guard let waiter = service.clientFacts([id]).first?.waiter else { return .integer(0) }
+            waiter.send(.end(withError: withError))
+            return .integer(1)
         case .setReplyMode(let mode): setReplyMode(mode)
         case .reset:
             service.hub.reset(state.id)
@@ -34,7 +39,6 @@ extension ClientConnection {
         case .time:
             let (seconds, microseconds) = service.information.timeOfDay
             return .array([.bulk(text: "\(seconds)"), .bulk(text: "\(microseconds)")])
-        case .wait: return .count(service.information.assuredReplicas)
         }
         return .ok
     }

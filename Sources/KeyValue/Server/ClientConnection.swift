@@ -1,6 +1,7 @@
 import Conclave
 import ConclaveNet
 import ConclaveRaft
+import Synchronization
 
 enum ClientConnectionMessage: Sendable {
     case socketReady
@@ -98,6 +99,10 @@ struct ClientConnection: Behavior {
     private var hasMessages = false
     /// Messages and commands take turns, so that a stream of messages cannot delay UNSUBSCRIBE forever.
     private var isCommandDue = false
+    /// Executes the WAIT in progress.
+    private var waiter: ActorRef<ReplicaWaiter.Message>? {
+        didSet { client?.facts.withLock { [waiter] in $0.waiter = waiter } }
+    }
 
     init(_ socket: Socket, service: KeyValueService) {
         self.service = service
@@ -148,7 +153,7 @@ struct ClientConnection: Behavior {
         countInput(io)
         var sentBytes = 0
         while io.outgoing.isEmpty, sentBytes < Self.sentPerTurnBytes {
-            advance(io, context.myself)
+            advance(io, context)
             replies.encode(upTo: Self.chunkBytes)
             if replies.bytes.isEmpty {
                 if input != .open, inProgress == nil { return context.stop() }
@@ -158,6 +163,7 @@ struct ClientConnection: Behavior {
             send(io)
         }
         if sentBytes >= Self.sentPerTurnBytes { context.myself.send(.proceed) }
+        if input != .open { waiter?.send(.inputEnded) }
         activity.sentBytes += sentBytes
         holdBack(io)
         limitAuthenticationTime(context)
@@ -196,7 +202,9 @@ extension ClientConnection {
     private mutating func readInput() {
         guard let io else { return }
         switch io.receive() {
-        case .open(let newBytes): activity.receivedBytes += newBytes
+        case .open(let newBytes):
+            activity.receivedBytes += newBytes
+            if newBytes > 0 { activity.readCount += 1 }
         case .ended: endInput()
         case .failed(let error):
             // A disconnected client may have left unread input, so keep reading until EOF.
@@ -291,19 +299,19 @@ extension ClientConnection {
 
 extension ClientConnection {
     /// Executes commands until a group is in progress, there are replies to send, or no command is left.
-    private mutating func advance(_ io: ConnectionIO, _ myself: ActorRef<Message>) {
+    private mutating func advance(_ io: ConnectionIO, _ context: borrowing Context<Message>) {
         while inProgress == nil, io.outgoing.isEmpty, replies.isEncoded, replies.bytes.count < Self.chunkBytes {
             if let group = unanswered.take() {
-                ask(group, myself)
+                ask(group, context.myself)
             } else if refused != nil {
-                proposeRefused(myself)
+                proposeRefused(context.myself)
             } else if hasMessages, !isCommandDue {
                 addMessages()
             } else {
                 isCommandDue = false
                 if let handling = takeNext(io) {
                     beginCommands()
-                    execute(handling, io, myself)
+                    execute(handling, io, context)
                     if inProgress == nil { endCommands() }
                 } else if !hasMessages {
                     return
@@ -320,15 +328,18 @@ extension ClientConnection {
     private mutating func execute(
         _ handling: ConnectionState.Handling,
         _ io: ConnectionIO,
-        _ myself: ActorRef<Message>
+        _ context: borrowing Context<Message>
     ) {
+        let myself = context.myself
         switch handling {
+        case .reply(let reply) where state.meter.runs.last?.id.name == .ping: addAfterMessages(reply)
         case .reply(let reply): replies.add(reply, state.version)
         case .info(let sections): replies.add(service.info(sections: sections), state.version)
         case .local(let command): replies.add(perform(command), state.version)
+        case .wait(let wait): start(wait, context)
         case .subscription(let change): if change.subscribes { subscribe(change, myself) } else { apply(change) }
         case .close(after: let reply):
-            replies.add(reply, state.version)
+            addAfterMessages(reply)
             ignoreInput(io)
         case .refuseBrowser:
             service.onEvent(.browserRefused(address: state.address))
@@ -439,6 +450,15 @@ extension ClientConnection {
         }
     }
 
+    private mutating func start(_ wait: Command.Wait, _ context: borrowing Context<Message>) {
+        let (service, myself) = (service, context.myself)
+        waiter = try? context.spawn { ReplicaWaiter(wait, service: service, client: myself) }
+        guard waiter != nil else { return replies.add(RaftError.overloaded.reply, state.version) }
+        inProgress = Group(count: 1, version: state.version)
+        // As in Redis, the time for which a client is blocked does not count as slow.
+        endCommands()
+    }
+
     private func commandCompletion(_ myself: ActorRef<Message>) -> CommandCompletion<KeyValueMachine> {
         CommandCompletion<KeyValueMachine> { myself.send(.finished($0)) }
     }
@@ -469,6 +489,7 @@ extension ClientConnection {
         case .failure(let error):
             add([RESPReply](repeating: error.reply, count: group.count), of: group)
         }
+        if waiter != nil { waiter = nil }
         if case .failure = result { state.meter.outcome = .failure }
         endCommands()
         replies.encode(upTo: Self.chunkBytes)
@@ -481,22 +502,35 @@ extension ClientConnection {
     /// Subscribes after a linearizable read. By then this server has applied every earlier PUBLISH, so the client gets
     /// no old messages from a server that is catching up or has just restarted.
     private mutating func subscribe(_ change: SubscriptionChange, _ myself: ActorRef<Message>) {
-        // A server with a full disk applies nothing, and lets the leader answer its reads.
-        guard service.server.disk.space != .none else { return replies.add(RaftError.diskFull.reply, state.version) }
         ask(Group(count: 1, version: state.version, reads: [.length(key: [])], subscription: change), myself)
     }
 
     private mutating func apply(_ change: SubscriptionChange) {
+        replies.add(confirm(change, takesMessages: true), state.version)
+    }
+
+    /// See `MessageHub.apply`.
+    private mutating func confirm(_ change: SubscriptionChange, takesMessages: Bool) -> [RESPReply] {
         guard let client else { preconditionFailure("a command before the actor started") }
-        let (pushes, counts) = service.hub.apply(change, for: client)
-        state.subscriptions = counts
-        replies.add(pushes, state.version)
+        // A server with a full disk applies nothing, and lets the leader answer its reads.
+        if change.subscribes, service.server.disk.space == .none { return [RaftError.diskFull.reply] }
+        let pushes = service.hub.apply(change, for: client, takesMessages: takesMessages)
+        state.subscriptions = service.hub.read { $0.counts(of: client.id) }
+        return pushes
+    }
+
+    /// For PING and QUIT. A subscriber takes their replies as proof that it has all earlier messages.
+    private mutating func addAfterMessages(_ reply: RESPReply) {
+        guard state.subscriptions.total > 0 else { return replies.add(reply, state.version) }
+        replies.add(service.hub.takeAllMessages(for: state.id) + [reply], state.version)
     }
 
     private mutating func addMessages() {
         let messages = input == .ignored ? [] : service.hub.takeMessages(for: state.id)
         hasMessages = !messages.isEmpty
         isCommandDue = true
+        // Messages can be left after a transaction has unsubscribed. In RESP2, the client would take them for replies.
+        guard state.subscriptions.total > 0 || pushVersion == .three else { return }
         replies.add(messages, pushVersion)
     }
 }
@@ -518,22 +552,24 @@ extension ClientConnection {
     /// Adds the replies to a group. The answers to a transaction become one reply.
     private mutating func add(_ answers: [RESPReply], of group: Group) {
         guard let request = group.transaction else { return replies.add(answers, group.version) }
-        let reply =
+        let results =
             switch request {
-            case .watch(let keys): state.transaction.watch(keys, answer: answers.first ?? .null)
-            case .execute(let queue): queue.reply(answers) { perform(queued: $0) }
+            case .watch(let keys): [state.transaction.watch(keys, answer: answers.first ?? .null)]
+            case .execute(let queue): queue.replies(answers) { perform(queued: $0) }
             }
-        replies.add(reply, state.version)
+        replies.add(results, state.version)
         // The transaction may have contained HELLO.
         pushVersion = state.version
     }
 
-    private mutating func perform(queued command: Command) -> RESPReply {
+    private mutating func perform(queued command: Command) -> [RESPReply] {
         switch state.handle(command) {
-        case .reply(let reply): reply
-        case .info(let sections): service.info(sections: sections)
-        case .local(let command): perform(command)
-        case .write, .read, .once, .transaction, .session, .cluster, .subscription, .close, .refuseBrowser:
+        case .reply(let reply): return [reply]
+        case .info(let sections): return [service.info(sections: sections)]
+        case .local(let command): return [perform(command)]
+        case .wait: return [.count(service.information.assuredReplicas)]
+        case .subscription(let change): return confirm(change, takesMessages: false)
+        case .write, .read, .once, .transaction, .session, .cluster, .close, .refuseBrowser:
             preconditionFailure("a queued command that has no immediate reply")
         }
     }

@@ -12,6 +12,9 @@ package struct ClientLimits: Hashable, Sendable {
     /// If the server has a password, a client that has not authenticated within this time is disconnected.
     package var authenticationTime = Duration.seconds(10)
 
+    /// How often a server with subscribers checks that it still follows the log.
+    package var subscriberCheckInterval = Duration.seconds(3)
+
     /// Clients with at most this much buffered input are not counted.
     static let smallInputBytes = 16 << 10
     /// Bytes that are read ahead while earlier commands are executed.

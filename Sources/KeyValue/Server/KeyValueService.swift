@@ -63,6 +63,7 @@ package final class KeyValueService: Sendable {
 
     package func listen(on socket: Socket, in system: ActorSystem) throws {
         try system.spawn("expirer", options: .permanent) { [self] in Expirer(server, board: information.store) }
+        try system.spawn("subscriber-watchdog", options: .permanent) { [self] in SubscriberWatchdog(self) }
         var refusal = RESPWriter()
         refusal.write(.error("ERR", "max number of clients reached"))
         try system.spawn("clients", options: .permanent) { [self, refusal] in
@@ -186,6 +187,7 @@ extension KeyValueService {
         facts.statistics.append(("expired_keys", "\(information.store.expiredCount)"))
         facts.statistics.append(("pubsub_channels", "\(hub.read { $0.channels.clients.count })"))
         facts.statistics.append(("pubsub_patterns", "\(hub.read { $0.patterns.clients.count })"))
+        if ServerFacts.includes("clients", in: sections) { facts.clients = ClientFacts.infoLines(clientFacts(nil)) }
         return facts.reply(sections: sections)
     }
 }

@@ -43,7 +43,8 @@ package struct ServerInformation: Sendable {
         return .array([.bulk(text: "master"), .integer(offset), .array([])])
     }
 
-    /// The reply to WAIT. A majority has synced each acknowledged write, and one of these servers counts as the master.
+    /// The reply to WAIT without an answer from the leader. A majority has synced each acknowledged write, and one of
+    /// these servers counts as the master.
     var assuredReplicas: Int { server.status.current.voters.count / 2 }
 
     var timeOfDay: (seconds: Int, microseconds: Int) {

@@ -22,6 +22,8 @@ struct ServerSettings: Hashable, Sendable {
         case keepAlive = "tcp-keepalive"
     }
 
+    static func has(_ name: Bytes) -> Bool { Name(rawValue: name.keyword) != nil }
+
     /// The reply to CONFIG GET. A setting that is asked for by name is returned in the client's spelling.
     func matching(_ patterns: [Bytes]) -> RESPReply {
         let globs = patterns.map { Glob(pattern: $0.lowercased) }

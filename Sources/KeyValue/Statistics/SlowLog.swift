@@ -79,7 +79,8 @@ struct SlowLog: Sendable {
         return switch name {
         case .auth: true
         case .hello: previous.isWord("auth") || request[max(0, index - 2)].isWord("auth")
-        case .config: previous.isWord("requirepass") || previous.isWord("masterauth")
+        // Several settings of Redis are passwords. None of them exists here.
+        case .config: index > 2 && request[1].isWord("set") && !index.isMultiple(of: 2) && !ServerSettings.has(previous)
         default: false
         }
     }

@@ -71,6 +71,7 @@ extension KeyValueStore {
             remove(at: place, .del)
         } else {
             put(key, value, deadline: deadline, at: place)
+            if place.isOccupied { emit(.overwritten, key) }
             emit(.set, key)
             if isNewDeadline { emit(.expire, key) }
         }
@@ -160,9 +161,10 @@ extension KeyValueStore {
         guard let source = record(of: key) else { return .error("ERR", "no such key") }
         guard replaces || record(of: target) == nil else { return .integer(0) }
         if key != target {
-            try create(target, like: source)
+            let isOverwritten = try create(target, like: source)
             remove(at: pairs.find(key), .renameFrom)
             emit(.renameTo, target)
+            if isOverwritten { emit(.overwritten, target) }
         }
         return replaces ? .ok : .integer(1)
     }
@@ -171,16 +173,18 @@ extension KeyValueStore {
         let replacedBytes = record(of: target)?.valueCount
         guard let source = record(of: key), replaces || replacedBytes == nil else { return .integer(0) }
         try requireRoom(forBytes: source.valueCount - (replacedBytes ?? 0))
-        try create(target, like: source)
+        let isOverwritten = try create(target, like: source)
         emit(.copyTo, target)
+        if isOverwritten { emit(.overwritten, target) }
         return .integer(1)
     }
 
-    /// As in Redis, the key counts as new even if it replaces one.
-    private mutating func create(_ key: Bytes, like source: PairRecord) throws(ReplyError) {
+    /// As in Redis, the key counts as new even if it replaces one. Returns whether it does.
+    private mutating func create(_ key: Bytes, like source: PairRecord) throws(ReplyError) -> Bool {
         try work.spend(bytes: source.valueCount)
-        remove(at: locate(key), nil)
+        let replaced = remove(at: locate(key), nil)
         put(key, source.value, deadline: source.deadline, at: pairs.find(key))
+        return replaced != nil
     }
 
     private func isUnchanged(_ watch: Watch) -> Bool {

@@ -9,7 +9,7 @@ enum StoreEvent: Hashable, Sendable {
 
 /// What happened to a key. The raw value is the event's name in Redis.
 enum KeyEvent: String, Sendable {
-    case new, set, setrange, append, incrby, incrbyfloat, del, expire, persist, expired
+    case new, overwritten, set, setrange, append, incrby, incrbyfloat, del, expire, persist, expired
     case renameFrom = "rename_from"
     case renameTo = "rename_to"
     case copyTo = "copy_to"
@@ -18,6 +18,7 @@ enum KeyEvent: String, Sendable {
     var flag: Character {
         switch self {
         case .new: "n"
+        case .overwritten: "o"
         case .set, .setrange, .append, .incrby, .incrbyfloat: "$"
         case .del, .expire, .persist, .renameFrom, .renameTo, .copyTo: "g"
         case .expired: "x"

@@ -11,6 +11,8 @@ final class MessageHub: StoreListener {
         var keyEvents = KeyEventSelection()
         /// The connected clients that have ever subscribed or unsubscribed.
         var actors: [UInt64: ActorRef<ClientConnectionMessage>] = [:]
+        /// Set while the watchdog waits for a subscriber.
+        var watchdog: ActorRef<SubscriberWatchdog.Message>?
     }
 
     private let state: Mutex<State>
@@ -34,7 +36,19 @@ final class MessageHub: StoreListener {
         }
     }
 
-    func eventsWereSkipped() { update { $0.table.dropAllSubscribers() } }
+    func eventsWereSkipped() { dropAllSubscribers() }
+
+    // MARK: For the watchdog
+
+    func dropAllSubscribers() { update { $0.table.dropAllSubscribers() } }
+
+    /// If there are no subscribers, the next subscription wakes the watchdog.
+    func hasSubscribers(orWake watchdog: ActorRef<SubscriberWatchdog.Message>) -> Bool {
+        state.withLock { state in
+            state.watchdog = state.table.hasSubscriptions ? nil : watchdog
+            return state.table.hasSubscriptions
+        }
+    }
 
     // MARK: For the connections
 
@@ -47,14 +61,20 @@ final class MessageHub: StoreListener {
         }
     }
 
-    /// Returns what the client must send: all messages from before the change, then the confirmations.
-    func apply(_ change: SubscriptionChange, for client: ConnectedClient) -> ([RESPReply], SubscriptionCounts) {
-        update { state in
+    /// Returns the confirmations that the client must send.
+    /// - Parameter takesMessages: whether the result starts with all messages from before the change.
+    func apply(_ change: SubscriptionChange, for client: ConnectedClient, takesMessages: Bool) -> [RESPReply] {
+        let (pushes, watchdog) = update { state in
             state.actors[client.id] = client.actor
-            let earlier = state.table.takeMessages(for: client.id, upTo: .max)
-            let confirmations = state.table.apply(change, for: client.id)
-            return (earlier + confirmations, state.table.counts(of: client.id))
+            let earlier = takesMessages ? state.table.takeMessages(for: client.id, upTo: .max) : []
+            return (earlier + state.table.apply(change, for: client.id), state.watchdog.take())
         }
+        watchdog?.send(.subscriberArrived)
+        return pushes
+    }
+
+    func takeAllMessages(for client: UInt64) -> [RESPReply] {
+        state.withLock { $0.table.takeMessages(for: client, upTo: .max) }
     }
 
     func takeMessages(for client: UInt64) -> [RESPReply] { state.withLock { $0.table.takeMessages(for: client) } }

@@ -13,6 +13,7 @@ struct SubscriptionTable: Sendable {
     /// A message is stored once, however many clients wait for it.
     private struct Message {
         let reply: RESPReply
+        /// About its size on the wire. The limit for one client counts this, as in Redis.
         let sizeBytes: Int
         var waitingClients: Int
     }
@@ -25,11 +26,12 @@ struct SubscriptionTable: Sendable {
         var sizeBytes = 0
     }
 
-    /// Estimates of the memory for a message without its content, and for its place in one backlog.
-    private static let messageOverheadBytes = 384
+    private static let framingBytes = 32
+    /// Estimates of the memory for a message beyond its size, and for its place in one backlog.
+    private static let messageOverheadBytes = 352
     private static let placeBytes = 16
     /// Bytes of messages that a client takes at a time.
-    private static let portionBytes = 256 << 10
+    private static let portionBytes = 64 << 10
 
     /// A client whose backlog exceeds this is dropped.
     var backlogLimitBytes = Int.max
@@ -143,7 +145,7 @@ struct SubscriptionTable: Sendable {
         guard !audiences.isEmpty else { return 0 }
         // Copy, because the slices keep a whole log entry in memory.
         let content: [RESPReply] = [.bulk(Array(channel)[...]), .bulk(Array(payload)[...])]
-        let sizeBytes = Self.messageOverheadBytes + channel.count + payload.count
+        let sizeBytes = Self.framingBytes + channel.count + payload.count
         var slow: Set<UInt64> = []
         for (prefix, clients) in audiences {
             lastNumber += 1
@@ -152,7 +154,7 @@ struct SubscriptionTable: Sendable {
                 sizeBytes: sizeBytes,
                 waitingClients: clients.count
             )
-            messageBytes += sizeBytes + Self.placeBytes * clients.count
+            messageBytes += Self.messageOverheadBytes + sizeBytes + Self.placeBytes * clients.count
             for client in clients {
                 var backlog = backlogs.removeValue(forKey: client) ?? Backlog()
                 if backlog.numbers.isEmpty { actions.append(.wake(client)) }
@@ -168,7 +170,8 @@ struct SubscriptionTable: Sendable {
     }
 
     private mutating func dropSlowest() {
-        for (client, _) in backlogs.sorted(by: { $0.value.sizeBytes > $1.value.sizeBytes }) {
+        let memoryBytes = backlogs.mapValues { $0.sizeBytes + $0.numbers.count * Self.messageOverheadBytes }
+        for (client, _) in memoryBytes.sorted(by: { $0.value > $1.value }) {
             guard messageBytes > totalLimitBytes else { return }
             drop(client)
         }
@@ -182,7 +185,7 @@ struct SubscriptionTable: Sendable {
         messageBytes -= Self.placeBytes
         if messages.values[index].waitingClients == 0 {
             messages.remove(at: index)
-            messageBytes -= sizeBytes
+            messageBytes -= Self.messageOverheadBytes + sizeBytes
         }
         return sizeBytes
     }
