@@ -23,6 +23,9 @@ TOOL_MISSING = 3
 
 CLONE_NEWNET = 0x40000000
 
+# Options for tests that are not about elections. With the default timeout, one slow disk sync can depose a leader.
+STABLE_LEADER = ("--election-timeout", "2000")
+
 
 class CheckFailed(Exception):
     """The system under test violated a guarantee."""
