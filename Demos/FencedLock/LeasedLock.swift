@@ -17,7 +17,7 @@ struct LeasedLock {
         let owner = UUID().uuidString
         let commands = ["MULTI", "SET \(name) \(owner) NX PX \(milliseconds)", "INCR \(name):token", "EXEC"]
         guard let replies = try await cluster.send(commands)?.suffix(2) else {
-            // The transaction may have been applied. If so, spare the others the wait for its lease.
+            // The transaction may have been applied. Release the lock, so that other clients need not wait.
             try await release(owner: owner)
             return nil
         }

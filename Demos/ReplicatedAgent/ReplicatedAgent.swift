@@ -57,7 +57,10 @@ struct ReplicatedAgentDemo {
         demo.part("Two readers ask for one book at the same time, through different nodes")
         let (here, there) = (try RaftClient([nodes[NodeID(1)]!.node], in: nodes[NodeID(1)]!.system), try client())
         async let ann = here.submit(try ReplicatedLibrary.command(Lend(book: "Emma", reader: "Ann")), timeout: patience)
-        async let bob = there.submit(try ReplicatedLibrary.command(Lend(book: "Emma", reader: "Bob")), timeout: patience)
+        async let bob = there.submit(
+            try ReplicatedLibrary.command(Lend(book: "Emma", reader: "Bob")),
+            timeout: patience
+        )
         let answers = try await [ann, bob]
         for answer in answers { print("   \(answer)") }
         let reader = try await there.query("Emma", timeout: patience)

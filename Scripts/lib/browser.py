@@ -13,7 +13,7 @@ from cluster import CheckFailed, check, eventually
 
 
 class Browser:
-    """A context manager. Ends all of the browser's processes at the end."""
+    """A context manager. Terminates all of the browser's processes on exit."""
 
     def __init__(self, program):
         self.errors = []

@@ -1,12 +1,12 @@
 /// A state machine whose commands carry facts that differ between servers, such as the time of day. The leader fills
 /// them in, so all servers apply the command with the same facts (rule P40).
 package protocol CommandStamper: Sendable {
-    /// Called on the leader just before it appends a command, on a machine that has applied nothing. Must return
+    /// The leader calls this just before it appends a command. `self` is the initial state machine. Must return
     /// quickly. A command that is proposed again is stamped again.
     func stamp(_ command: UnsafeMutableRawBufferPointer, memoryLimit: MemoryLimit?)
 }
 
-/// What a leader writes into a proposal: the time of sessions in the header, and the machine's facts in the command.
+/// What a leader writes into a proposal: the session time in the header, and the machine's facts in the command.
 struct LeaderStamp {
     var logTime: UInt64
     var stamper: (any CommandStamper)?

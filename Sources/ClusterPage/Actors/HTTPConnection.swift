@@ -11,7 +11,7 @@ struct HTTPConnection: ConnectionBehavior {
         case displaced
     }
 
-    /// The time for a request and its response together. An event stream has no limit.
+    /// The time limit for reading a request and sending its response. An event stream has no limit.
     private static let patience = Duration.seconds(10)
 
     let connection: Connection
@@ -64,7 +64,7 @@ struct HTTPConnection: ConnectionBehavior {
     }
 
     mutating func inputEnded(_ failure: SocketError?, _ context: borrowing Context<Message>) {
-        // A client that has closed only its own half still reads the metrics.
+        // A client that has half-closed the connection can still read the metrics.
         if failure != nil || route != .metrics { context.stop() }
     }
 

@@ -20,7 +20,7 @@ struct PageHub: Behavior {
     /// For viewers and for scrapes.
     private static let maximumClients = PageServer.connectionsOfAKind
     private static let scrapePatience = Duration.seconds(2)
-    /// Later reports go into the next frame.
+    /// How long a frame waits for reports. Late reports go into the next frame.
     private static let reportPatience = Duration.milliseconds(50)
     private static let busyInterval = Duration.milliseconds(200)
     private static let idleInterval = Duration.seconds(1)

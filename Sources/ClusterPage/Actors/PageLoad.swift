@@ -12,7 +12,7 @@ package struct PageLoad: Behavior {
         case clientEnded(UInt64)
     }
 
-    /// For each server. Further writes are not sent.
+    /// The limit per server. Writes that would need more clients are not sent.
     private static let maximumClients = 16
 
     private let servers: [UInt64: SocketAddress]
@@ -21,7 +21,7 @@ package struct PageLoad: Behavior {
     private var clients: [UInt64: Int] = [:]
     private var timer: ActorTimer?
 
-    /// - Parameter servers: the address for clients of each server.
+    /// - Parameter servers: each server's client address.
     package init(servers: [UInt64: SocketAddress], password: Secret?, page: PageServer) {
         self.servers = servers
         self.password = password

@@ -46,7 +46,7 @@ enum HTTPRefusal: Error, Equatable {
         case .wrongMethod(let allowed): ("405 Method Not Allowed", "Use \(allowed.rawValue) for this path.")
         case .notLocal: ("403 Forbidden", "This request works only on the same machine. Use the host 127.0.0.1.")
         case .crossSite: ("403 Forbidden", "Another site sent this request. Open the page directly.")
-        case .needsPassword: ("401 Unauthorized", "Send the password of --password-file, with any user name.")
+        case .needsPassword: ("401 Unauthorized", "Send the password from --password-file, with any user name.")
         case .faultsAreOff: ("403 Forbidden", "Faults are off. Start 'conclave cluster --faults'.")
         case .busy: ("503 Service Unavailable", "Too many requests are open. Close a page, or try again later.")
         }

@@ -22,17 +22,17 @@ struct Metrics {
         add("raft_learners", "Learners in the current configuration.", \.raft.learners.count)
         add("raft_proposals_pending", "Proposals of this server that are not committed.", \.raft.pendingProposals)
         add("raft_log_bytes", "The size of the log on disk.", \.logBytes)
-        flag("raft_quarantined", "Whether the log is damaged and waits for repair.", \.isQuarantined)
+        flag("raft_quarantined", "Whether the log is damaged and awaiting repair.", \.isQuarantined)
         addFollowers()
         flag("disk_stalled", "Whether a write has waited for two election timeouts.", \.isDiskStalled)
         flag("disk_full", "Whether the server refuses writes for lack of disk space.", \.isDiskFull)
-        add("state_bytes", "The memory of keys, values and sessions.", \.stateBytes)
+        add("state_bytes", "Memory used by keys, values and sessions.", \.stateBytes)
         add("keys", "Keys in the store.", \.keys)
         add("clients", "Connected clients.", \.clients)
         add("commands_total", "Commands from clients.", \.commands)
         add("request_failures_total", "Reads and writes that were refused or timed out.", \.failures)
-        histogram("read_duration_seconds", "The time of successful reads.", \.reads)
-        histogram("write_duration_seconds", "The time of successful writes.", \.writes)
+        histogram("read_duration_seconds", "The duration of successful reads.", \.reads)
+        histogram("write_duration_seconds", "The duration of successful writes.", \.writes)
     }
 
     private mutating func add<Value: BinaryInteger>(_ name: String, _ help: String, _ value: (ServerReport) -> Value) {

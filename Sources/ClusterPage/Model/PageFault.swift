@@ -17,7 +17,7 @@ package enum PageFault: Equatable, Sendable {
     case link(Link, UInt64, UInt64)
     /// Cuts the links between these servers and all others.
     case split(Set<UInt64>)
-    /// Heals all links, and resumes or restarts all servers that do not run.
+    /// Heals all links, and resumes or restarts all servers that are not running.
     case repair
     case write(through: UInt64, clients: Int, each: Int)
     case steadyWrites(Bool)

@@ -26,7 +26,7 @@ package struct PageFrame: Encodable, Sendable {
         var isFault: Bool
     }
 
-    /// The most notes, and the most reports, in one frame. Further ones are discarded.
+    /// The maximum number of notes, and of reports, per frame. The excess is discarded.
     static let bound = 64
 
     /// In milliseconds since 1970.
@@ -35,7 +35,7 @@ package struct PageFrame: Encodable, Sendable {
     /// The links with a fault, by a name such as `1-3`.
     private(set) var links: [String: PageFault.Link] = [:]
     private(set) var isWriting = false
-    /// For each server, how many of the page's own writes had which outcome.
+    /// Counts the page's own writes by server and outcome.
     private(set) var writes: [Int: [String: Int]] = [:]
     /// Since the previous frame.
     private(set) var notes: [Note] = []

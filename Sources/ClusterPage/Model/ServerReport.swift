@@ -10,7 +10,7 @@ package import KeyValue
 /// All that the page and the metrics show about one server. Counters start at zero when its process starts.
 package struct ServerReport: Codable, Sendable {
     struct Histogram: Codable {
-        /// For each of `latencyBounds`, and for all longer times. Not cumulative.
+        /// One count for each of `latencyBounds`, plus one for longer durations. Not cumulative.
         var counts: [Int]
         var sumSeconds: Double
 
@@ -20,7 +20,7 @@ package struct ServerReport: Codable, Sendable {
         }
     }
 
-    /// A line has about 1 kB, and about 10 kB with a full trace.
+    /// A line is about 1 kB long, or about 10 kB with a full trace.
     package static let longestLineBytes = 64 << 10
     private static let linePrefix = #"{"event":"report","report":"#
 

@@ -28,7 +28,7 @@ package final class DispatchTimeSource: TimeSource, @unchecked Sendable {
 
     package var now: UInt64 { MonotonicClock.now }
 
-    /// Uses `alarm` for later deadlines, until the alarm is cancelled when the system stops.
+    /// Uses `alarm` from now on. Cancelling the alarm, which happens when the system stops, also releases it.
     func use(_ alarm: any Alarm) { lock.withLock { polledAlarm = alarm } }
 
     package func setAlarm(at deadline: UInt64?, _ handler: @escaping @Sendable () -> Void) {

@@ -27,7 +27,7 @@ func saveBackup(to path: String, _ options: AdminOptions, _ write: (String) -> V
             write(AdminTable(["saved", "bytes", "index", "endpoint"], [row]).output(json: options.json))
             return .success
         } catch {
-            // Another server does not help against a local failure.
+            // The failure is local, so trying another server would not help.
             if error.code == .ioError { throw error }
             failures.append(CommandFailure(code: error.code, message: "\n  \(address): \(error.message)"))
         }

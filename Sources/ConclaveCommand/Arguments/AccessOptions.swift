@@ -28,13 +28,13 @@ struct AccessOptions: Equatable {
         return arguments
     }
 
-    /// Weaknesses that do not prevent a start.
+    /// Security weaknesses that do not prevent the server from starting.
     var warnings: [String] {
         var warnings: [String] = []
         for case let file? in [passwordFile, clusterSecretFile] {
             if file.isReadableByAll { warnings.append("all users can read \(file.path). Run: chmod o-r \(file.path)") }
             if file.secret.revealed.count < 16 {
-                warnings.append("\(file.path) may be guessed. To make a longer secret: \(SecretFile.recipe("FILE"))")
+                warnings.append("\(file.path) is too short. To make a longer secret: \(SecretFile.recipe("FILE"))")
             }
         }
         if password != nil, password == clusterSecret {
@@ -63,7 +63,7 @@ struct AccessOptions: Equatable {
         OptionSpec(
             name: "--cluster-secret-file",
             placeholder: "FILE",
-            help: "the file with the secret by which servers recognize each other"
+            help: "the file with the secret that servers authenticate with"
         ),
     ]
 

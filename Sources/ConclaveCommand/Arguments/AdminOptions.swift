@@ -50,7 +50,7 @@ extension AdminOptions {
             return
         }
         if let other = ["--port", "--host"].first(where: arguments.has) {
-            throw UsageError(message: "--endpoints and \(other) exclude each other; pass only one", verb: verb)
+            throw UsageError(message: "--endpoints and \(other) cannot be combined; pass only one", verb: verb)
         }
         var addresses: [SocketAddress] = []
         for item in text.split(separator: ",", omittingEmptySubsequences: false) {

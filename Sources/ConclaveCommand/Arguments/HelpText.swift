@@ -149,8 +149,8 @@ enum HelpText {
         sends. A reply with more than 512 MB of different values is an error. If buffered input from all clients
         exceeds 1/8 of --memory, clients with long commands are disconnected.
 
-        A connection that sends HTTP is closed, because a web page could otherwise run commands. This is logged, at most
-        once a minute.
+        A connection that sends HTTP to the client port is closed, because a web page could otherwise run commands. This
+        is logged at most once a minute.
         """
 
     private static let simulateNotes = """
@@ -197,9 +197,9 @@ enum HelpText {
         """
 
     private static let snapshotNotes = """
-        With 'save FILE', downloads a backup from the first server that delivers one. It has every write that was
-        acknowledged before the command began, so a majority of the servers must run. FILE is replaced only when the
-        backup is complete and checked. To use it: conclave cluster --restore FILE --data EMPTY-DIR
+        With 'save FILE', downloads a backup from the first server that delivers one. It contains every write
+        acknowledged before the command began, so a majority of the servers must be running. FILE is replaced only when
+        the backup is complete and checked. To use it: conclave cluster --restore FILE --data EMPTY-DIR
         Exit codes: 0 saved, 1 no server could make a backup, 69 no server answers, 74 FILE cannot be written.
 
         Without 'save', the command makes no backup and only shortens the logs.

@@ -11,7 +11,7 @@ struct SecretFile: Equatable {
     static let maximumSizeBytes = 512
 
     let path: String
-    /// The content without line breaks at its end.
+    /// The file's contents without trailing newlines.
     let secret: Secret
     let isReadableByAll: Bool
 

@@ -75,7 +75,7 @@ enum Verb: String, CaseIterable {
         case .recover: Self.recoverOptions + [help]
         case .add: [OptionSpec(name: "--learner", help: "no vote until it is promoted")] + Self.adminOptions + [help]
         case .status:
-            [OptionSpec(name: "--watch", help: "ask again every second, until Ctrl-C")] + Self.adminOptions + [help]
+            [OptionSpec(name: "--watch", help: "refresh every second, until Ctrl-C")] + Self.adminOptions + [help]
         case .members, .remove, .promote, .demote, .change, .transfer, .snapshot, .health, .hash:
             Self.adminOptions + [help]
         }

@@ -3,13 +3,13 @@ struct CheckOptions: Equatable {
     var timelineFile: String?
 
     static let specifications = [
-        OptionSpec(name: "--timeline", placeholder: "FILE", help: "draw the violation, or else one key, as HTML")
+        OptionSpec(name: "--timeline", placeholder: "FILE", help: "draw the violation (or a key's history) as HTML")
     ]
 
     static let notes = """
         Checks whether a recorded history is linearizable. The first line of FILE decides the format.
 
-        Conclave's format, which 'conclave torture' writes, has one JSON object in each line:
+        Conclave's format, which 'conclave torture' writes, has one JSON object per line:
           {"conclave-history":1,"model":"register"}
           {"client":3,"key":"x","invoked":120,"call":"write 5","returned":150,"answer":"done"}
         Times are whole numbers from one clock. If "returned" is null, the outcome is unknown. If only "answer" is null,

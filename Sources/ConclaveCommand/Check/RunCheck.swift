@@ -28,7 +28,7 @@ private func readLines(of file: String, _ body: (String) throws -> Void) throws 
     while true {
         let count = read(descriptor, &chunk, chunk.count)
         guard count >= 0 else { throw ioFailure("cannot read \(file)", errno) }
-        // The last line may lack its end.
+        // The last line may lack a newline.
         let lines = buffer.append(count > 0 ? chunk[..<count] : [UInt8(ascii: "\n")])
         guard !buffer.hasDiscarded else {
             let limit = buffer.longestLineBytes

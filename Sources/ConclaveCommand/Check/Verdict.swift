@@ -50,7 +50,7 @@ extension [Finding] {
     /// The verdict and its reasons, the worst first.
     var report: String {
         let reasons = sorted { $0.verdict > $1.verdict }.map { finding in
-            let mark = finding.verdict == .passed ? "ok" : finding.verdict == .undecided ? "open" : "FAIL"
+            let mark = finding.verdict == .passed ? "ok" : finding.verdict == .undecided ? "?" : "FAIL"
             let lines = finding.text.split(separator: "\n").map { $0.count > 200 ? "\($0.prefix(200))…" : "\($0)" }
             return "  \(padded(mark, to: 6))\(lines.joined(separator: "\n        "))\n"
         }

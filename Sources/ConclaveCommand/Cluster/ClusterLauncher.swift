@@ -53,7 +53,7 @@ struct ClusterLauncher {
         var sequel: Sequel?
     }
 
-    /// What follows when the page kills a server.
+    /// What to do after the page has killed a server.
     enum Sequel { case stayDown, restart, restartEmpty }
 
     private enum Phase: Equatable {
@@ -249,7 +249,7 @@ struct ClusterLauncher {
         return [.resume(pid: pid), .announce(.nodeResumed(id: id))]
     }
 
-    /// If the server has a process, the sequel waits for its exit.
+    /// If the server has a process, `sequel` takes effect after that process exits.
     private mutating func kill(_ index: Int, then sequel: Sequel) -> [LauncherAction] {
         if let pid = servers[index].state.pid {
             if servers[index].sequel != .restartEmpty { servers[index].sequel = sequel }

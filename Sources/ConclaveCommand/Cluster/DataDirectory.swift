@@ -97,7 +97,7 @@ final class DataDirectory {
         }
     }
 
-    /// The names that a failed start of an empty cluster cannot have left behind, sorted.
+    /// Returns `names` sorted, without those that a failed start of an empty cluster may leave behind.
     static func strangers(among names: [String], in path: String) -> [String] {
         names.filter { $0 != lockName && $0 != temporaryName && !ServerSurvey.isEmptyServer($0, in: path) }.sorted()
     }

@@ -7,7 +7,7 @@ import Synchronization
 /// A server that runs with `--peer-proxy` connects here instead of to its peers, and names the peer in a `ProxyRoute`.
 /// The membership therefore keeps the real addresses, and the proxy needs no list of servers.
 final class FaultProxy: Sendable {
-    /// Connections that name further links are closed.
+    /// A connection that would add a link beyond this limit is closed.
     private static let maximumLinks = 65_536
     /// Nine servers have 72 links.
     private static let maximumConnections = 400
@@ -24,7 +24,7 @@ final class FaultProxy: Sendable {
     init(in system: ActorSystem) throws {
         let socket = try Socket.listen(on: .loopback(port: 0))
         guard let address = socket.localAddress else {
-            throw CommandFailure(code: .unavailable, message: "the fault proxy got no port; try again")
+            throw CommandFailure(code: .unavailable, message: "the fault proxy cannot open a port; try again")
         }
         self.address = address
         let events = try system.socketEvents()

@@ -18,7 +18,7 @@ struct Link: Hashable {
 
 enum LinkCondition: Hashable {
     case healthy
-    /// Messages arrive later by this time.
+    /// Messages are delayed by this duration.
     case slow(Duration)
     /// Nothing arrives, and the sender gets no error. As with lost packets, bytes arrive late if the link is healed
     /// before the sender closes its connection.

@@ -15,7 +15,7 @@ enum StandardInputWatch {
     private static let patience = DispatchTimeInterval.seconds(5)
     private static let handler = Mutex<(@Sendable (ReportRequest) -> Void)?>(nil)
 
-    /// Earlier requests are discarded. Of those that arrive together, `handle` gets only the last.
+    /// Requests that arrive before this call are discarded. If several arrive together, `handle` gets only the last.
     static func onRequest(_ handle: @escaping @Sendable (ReportRequest) -> Void) { handler.withLock { $0 = handle } }
 
     static func start() {

@@ -12,7 +12,7 @@ enum HTTPPort: Equatable {
     static let specification = OptionSpec(
         name: "--http-port",
         placeholder: "PORT",
-        help: "port of the live page and /metrics, or 'off' (default: a free port, which is printed)"
+        help: "port of the live page and /metrics, or 'off' (default: chosen and printed at startup)"
     )
 
     init(_ arguments: ScannedArguments) throws(UsageError) {
@@ -25,7 +25,7 @@ enum HTTPPort: Equatable {
 
     /// Returns nil if the page is off, or if no automatic port is available.
     ///
-    /// The kernel chooses an automatic port, unless `preferred` is free. A port at a fixed distance from the client
+    /// `.automatic` tries `preferred` first, then lets the kernel choose. A port at a fixed distance from the client
     /// port could be one that another cluster is about to use.
     /// - Parameter reserved: ports that servers will listen on.
     /// - Throws: only for a fixed port.

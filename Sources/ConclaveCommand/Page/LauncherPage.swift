@@ -5,7 +5,7 @@ import RaftCore
 
 /// The launcher's side of the live page. `ClusterShell` owns it.
 struct LauncherPage {
-    /// In each direction. A round trip stays shorter than the default election timeout.
+    /// The one-way delay of a slow link. A round trip stays shorter than the default election timeout.
     private static let slowDelay = Duration.milliseconds(100)
 
     let url: String

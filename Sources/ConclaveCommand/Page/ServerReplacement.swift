@@ -10,7 +10,7 @@ import RaftCore
 struct ServerReplacement: Sendable {
     enum Step: Equatable, Sendable { case remove, add }
 
-    /// Before each attempt, so that a viewer can follow the steps.
+    /// The delay before each attempt, so that a viewer can follow the steps.
     private static let pause = DispatchTimeInterval.seconds(3)
     private static let maximumAttempts = 8
 

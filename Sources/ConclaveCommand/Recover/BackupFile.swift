@@ -16,7 +16,7 @@ func openBackup(_ path: String) throws(CommandFailure) -> SnapshotReader {
             message: "\(path) is damaged, incomplete, or not from 'conclave snapshot save'. Use another backup"
         )
     } catch LogError.unknownVersion {
-        throw CommandFailure(code: .dataError, message: "\(path) has another format. Use the release that saved it")
+        throw CommandFailure(code: .dataError, message: "\(path) is incompatible. Use the release that saved it")
     } catch {
         throw CommandFailure(code: .ioError, message: "cannot read the backup: \(error)")
     }

@@ -13,7 +13,7 @@ import RaftLog
 #endif
 
 extension DataDirectory {
-    /// Exists from before the first write of a restore until after its last one. No cluster starts from such a
+    /// This file marks a directory whose restore has not finished. No cluster starts from such a
     /// directory, so its content can be discarded.
     private static let restoreMarker = "RESTORING"
 

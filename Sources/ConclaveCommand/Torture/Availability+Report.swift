@@ -59,7 +59,7 @@ extension Availability {
             if second.isMultiple(of: 10) { drawing += "<text x=\"\(left + 3)\" y=\"166\">\(second) s</text>" }
         }
         return """
-            <p>Acknowledged writes per second (at most \(peak)), and the faults:</p>
+            <p>Acknowledged writes per second (peak: \(peak)), and the faults:</p>
             <div class="timeline"><svg width="\(width + 80)" height="174">\(drawing)</svg></div>
             """
     }

@@ -6,7 +6,7 @@ struct Availability {
         var start: Duration
         /// Nil while the fault is active.
         var end: Duration?
-        /// The longest time without a write, from the start until all servers had recovered.
+        /// The longest time without a write between the start of the fault and the recovery of all servers.
         var longestGap = Duration.zero
     }
 

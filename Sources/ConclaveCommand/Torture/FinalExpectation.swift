@@ -1,7 +1,7 @@
 import ConclaveSimulation
 import KeyValue
 
-/// What remains in memory of a linearizable key until the end of the run, when it is read once more.
+/// The state that is kept for a linearizable key, to check its final read at the end of the run.
 protocol FinalExpectation: Sendable {
     var key: String { get }
     /// Judges the key's final value. Returns nil if its history explains the value.
@@ -14,7 +14,7 @@ protocol FinalExpectation: Sendable {
 struct ExpectedValue<Model: StoredModel>: FinalExpectation {
     let key: String
     let model: Model
-    /// The answer to a read after the order that the checker found.
+    /// What a read returns after all operations are applied in the order that the checker found.
     let answer: String
 
     func objection(to reply: RESPReply, at time: UInt64, section: () throws -> String) throws -> JudgedKey? {

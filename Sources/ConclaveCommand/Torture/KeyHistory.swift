@@ -55,7 +55,7 @@ struct KeyHistory<Model: StoredModel>: RecordedKey {
 
     var isFull: Bool { history.operations.count >= Self.maximumCalls || unsettledWrites >= Self.maximumUnsettledWrites }
 
-    /// Draws a call. The client must send it after `time`.
+    /// Generates a random call. The client must send it after `time`.
     mutating func begin(client: Int, writes: Bool, at time: UInt64, _ random: inout SplitMix64) -> (
         number: Int, command: [String]
     ) {

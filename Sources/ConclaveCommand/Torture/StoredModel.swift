@@ -66,7 +66,7 @@ extension CounterModel: StoredModel {
     }
 }
 
-/// A list is a string of elements with equal lengths, so that the reply to APPEND gives their number.
+/// A list is stored as a string of fixed-size elements, so that the reply to APPEND gives the element count.
 extension ListModel: StoredModel {
     /// Three digits and a comma.
     private static let elementBytes = 4

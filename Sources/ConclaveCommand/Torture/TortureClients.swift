@@ -9,7 +9,7 @@ import Synchronization
 /// Each client is a thread with a blocking socket, so that the record does not depend on the actors under test.
 final class TortureClients: Sendable {
     private static let patienceSeconds = 3
-    /// The pause between two calls in seconds. It keeps the history at about 100 calls per client and second.
+    /// The pause between two calls in seconds. It keeps the history at about 100 calls per second per client.
     private static let pause = 0.0...0.016
     private static let retrySeconds = 0.02
 
@@ -75,7 +75,7 @@ final class TortureClients: Sendable {
         }
     }
 
-    /// Makes calls until one fails. The connection then closes, so that no late reply is taken for the next one.
+    /// Makes calls until one fails. The connection then closes, so that no late reply is mistaken for the next one.
     private func call(_ server: SocketAddress, as client: Int) throws(CommandFailure) {
         var connection = try RESPClient.open(ClientOptions(port: server.port, patienceSeconds: Self.patienceSeconds))
         while !stopped.isUp {

@@ -5,17 +5,17 @@ struct TortureOptions: Equatable {
     /// Nil means a random seed.
     var seed: UInt64?
     var faults = TortureKind.allCases
-    /// How long the cluster may acknowledge no write while no fault is active.
+    /// How long the cluster may go without acknowledging a write while no fault is active.
     var allowedGap = Duration.seconds(3)
     /// Each run creates a directory of its own in this one.
     var outputDirectory = "./conclave-torture"
 
     static let specifications = [
-        OptionSpec(name: "--seconds", placeholder: "N", help: "length of the plan of faults, 2 to 7200 (default 60)"),
+        OptionSpec(name: "--seconds", placeholder: "N", help: "length of the fault plan, 2 to 7200 (default 60)"),
         OptionSpec(name: "--nodes", short: "-n", placeholder: "N", help: "number of servers, 3 to 9 (default 5)"),
         OptionSpec(name: "--clients", placeholder: "N", help: "number of clients, 1 to 128 (default 16)"),
-        OptionSpec(name: "--seed", placeholder: "S", help: "selects the plan of faults (default: a random one)"),
-        OptionSpec(name: "--faults", placeholder: "LIST", help: "kinds of fault with commas, or none (default: all)"),
+        OptionSpec(name: "--seed", placeholder: "S", help: "selects the fault plan (default: a random one)"),
+        OptionSpec(name: "--faults", placeholder: "LIST", help: "comma-separated faults, or 'none' (default: all)"),
         OptionSpec(
             name: "--allowed-gap",
             placeholder: "N",
@@ -37,7 +37,7 @@ struct TortureOptions: Equatable {
           pause        stop a minority with SIGSTOP, and resume it
           partition    cut the links between two groups; sometimes one server still reaches both
           one-way      cut only the links from one server, or only those to it
-          slow         delay all messages from and to some servers
+          slow         delay all messages to and from some servers
           disk         kill a server, leave a torn write or a flipped bit in its log, and restart it
           membership   add a new server and remove an old one; sometimes kill the leader meanwhile
 

@@ -23,7 +23,7 @@ struct PlannedFault: Equatable {
 
     var kind: TortureKind
     var action: Action
-    /// Places in a list of the members that starts with the current leader.
+    /// Indices into the list of members, in which the current leader comes first.
     var victims: [Int]
     /// The time since the start of the run. The fault waits if the cluster has not recovered from the previous one.
     var start: Duration
@@ -46,7 +46,7 @@ struct TorturePlan: Equatable {
             let kind = round.removeLast()
             let (action, count) = Self.draw(kind, nodes: options.nodes, &random)
             var places = (1..<options.nodes).shuffled(using: &random)
-            // Two of three faults hit the leader.
+            // Two out of three faults hit the leader.
             places.insert(0, at: Int.random(in: 0..<3, using: &random) > 0 ? 0 : places.count)
             let fault = PlannedFault(
                 kind: kind,

@@ -41,7 +41,7 @@ extension TortureRun {
         case .oneWay(isOutgoing: false):
             try disturb(Link.all(from: others.ids, to: victims.ids), .cut, "cut the links to \(victims.names)")
         case .slow(let delay):
-            let text = "delay messages from and to \(victims.names) by \(delay.hundredthsText)"
+            let text = "delay messages to and from \(victims.names) by \(delay.hundredthsText)"
             try disturb(Link.between(victims.ids, and: members.ids), .slow(delay), text)
         case .damage(let damage):
             crash(victims)
@@ -67,7 +67,7 @@ extension TortureRun {
         let number = Int(members.ids.max()?.rawValue ?? 0) + 1
         let new = try TortureServer(number: number, in: directory, joins: old.plan.clientPort)
         note("replace \(old.name) with the new \(new.name)", kind: .membership)
-        // The new server takes the old one's place in the list, and so its clients.
+        // The new server takes the old one's place in the list, so it inherits that server's clients.
         let next = members.map { $0 === old ? new : $0 }
         members.append(new)
         try new.start(in: cluster)
@@ -95,7 +95,7 @@ extension TortureRun {
         note("the members are \(members.names)")
     }
 
-    /// Whether all these servers agree that they are the only members, and all voters.
+    /// Whether all these servers agree that they are the only members and that each is a voter.
     private func areTheVoters(_ servers: [TortureServer]) -> Bool {
         let wanted = Set(servers.ids.map { "\($0.rawValue)" })
         return servers.allSatisfy { server in

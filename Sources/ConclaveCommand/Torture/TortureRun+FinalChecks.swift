@@ -19,7 +19,7 @@ extension TortureRun {
                 return Finding(archive.judgement.finding.verdict, text)
             }
         }
-        return Finding(.passed, "no acknowledged write is lost: read all \(entries.count) keys again")
+        return Finding(.passed, "no acknowledged write is lost: all \(entries.count) keys were read back")
     }
 
     func compareStates() throws -> Finding {

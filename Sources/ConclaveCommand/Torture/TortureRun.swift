@@ -7,7 +7,7 @@ import RaftLog
 /// Follows a `TorturePlan` on a real cluster. All its methods block, and run on one thread.
 final class TortureRun {
     private static let pollSeconds = 0.02
-    /// The run ends if servers exit by themselves more often.
+    /// The run ends if servers exit unexpectedly more than this many times.
     private static let maximumExits = 3
 
     let directory: String
@@ -27,9 +27,9 @@ final class TortureRun {
     private var exits = 0
 
     struct Interrupts {
-        /// No more faults are wanted.
+        /// The first interrupt skips the remaining faults.
         let first = StopFlag()
-        /// No more waiting is wanted.
+        /// The second interrupt also aborts the final checks.
         let second = StopFlag()
     }
 
@@ -173,7 +173,7 @@ final class TortureRun {
             guard let exit = server.takeExit() else { continue }
             report(exit, of: server)
             guard exits <= Self.maximumExits, !exit.isPermanent else {
-                throw Finding(.undecided, "the run ended early, because \(server.name) does not stay up")
+                throw Finding(.undecided, "the run ended early because \(server.name) keeps exiting")
             }
             try server.start(in: cluster)
         }

@@ -6,7 +6,7 @@ import RaftCore
 /// One server of a torture run. Unlike in `conclave cluster`, it is restarted only on request.
 final class TortureServer {
     let plan: ServerPlan
-    /// Keep other programs off the ports while the server is down.
+    /// These sockets reserve the ports while the server is down.
     private let reservations: [Socket]
     private var process: ChildProcess?
     private var lines = LineBuffer(longestLineBytes: 4096)
@@ -30,7 +30,7 @@ final class TortureServer {
     var id: NodeID { plan.id }
     var name: String { "server \(id.rawValue)" }
     var address: SocketAddress { .loopback(port: plan.clientPort) }
-    /// Next to the data directory, which is deleted earlier.
+    /// Outside the data directory, so that the log survives when the data is deleted.
     var logFile: String { "\(plan.directory).log" }
 
     /// Does nothing if the server is running.

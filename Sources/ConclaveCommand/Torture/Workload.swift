@@ -15,7 +15,7 @@ struct Workload {
     /// The current keys, and earlier ones with open calls.
     private var keys: [Int: any RecordedKey] = [:]
     private var random: SplitMix64
-    /// The number of clients that only write. The same number only read.
+    /// The number of write-only clients. There are equally many read-only clients.
     private let writers: Int
 
     /// Clients are numbered from 1, and assigned to the servers in turn.

@@ -38,7 +38,7 @@ package struct Greeting: Sendable {
 
     package var sizeBytes: Int { Self.headerSizeBytes + introduction.count }
 
-    /// This greeting with an introduction of zeros, to refuse a side that has not proved the secret.
+    /// This greeting with an introduction of zeros, for refusing a peer that has not authenticated.
     var anonymous: Greeting { Greeting([UInt8](repeating: 0, count: introduction.count), versions: versions) }
 
     /// The version to speak with the sender of `other`. Nil if there is no common one.

@@ -29,7 +29,7 @@ package struct PeerConnection: Behavior {
     }
 
     private enum State {
-        /// Waiting for the peer to prove the secret.
+        /// Waiting for the peer to prove that it knows the secret.
         case proving(SecretExchange, deadline: ActorTimer)
         /// Waiting for the peer's greeting.
         case introducing(deadline: ActorTimer)

@@ -62,7 +62,7 @@ package struct PeerLink: Behavior {
     private let events: any SocketEvents
     private let owner: any PeerLinkOwner
     private var state = State.down(retry: nil)
-    /// Nil without a secret, and once the peer of this connection has proved it.
+    /// Nil if there is no secret, or once the peer has authenticated on this connection.
     private var exchange: SecretExchange?
     /// The next check. Nil if the peer does not answer keepalive frames.
     private var nextCheck: ActorTimer?
@@ -229,7 +229,7 @@ package struct PeerLink: Behavior {
         do { try io.flush() } catch { fail(.socket(error), context) }
     }
 
-    /// Reads a greeting that came instead of a proof. Any program could send it, so the owner's reasons do not count.
+    /// Reads a greeting that came instead of a proof. Any program could send it, so owner-defined reasons are ignored.
     private mutating func readUnprovenRefusal(_ io: ConnectionIO, _ context: borrowing Context<Message>) {
         do throws(LinkRefusal) {
             guard let answer = try configuration.greeting.anonymous.decode(io.received.bytes) else { return }

@@ -18,7 +18,7 @@ package struct ProxyRoute: Equatable, Sendable {
         self.address = address
     }
 
-    /// Parses a line without its end. Accepts only loopback addresses, so that a proxy reaches no other machine.
+    /// Parses a line without its newline. Accepts only loopback addresses, so that a proxy reaches no other machine.
     package init?(line: some Collection<UInt8>) {
         let words = String(decoding: line, as: UTF8.self).split(separator: " ")
         guard words.count == 4, words[0] == "LINK", let from = UInt64(words[1]), let to = UInt64(words[2]),

@@ -38,7 +38,7 @@ package struct SecretExchange: Sendable {
 
     private enum State {
         case awaitingNonce
-        /// `nonces` has that of the connecting side first.
+        /// The connecting side's nonce comes first in `nonces`.
         case awaitingProof(nonces: [UInt8])
         case proven
     }

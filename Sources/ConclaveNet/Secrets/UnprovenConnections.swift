@@ -4,7 +4,7 @@ import Synchronization
 /// Limits the connections of one listener whose other side has not yet shown that it may connect.
 ///
 /// Refusing new connections at the limit would let a few idle sockets lock out all others. Instead, a new connection
-/// displaces the oldest one of the host that has the most.
+/// evicts the oldest connection from the host with the most connections.
 package final class UnprovenConnections<Message: Sendable>: Sendable {
     private struct Waiting {
         var connection: ActorRef<Message>

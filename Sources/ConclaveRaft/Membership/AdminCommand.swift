@@ -60,7 +60,7 @@ package enum AdminRefusal: UInt8, Error, Hashable, Sendable, CaseIterable {
     case snapshotFailed = 16
     case alreadyLearner = 17
     case namedTwice = 18
-    /// Decided by the server that is asked, so it is never sent to another one.
+    /// The server that receives the request decides this locally, so it is never sent between servers.
     case noSecret = 19
 }
 

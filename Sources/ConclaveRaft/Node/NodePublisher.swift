@@ -9,7 +9,7 @@ final class NodePublisher: Sendable {
     private let id: NodeID
     private let lines: Topic<LogLine>
     private let hasAwaitedFounders = Atomic(false)
-    /// Peers whose trouble with the secret was logged since their link was last up.
+    /// Peers for which an authentication failure was logged since their link was last up.
     private let unprovenPeers = Mutex<Set<NodeID>>([])
 
     init(_ id: NodeID, in system: ActorSystem) {

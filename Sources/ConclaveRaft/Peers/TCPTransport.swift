@@ -16,7 +16,7 @@ package final class TCPTransport: Transport {
         /// Whether servers outside `peers` may connect. They may be members that this server does not know yet. The
         /// sink can still refuse them.
         package var acceptsStrangers = false
-        /// What peers must prove to know. Without it, the transport connects only to loopback addresses.
+        /// Peers must prove that they know this secret. Without it, the transport connects only to loopback addresses.
         package var secret: Secret?
         package var codec = FrameCodec()
         package var limits = ConnectionLimits()

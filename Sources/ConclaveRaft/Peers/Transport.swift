@@ -11,7 +11,7 @@ package protocol Transport: AnyObject, Sendable {
     /// of `context`, so they stop with it, and rethrows spawn errors.
     func start<Message>(under context: borrowing Context<Message>, sink: any TransportSink) throws
 
-    /// Whether peers may have other addresses than loopback.
+    /// Whether peers may have non-loopback addresses.
     var reachesOtherHosts: Bool { get }
 
     /// Replaces the set of peers. A removed link flushes its frames first.

@@ -59,7 +59,7 @@ struct Consensus: Behavior {
     private var replacementDueAt: UInt64 = 0
     private var membership: Membership
     private var standing: MemberStanding?
-    /// How many terms this server has known a leader in, and the latest of them.
+    /// The number of terms in which this server knew a leader, and the latest such term.
     private var leaders = (count: 0, term: Term.zero)
     private var trace: ConsensusTrace?
 

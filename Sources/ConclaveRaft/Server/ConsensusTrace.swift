@@ -25,7 +25,7 @@ package struct ConsensusTrace: Codable, Equatable, Sendable {
         }
     }
 
-    /// Further steps before the next inspection are discarded, and further peers are not counted.
+    /// The maximum number of steps between inspections, and of peers counted. The excess is discarded.
     private static let bound = 128
 
     /// Since the last inspection.

@@ -15,7 +15,7 @@ package struct HistoryJudge {
     /// The number of lines in a Jepsen log that are not operations.
     package var skippedLines: Int { jepsen?.skippedLines ?? 0 }
 
-    /// Takes the next line, without its end.
+    /// Takes the next line, without its newline.
     package mutating func read(_ text: String) throws(HistoryFileError) {
         lineNumber += 1
         if text.allSatisfy(\.isWhitespace) { return }

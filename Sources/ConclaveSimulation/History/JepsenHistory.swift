@@ -3,7 +3,7 @@
 ///     {:process 3, :type :invoke, :f :write, :value 5}
 ///     INFO  jepsen.util - 3   :ok   :write   5
 ///
-/// The order of the events is their time.
+/// An event's position in the file serves as its timestamp.
 struct JepsenHistory {
     private static let types: Set<Substring> = [":invoke", ":ok", ":fail", ":info"]
 

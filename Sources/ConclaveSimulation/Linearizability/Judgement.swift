@@ -32,7 +32,7 @@ package struct Judgement: Sendable {
         keys += Set(history.operations.lazy.map(\.key)).count
         let model = checker.model
         var states: [String: Model.State] = [:]
-        // One violation decides the verdict, and finding another one can take long.
+        // One violation decides the verdict, and finding another one can be slow.
         for (key, operations) in LinearizabilityChecker.partitions(of: history) where violation == nil {
             var search = LinearizabilitySearch(model, operations)
             switch search.run(checker.limits) {

@@ -108,7 +108,7 @@ extension CommandID {
         return [syntax.isEmpty ? keyword : "\(keyword) \(syntax)", "    \(documentation.summary)."]
     }
 
-    /// The ACL categories, in the order of Redis.
+    /// The ACL categories, in the order that Redis lists them.
     fileprivate var categories: [String] {
         let flags = specification.flags
         let isAdmin = flags.contains(.admin) || name == .role

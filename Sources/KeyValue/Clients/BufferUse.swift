@@ -5,7 +5,7 @@
 struct BufferUse {
     enum Action {
         case free
-        /// Keep the buffers, and start again with a new value after `keepTime`.
+        /// Keep the buffers, and reset this `BufferUse` after `keepTime`.
         case startTimer
         case keep
     }

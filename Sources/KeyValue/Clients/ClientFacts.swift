@@ -12,7 +12,7 @@ struct ClientFacts: Sendable {
     /// Set while the client is blocked in WAIT.
     var waiter: ActorRef<ReplicaWaiter.Message>?
 
-    /// What the client says about itself. Texts are empty if it has set none.
+    /// What the client says about itself. Strings that it has not set are empty.
     struct Labels: Sendable {
         var name = ""
         var libraryName = ""

@@ -3,14 +3,14 @@ extension Command {
     package enum Local: Hashable, Sendable {
         case listClients(ClientFilter)
         case killClients(ClientFilter)
-        /// The old form of CLIENT KILL, which has other replies.
+        /// The old form of CLIENT KILL, which replies differently.
         case killClient(address: String)
         case unblockClient(id: UInt64, withError: Bool)
         case setReplyMode(ReplyMode)
         /// The part of RESET that `ConnectionState` cannot do.
         case reset
         case getSettings(patterns: [Bytes])
-        /// Names and values in turn.
+        /// Alternating names and values.
         case setSettings([Bytes])
         case resetStatistics
         case slowCommands(count: Int)

@@ -1,4 +1,4 @@
-// Parses the commands about keys that have options.
+// Parses the key commands that take options.
 
 extension Command {
     /// EXPIRE, PEXPIRE, EXPIREAT and PEXPIREAT.
@@ -62,7 +62,7 @@ extension Command {
                 throw .syntax
             }
         }
-        // All values are strings, and an empty set matches no key.
+        // All values are strings. For any other type, use the pattern `[]`, which matches no key.
         return .scan(cursor: cursor, pattern: wantsStrings ? pattern : Bytes(text: "[]"), count: count)
     }
 }

@@ -10,7 +10,7 @@ package indirect enum TransactionRequest: Hashable, Sendable {
 /// client's server after the batch is applied.
 package struct QueuedCommands: Hashable, Sendable {
     private(set) var batch: WriteBatch
-    /// Their words, by position in the transaction.
+    /// The words of each local command, by its position in the transaction.
     private var localCommands: [Int: [[UInt8]]] = [:]
 
     init(watches: [Watch]) { batch = WriteBatch([.requireUnchanged(watches)]) }

@@ -4,7 +4,7 @@
 /// unfinished command, so parsing takes linear time even if the command arrives in small chunks. The grammar and the
 /// error texts are those of Redis 7 (redis.io/docs/latest/develop/reference/protocol-spec).
 package struct RESPParser: Sendable {
-    /// If false, only short commands are accepted, so that a stranger cannot use up the server's memory.
+    /// If false, only short commands are accepted, so that an unauthenticated client cannot exhaust memory.
     package var isAuthenticated = true
     private let limits: RESPLimits
     private var buffer = ReceiveBuffer()

@@ -14,7 +14,7 @@ struct Expirer: Behavior {
     private static let delayMilliseconds: Int64 = 20
     /// The longest timer, in milliseconds, because the time of day may jump.
     private static let longestWaitMilliseconds: Int64 = 10_000
-    /// The wait of a server that is not the leader, or whose proposal failed.
+    /// How long to wait if this server is not the leader or its proposal failed.
     private static let retryInterval = Duration.milliseconds(100)
 
     private let server: RaftServer<KeyValueMachine>

@@ -99,7 +99,7 @@ package final class KeyValueService: Sendable {
 
     // MARK: For the connections
 
-    /// Answers the first reads, at least one. See `KeyValueMachine.answer`.
+    /// Answers a non-empty prefix of `reads`. See `KeyValueMachine.answer`.
     func read(_ reads: [KeyValueRead], _ finish: @escaping @Sendable (Result<[RESPReply], RaftError>) -> Void) {
         server.read(
             QueryCompletion(reads) { [self] result in

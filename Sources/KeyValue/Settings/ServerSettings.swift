@@ -8,7 +8,7 @@ struct ServerSettings: Hashable, Sendable {
     /// Commands that take at least this long enter the slow log. -1 turns the log off.
     private(set) var slowMicroseconds = 10_000
     private(set) var slowLogCount = 128
-    /// A subscriber is disconnected if its unsent messages take more than this. 0 leaves only the limit for all.
+    /// A subscriber is disconnected if its unsent messages take more than this. If 0, only the total limit applies.
     private(set) var subscriberBacklogBytes = 32 << 20
 
     private enum Name: String, CaseIterable {
@@ -38,7 +38,7 @@ struct ServerSettings: Hashable, Sendable {
     }
 
     /// Applies all changes of a CONFIG SET, or none.
-    /// - Parameter words: names and values in turn.
+    /// - Parameter words: alternating names and values.
     mutating func set(_ words: [Bytes]) throws(ReplyError) {
         guard words.count.isMultiple(of: 2) else { throw .syntax }
         var changed = self

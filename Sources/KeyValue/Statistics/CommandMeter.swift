@@ -9,7 +9,7 @@ struct CommandMeter: Sendable {
         case failure
     }
 
-    /// Memory for more runs is freed after each group.
+    /// If `runs` grows beyond this, its storage is freed after the group.
     private static let keptRuns = 16
 
     /// The command that was parsed last and has not started.

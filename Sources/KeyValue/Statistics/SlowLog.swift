@@ -1,4 +1,4 @@
-/// The latest commands that took long, for SLOWLOG.
+/// The most recent slow commands, for SLOWLOG.
 struct SlowLog: Sendable {
     /// The most entries that are kept, whatever `slowlog-max-len` says. An entry takes at most about 8 kB.
     static let entryBound = 1024

@@ -33,7 +33,7 @@ package enum Expiry: Hashable, Sendable {
         /// LT
         static let ifEarlier = Conditions(rawValue: 8)
 
-        /// No deadline counts as later than any deadline.
+        /// A missing deadline is treated as infinitely far in the future.
         func allow(_ deadline: UnixMilliseconds, replacing current: UnixMilliseconds?) -> Bool {
             guard let current else { return isDisjoint(with: [.ifAny, .ifLater]) }
             if contains(.ifLater), deadline <= current { return false }

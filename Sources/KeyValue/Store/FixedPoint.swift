@@ -1,4 +1,4 @@
-/// A number of INCRBYFLOAT: decimal, with 17 digits after the point.
+/// A number for INCRBYFLOAT: decimal, with 17 digits after the point.
 ///
 /// Redis computes with C's `long double`, whose precision depends on the processor. Servers on different processors
 /// would then store different sums. This type has about the same range and prints the same number of digits.

@@ -72,7 +72,7 @@ extension Glob.Matcher {
         return pattern[literal] == byte ? literal + 1 : nil
     }
 
-    /// A set without `]` ends with the pattern.
+    /// A set without a closing `]` extends to the end of the pattern.
     private mutating func match(_ byte: UInt8, inSetAt start: Int) -> Int? {
         let isNegated = has("^", at: start)
         var index = isNegated ? start + 1 : start

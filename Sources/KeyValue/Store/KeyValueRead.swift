@@ -1,4 +1,4 @@
-/// A question to the store.
+/// A read-only query of the store.
 package enum KeyValueRead: Hashable, Sendable {
     case get(key: Bytes)
     case getAll(keys: [Bytes])

@@ -67,7 +67,7 @@ struct PairTable: Sendable {
         for index in tags.indices where tags[index] != 0 { try body(records[index]) }
     }
 
-    /// Visits the pairs whose own slot is `position`, wherever probing has put them. Returns the next position, or 0
+    /// Visits the pairs whose home slot is `position`, wherever probing has put them. Returns the next position, or 0
     /// after the last one.
     ///
     /// Positions count with their bits reversed, as in Redis. When the table doubles, each slot splits into two that

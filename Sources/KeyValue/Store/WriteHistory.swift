@@ -12,7 +12,7 @@ package struct Watch: Hashable, Sendable {
 /// is missing at EXEC may have existed in between. This type never overlooks that. It may report it wrongly if another
 /// key in the same bucket was both written and deleted in between, or if any key was created and then flushed.
 struct WriteHistory: Sendable {
-    /// Part of the log's meaning: all servers must use the same number.
+    /// Affects how entries are applied, so all servers must use the same number.
     private static let bucketCount = 1 << 14
 
     /// The number of batches so far, from the first batch with a stamp.

@@ -2,7 +2,7 @@
 package struct SubscriptionChange: Hashable, Sendable {
     var subscribes: Bool
     var isPattern: Bool
-    /// To unsubscribe from everything, empty.
+    /// An empty list unsubscribes from everything.
     var names: [Bytes]
 
     /// The command's name, which starts each confirmation.

@@ -5,7 +5,7 @@
 struct SubscriptionTable: Sendable {
     /// What the caller must do after a change.
     enum Action: Hashable, Sendable {
-        /// Make the client call `takeMessages` until the result is empty.
+        /// Make the client's connection call `takeMessages` until the result is empty.
         case wake(UInt64)
         case disconnect(UInt64)
     }
@@ -21,7 +21,7 @@ struct SubscriptionTable: Sendable {
     private struct Backlog {
         /// Keys of `messages`, oldest first.
         var numbers = ArraySlice<Int>()
-        /// The client is sending this many of the oldest messages. They count until it takes more.
+        /// The connection is sending this many of the oldest messages. They stay in the backlog until it takes more.
         var takenCount = 0
         var sizeBytes = 0
     }
@@ -90,7 +90,7 @@ struct SubscriptionTable: Sendable {
         }
     }
 
-    /// Returns the next messages for a client that has sent the previous ones.
+    /// Returns a client's next messages. Call this after its connection has sent the previous ones.
     mutating func takeMessages(for client: UInt64, upTo limitBytes: Int = portionBytes) -> [RESPReply] {
         guard var backlog = backlogs.removeValue(forKey: client) else { return [] }
         for _ in 0..<backlog.takenCount { backlog.sizeBytes -= release(backlog.numbers.removeFirst()) }

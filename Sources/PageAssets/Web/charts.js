@@ -18,7 +18,7 @@ export class History {
   /** Takes two consecutive reports of one server. */
   add(old, report) {
     if (old.process !== report.process) return;
-    // All servers commit the same entries. Only the first report of each counts.
+    // All servers commit the same entries. Count each entry only the first time it is reported.
     const known = Math.max(this.#committed ?? 0, old.raft.committed);
     this.#committed = Math.max(known, report.raft.committed);
     this.#entries += this.#committed - known;

@@ -28,7 +28,7 @@ export function controlsView(cluster, selection, select) {
   if (ids.length === 0) return [];
   if (!cluster.mayInjectFaults) {
     return element("p", { class: "hint" },
-      "This page only looks. To kill servers, cut links and play four stories, run ",
+      "This page is read-only. To kill servers, cut links and play four stories, run ",
       element("code", {}, "conclave cluster --faults"), " and open its page on the same machine.");
   }
   const send = line => inject(line).then(() => select({ error: null }), error => select({ error: error.message }));

@@ -31,7 +31,7 @@ function summary() {
   if (live.length === 0) return [];
   const { raft, keys } = (leader ?? live[0]).report;
   const own = servers.filter(server => server.process).length;
-  const scope = own === 1 ? `As server ${raft.id} sees it` : `${live.length} of ${own} servers run`;
+  const scope = own === 1 ? `As server ${raft.id} sees it` : `${live.length} of ${own} servers running`;
   return `${scope} · term ${raft.term} · ${count(keys, "key")}`;
 }
 
@@ -52,7 +52,7 @@ function draw() {
   document.body.classList.toggle("offline", !cluster.isConnected);
 }
 
-/** A hidden page is no viewer, so the servers do no work for it. A page that sends steady writes stays connected. */
+/** A hidden page disconnects, so the servers do no work for it. A page that sends steady writes stays connected. */
 function connect() {
   if (document.hidden && !cluster.frame.isWriting) {
     stream?.close();

@@ -48,7 +48,7 @@ function* leaderDies(cluster) {
 
 function* minorityCannotWrite(cluster) {
   const leader = yield* introduce(cluster, `Clients write through every server, and followers forward the writes to the
-    leader. What happens to the clients of a server that runs, but cannot reach a majority?`, "Split the cluster");
+    leader. What happens to the clients of a server that is up but cannot reach a majority?`, "Split the cluster");
   const few = minority(ownIDs(cluster).filter(id => id !== leader.id));
   const many = ownIDs(cluster).filter(id => !few.includes(id));
   yield {
@@ -84,9 +84,9 @@ function* staleLeader(cluster) {
   const stale = Math.max(0, old.raft.last - cluster.firstConflict(old) + 1);
   const tail = stale === 0 ? `This time, server ${id} stepped down before another write reached it.`
     : `Server ${id} appended ${count(stale, "entry", "entries")} in term ${term} that no majority stored, shown in red.
-      It acknowledged no write in this tail.`;
+      It acknowledged none of these writes.`;
   yield {
-    text: `${tail} The others elected server ${winner.id}, which fills the same places with entries of term
+    text: `${tail} The others elected server ${winner.id}, which fills the same log positions with entries of term
       ${winner.term}.`,
     next: `Reconnect server ${id}`,
   };
@@ -104,7 +104,7 @@ function* serverIsReplaced(cluster) {
   const server = cluster.server(id);
   const { process } = server.report;
   yield {
-    text: `The leader removes server ${id}. A change of the members is an entry in the log, so all servers agree on
+    text: `The leader removes server ${id}. A membership change is an entry in the log, so all servers agree on
       which votes count…`,
     faults: [`replace ${id}`], until: () => server.report.process !== process,
   };

@@ -16,7 +16,7 @@ const STEPS = {
 const STANDINGS = {
   voter: "is now a voter",
   learner: "is a learner: it receives the log, but has no vote",
-  waiting: "waits to be added",
+  waiting: "is waiting to be added",
   removed: "is no longer a member",
 };
 const clock = new Intl.DateTimeFormat("en-GB", {

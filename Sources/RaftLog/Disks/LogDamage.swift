@@ -1,6 +1,6 @@
 /// A fault for the files of a stopped server. A cluster must survive it on one server at a time.
 package enum LogDamage: Hashable, Sendable, CaseIterable {
-    /// The start of a batch follows the last one, as after a power failure during a write.
+    /// A partial batch follows the last complete one, as after a power failure during a write.
     case tornTail
     /// One bit of a recent entry changes, so that other servers must repair it.
     case flippedBit

@@ -13,7 +13,7 @@ package final class PosixDisk: Disk {
 
     package let location: String
     let directory: Int32
-    /// Whether `open` needs no permission to write.
+    /// Whether `open` opens files read-only.
     private let opensReadOnly: Bool
 
     /// Opens a directory. With `createIfMissing`, creates it and its parents durably if necessary.
