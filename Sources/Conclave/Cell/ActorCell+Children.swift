@@ -104,11 +104,12 @@ extension ActorCell {
         switch action {
         case .restart(let number, let notBefore):
             find(number, child)?.header.post(.restart(notBefore: notBefore, isAnswered: false))
+        // A group restart ignores `child`: it may have ended since its report, and may have a successor.
         case .stop(let number):
-            guard let child = find(number, child) else { break }  // it is gone, and `childGone` is on its way
+            guard let child = find(number, nil) else { break }  // it is gone, and `childGone` is on its way
             child.orderEnd(isFinal: false)
         case .start(let number, let notBefore):
-            guard let child = find(number, child) else { return startAgain(number) }
+            guard let child = find(number, nil) else { return startAgain(number) }
             child.header.post(.restart(notBefore: notBefore, isAnswered: true))
         case .endChild(let number):
             guard let failed = find(number, child) else { break }

@@ -71,6 +71,31 @@ extension TreeNode {
         }
     }
 
+    // Found by `matchesModel`: the second round sent its order to the cell that had just ended.
+    @Test("a child that ignored its start is restarted when its sibling fails to start", arguments: [1, 2])
+    func ignoredThenRestarted(failedStarts: Int) async throws {
+        let children = [
+            TreeNode(name: "a", restart: .permanent, kind: .leaf),
+            TreeNode(name: "b", restart: .transient, kind: .leaf),
+        ]
+        let intensity = RestartIntensity(9, per: .seconds(5))
+        let top = TreeNode(name: "t", restart: .temporary, kind: .supervisor(.oneForAll, intensity, .never, children))
+        let (world, forest, model) = (SteppedWorld(), Forest(), SupervisionModel(top))
+        try world.system.spawn { forest.puppet(top) }
+        forest.ignoreNextStart(of: "a")
+        model.ignores["a"] = 1
+        for _ in 0..<failedStarts { forest.failNextStart(of: "b") }
+        model.fuses["b"] = failedStarts
+        for name in ["b", "a"] {
+            model.end(try #require(model.alive.first { $0.node.name == name }), .normal)
+            ExitKind.normal.end(try #require(forest.refs.withLock { $0[name] }))
+            world.settle()
+        }
+        #expect(compare(model, forest, world, "b and then a end normally"))
+        await world.shutdown()
+        forest.refs.withLock { $0 = [:] }
+    }
+
     /// Returns false after the first difference, which has been reported.
     private func run(tree: Int, _ random: inout TestRandom) async throws -> Bool {
         var top = TreeNode.random("t", depth: 3, kills: true, &random)
