@@ -522,7 +522,10 @@ extension ClientConnection {
     /// For PING and QUIT. A subscriber takes their replies as proof that it has all earlier messages.
     private mutating func addAfterMessages(_ reply: RESPReply) {
         guard state.subscriptions.total > 0 else { return replies.add(reply, state.version) }
-        replies.add(service.hub.takeAllMessages(for: state.id) + [reply], state.version)
+        let id = state.id
+        let messages = service.hub.takeAllMessages(for: id)
+        let isDropped = service.hub.read { $0.counts(of: id).total == 0 }
+        replies.add(messages + [isDropped ? .failure(.subscriberDropped) : reply], state.version)
     }
 
     private mutating func addMessages() {

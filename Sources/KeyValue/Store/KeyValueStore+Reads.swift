@@ -33,6 +33,8 @@ extension KeyValueStore {
     func effortBytes(of read: KeyValueRead) -> Int {
         switch read {
         case .keys, .scan: Self.searchEffortBytes
+        // The search for a key that is not overdue may visit all keys.
+        case .randomKey: (pairs.deadlines.first?.deadline ?? .max) < time ? Self.searchEffortBytes : 0
         case .digest(let key): record(of: key)?.valueCount ?? 0
         default: 0
         }
