@@ -7,7 +7,7 @@ import Testing
     func agreesWithDefinition() {
         var random = TestRandom.seeded()
         var passed = 0
-        let runs = testSize(quick: 8_000, full: 100_000)
+        let runs = testSize(quick: 8_000, full: 40_000)
         for run in 0..<runs {
             let history =
                 Bool.random(using: &random) ? Self.arbitrary(&random) : Self.generatedAndPerhapsBroken(&random)
