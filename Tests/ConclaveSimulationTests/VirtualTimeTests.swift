@@ -72,12 +72,13 @@ import Testing
         let worker = try machine.system.spawn { Worker() }
         worker.send(
             .run {
-                try await Task.sleep(for: .milliseconds(1))
+                // A short sleep can end before the task suspends. Then the task never waits.
+                try await Task.sleep(for: .seconds(3600))
                 return 7
             }
         )
         #expect(throws: SimulationError.self) {
-            try simulation.run { try await worker.ask { .result($0) } }
+            try simulation.run(deadline: .seconds(60)) { try await worker.ask(timeout: .seconds(120)) { .result($0) } }
         }
     }
 
