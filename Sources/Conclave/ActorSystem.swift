@@ -157,7 +157,7 @@ public final class ActorSystem: @unchecked Sendable {
         options: SpawnOptions = SpawnOptions(),
         _ make: @escaping @Sendable () throws -> Child
     ) throws -> ActorRef<Child.Message> {
-        return try ActorCell.spawn(under: rootForSpawn(), name, options, make)
+        try ThreadState.current.outsideOfCode { try ActorCell.spawn(under: rootForSpawn(), name, options, make) }
     }
 
     /// Permanently stops an actor spawned here, according to its `shutdown` option.
@@ -267,6 +267,9 @@ public final class ActorSystem: @unchecked Sendable {
 extension ActorCell {
     /// Makes, registers and starts an actor on the calling thread.
     ///
+    /// Look up `parent` and call this inside one `outsideOfCode`, or an abandoned handler could add a child to its
+    /// actor's next incarnation.
+    ///
     /// Inlinable, since unspecialised code looks up type metadata for each spawn.
     @inlinable
     static func spawn<Child: ActorBehavior>(
@@ -278,12 +281,9 @@ extension ActorCell {
         precondition(MemoryLayout<Child.Message>.alignment <= 16, "the alignment of a message must be at most 16 bytes")
         if case .timeout = options.shutdown, Child.isSupervisor { throw SpawnError.supervisorWithTimeout }
         let factory = options.restart == .temporary ? nil : BehaviorFactory(make)
-        // A handler may be calling `spawn`, and must not be abandoned while the runtime registers the child.
-        return try ThreadState.current.outsideOfCode {
-            let cell = try register(Child.self, under: parent, name, options, factory)
-            try withUnsafePointer(to: FirstStart(make: make)) { try cell.startFirst(UnsafeRawPointer($0)) }
-            return ActorRef(cell)
-        }
+        let cell = try register(Child.self, under: parent, name, options, factory)
+        try withUnsafePointer(to: FirstStart(make: make)) { try cell.startFirst(UnsafeRawPointer($0)) }
+        return ActorRef(cell)
     }
 
     /// The part of `spawn` that does not depend on the behaviour's type.

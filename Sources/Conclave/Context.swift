@@ -4,6 +4,7 @@ public struct Context<Message>: ~Copyable {
 
     @inlinable init(_ header: CellPointer) { self.header = header }
 
+    /// Only for constant and atomic fields. Use `call` for the others.
     @inlinable var cell: ActorCell { header.pointee.cell }
 
     /// Runs runtime code that changes this actor. The handler cannot be abandoned meanwhile: see `leaveCode`.
@@ -15,8 +16,8 @@ public struct Context<Message>: ~Copyable {
     /// This actor's own reference.
     @inlinable
     public var myself: ActorRef<Message> {
-        let isAbandoned = header.pointee.cellReference._withUnsafeGuaranteedRef { $0.isAbandoned }
-        return ActorRef(isAbandoned ? cell.successor : cell)
+        let cell = cell
+        return ActorRef(cell.isAbandoned ? cell.successor : cell)
     }
 
     /// The system this actor lives in.
@@ -40,15 +41,17 @@ public struct Context<Message>: ~Copyable {
         _ make: @escaping @Sendable () throws -> Child
     ) throws -> ActorRef<Child.Message> {
         // The handler that uses this context keeps its actor alive.
-        try header.pointee.cellReference._withUnsafeGuaranteedRef {
-            try ActorCell.spawn(under: $0, name, options, make)
+        try ThreadState.current.outsideOfCode {
+            try header.pointee.cellReference._withUnsafeGuaranteedRef {
+                try ActorCell.spawn(under: $0, name, options, make)
+            }
         }
     }
 
     /// Permanently stops a child according to its `shutdown` option, without waiting for it.
     public func stop<Other>(_ child: ActorRef<Other>) {
         precondition(child.cell.parent === myself.cell, "\(child) is not a child of \(myself)")
-        child.cell.orderEnd(isFinal: true)
+        call { if !$0.isAbandoned { child.cell.orderEnd(isFinal: true) } }
     }
 
     /// Sets what happens when a child of this incarnation ends.

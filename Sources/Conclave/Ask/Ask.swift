@@ -46,9 +46,8 @@ extension Context {
         _ request: (Reply<Value>) -> sending Other,
         _ message: @escaping (Result<Value, any Error>) -> Message
     ) -> PendingAsk {
-        let asker = self.cell
-        let promise = PipedAsk<Value, Message>(asker: asker, asking: target.cell, makeMessage: message)
-        if target.cell === asker {
+        let promise = call { PipedAsk<Value, Message>(asker: $0, asking: target.cell, makeMessage: message) }
+        if target.cell === cell {
             promise.fail(.selfCall)
             return PendingAsk(promise: promise)
         }
@@ -59,7 +58,7 @@ extension Context {
     }
 
     /// Cancels an ask and discards its reply, even if already sent. The target may still handle the request.
-    public func cancel(_ ask: PendingAsk) { ask.promise.withdraw() }
+    public func cancel(_ ask: PendingAsk) { call { if !$0.isAbandoned { ask.promise.withdraw() } } }
 }
 
 /// An actor's ask, for `Context.cancel`.

@@ -140,18 +140,17 @@ extension ActorCell {
         hasBehavior = false
         if runsOnOwnThread { renewOwnQueue() }
         // The two cells swap memory. Each keeps its mailbox, because `tail` is stored in the cell.
-        swap(&old.pointee.head, &fresh.pointee.head)
+        // The thread sanitizer would count `swap` as a write to the whole header, which senders read.
+        (old.pointee.head, fresh.pointee.head) = (fresh.pointee.head, old.pointee.head)
         fresh.pointee.isReceiving = old.pointee.isReceiving
         fresh.pointee.notesActivity = old.pointee.notesActivity
         old.pointee.isReceiving = false
         old.pointee.needsAttention = true
-        old.pointee.cellReference = .passUnretained(abandoned)
-        fresh.pointee.cellReference = .passUnretained(self)
         // Releasing: other threads see the memory fully initialised. `abandoned` is retained until its code returns.
-        fresh.pointee.sharedCellReference.store(.passUnretained(self), ordering: .releasing)
+        fresh.pointee.owner.store(.passUnretained(self), ordering: .releasing)
         abandoned.headerAddress.store(old, ordering: .releasing)
         headerAddress.store(fresh, ordering: .releasing)
-        old.pointee.sharedCellReference.store(.passRetained(abandoned), ordering: .releasing)
+        old.pointee.owner.store(.passRetained(abandoned), ordering: .releasing)
         // From now on, `post` redirects system mail to the new memory.
         let mark = CellHeader.abandoned | (isSuspended ? CellHeader.parked : 0)
         own.unreadMail.append(

@@ -109,8 +109,7 @@ final class ActorCell: @unchecked Sendable {
                     options.runsOn == .ownThread
                         ? 0 : system._withUnsafeGuaranteedRef { UInt(bitPattern: ObjectIdentifier($0.scheduler)) }
                 ),
-                cellReference: .passUnretained(self),
-                sharedCellReference: Atomic(Unmanaged.passUnretained(self)),
+                owner: Atomic(Unmanaged.passUnretained(self)),
                 systemLane: Atomic(0),
                 head: first,
                 isTerminated: Atomic(false),
@@ -149,8 +148,8 @@ final class ActorCell: @unchecked Sendable {
         }
     }
 
-    /// Relaxed: the exchange that acquires the scheduling right also acquires the last holder's changes.
-    @inlinable var header: CellPointer { headerAddress.load(ordering: .relaxed) }
+    /// Acquiring: senders read the memory without the scheduling right, and `abandonCode` may just have replaced it.
+    @inlinable var header: CellPointer { headerAddress.load(ordering: .acquiring) }
 
     /// Why the actor ended; nil while it lives. The caller must hold the scheduling right or have seen `hasEnded`.
     /// Reads only the two fields of `life` that are constant after termination.

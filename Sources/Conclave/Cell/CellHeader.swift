@@ -20,10 +20,8 @@ struct CellHeader: ~Copyable {
     /// has called `runAfterReadyActors`.
     @usableFromInline let workersID: Atomic<UInt>
     /// The rest of the actor. Not retained, because it owns this memory. Changes when the code that runs in this memory
-    /// is abandoned; `leaveCode` then waits for the change.
-    @usableFromInline var cellReference: Unmanaged<ActorCell>
-    /// The same as `cellReference`, for threads without the scheduling right.
-    let sharedCellReference: Atomic<Unmanaged<ActorCell>>
+    /// is abandoned, which can happen between any two reads by that code or by a sender.
+    @usableFromInline let owner: Atomic<Unmanaged<ActorCell>>
     /// The system lane: 0 if empty, `parked` if empty and the actor waits for system mail, else the newest
     /// `SystemMessage`. With the bit `abandoned`, it takes only the jobs of an abandoned handler's task.
     @usableFromInline let systemLane: Atomic<UInt>
@@ -48,6 +46,9 @@ struct CellHeader: ~Copyable {
     @usableFromInline var isSlow = false
     /// An asynchronous handler has not returned. Messages wait for it.
     @usableFromInline var isAwaiting: Bool
+
+    /// Acquiring: see `ActorCell.abandonCode`.
+    @inlinable var cellReference: Unmanaged<ActorCell> { owner.load(ordering: .acquiring) }
 
     @inlinable var cell: ActorCell { cellReference.takeUnretainedValue() }
 

@@ -90,7 +90,7 @@ extension UnsafeMutablePointer where Pointee == CellHeader {
     func post(_ mail: SystemMail) {
         // Acquiring: a thread that sees the `abandoned` bit also sees the actor's new memory. Load the cell before the
         // lane, so that `cell` is the original actor whenever the bit is clear.
-        let cell = pointee.sharedCellReference.load(ordering: .acquiring)
+        let cell = pointee.cellReference
         var newest = pointee.systemLane.load(ordering: .acquiring)
         if newest & CellHeader.abandoned == 0, cell.takeUnretainedValue().handleAfterEnd(mail) { return }
         // A stack overflow in here, before the actor is woken, would leave this mail unhandled.
@@ -123,7 +123,7 @@ extension UnsafeMutablePointer where Pointee == CellHeader {
             let wake = NodePool.allocate(0, thread)
             wake.pointee.kind = .hollow
             // Loaded again, because the memory may belong to abandoned code by now.
-            pointee.sharedCellReference.load(ordering: .acquiring).takeUnretainedValue().enqueue(wake, thread)
+            pointee.cell.enqueue(wake, thread)
         }
     }
 
@@ -161,7 +161,8 @@ extension UnsafeMutablePointer where Pointee == CellHeader {
 
     @usableFromInline
     func factory<Made: ActorBehavior>(of type: Made.Type) -> BehaviorFactory<Made> {
-        guard let factory = pointee.cell.factory else { preconditionFailure("a start after the last one") }
+        let factory = ThreadState.current.outsideOfCode { pointee.cell.factory }
+        guard let factory else { preconditionFailure("a start after the last one") }
         return unsafeDowncast(factory, to: BehaviorFactory<Made>.self)
     }
 }

@@ -152,6 +152,9 @@ extension DispatchScheduler {
             seat.occupancy = .stuck
             seat.isAbandoned = true
             seat.worker.pointee.needsCheckIn.store(true, ordering: .relaxed)
+            lock.unlock()
+            conclave_patient_fence()  // see `wakeNext`
+            lock.lock()
             if let next = seat.worker.rescueNext() { inject(next) }
         } else if header.pointee.runsOnOwnThread,
             thread.pointee.running.load(ordering: .relaxed) == UInt(bitPattern: header)

@@ -1,4 +1,4 @@
-internal import ConclavePlatform
+public import ConclavePlatform
 public import Synchronization
 
 /// A worker's queues. Its own thread adds and takes items. Other workers steal from the run queue and, if the worker is
@@ -10,7 +10,7 @@ struct WorkerState: ~Copyable {
     /// The number of batches begun. If it does not change, the thread is still in the same batch.
     let batches = Atomic<UInt32>(0)
     /// Whether the thread must check in with the scheduler after its batch: it may have been replaced.
-    let needsCheckIn = Atomic<Bool>(false)
+    @usableFromInline let needsCheckIn = Atomic<Bool>(false)
     let runQueue = RunQueue()
     /// How many items batch `wakingBatch` has added to the run queue. Only the worker's own thread accesses it. Atomic
     /// because changing a plain field is an access to the whole struct, which other threads read.
@@ -53,7 +53,15 @@ extension UnsafeMutablePointer where Pointee == WorkerState {
         } else {
             displaceNext(by: woken)
         }
+        // A replaced worker may never finish its batch. A thread that abandons it sets the flag, runs the patient fence
+        // and empties the slot. Either it sees our store, or we see the flag.
+        conclave_free_fence()
+        if pointee.needsCheckIn.load(ordering: .relaxed) { shareNext() }
     }
+
+    /// Moves the next item to the run queue, where other workers can steal it.
+    @usableFromInline @inline(never)
+    func shareNext() { if let next = rescueNext() { queue(bits: next.bits) } }
 
     /// Runs an actor after all others that wait for this worker. Called by the worker's own thread.
     func wakeLast(_ header: CellPointer) {

@@ -33,7 +33,7 @@ final class BoundedLane: @unchecked Sendable {
 
     // MARK: Senders
 
-    func add(_ message: NodePointer, for header: CellPointer) -> BoundedQueue.Verdict {
+    func add(_ message: NodePointer, for cell: ActorCell) -> BoundedQueue.Verdict {
         // If the stack overflowed before the doorbell rings, no other thread would ring it. The same holds below.
         conclave_enter_section()
         defer { conclave_leave_section() }
@@ -41,12 +41,12 @@ final class BoundedLane: @unchecked Sendable {
         let verdict = queue.add(message)
         let rings = queue.takeRing()
         lock.unlock()
-        if rings { ring(header) }
+        if rings { ring(cell) }
         return verdict
     }
 
     /// Returns `withdrawn` if the waiter had already given up. The caller then keeps the message.
-    func addOrWait(_ waiter: RoomWaiter, for header: CellPointer) -> WaitVerdict {
+    func addOrWait(_ waiter: RoomWaiter, for cell: ActorCell) -> WaitVerdict {
         conclave_enter_section()
         defer { conclave_leave_section() }
         lock.lock()
@@ -57,7 +57,7 @@ final class BoundedLane: @unchecked Sendable {
         let verdict = queue.addOrWait(waiter)
         let rings = queue.takeRing()
         lock.unlock()
-        if rings { ring(header) }
+        if rings { ring(cell) }
         return verdict.map(WaitVerdict.decided) ?? .waits
     }
 
@@ -78,22 +78,22 @@ final class BoundedLane: @unchecked Sendable {
     }
 
     /// Returns false if the actor has ended. The caller then keeps the signal.
-    func addSignal(_ signal: NodePointer, for header: CellPointer) -> Bool {
+    func addSignal(_ signal: NodePointer, for cell: ActorCell) -> Bool {
         conclave_enter_section()
         defer { conclave_leave_section() }
         lock.lock()
         let isAdded = queue.addSignal(signal)
         let rings = queue.takeRing()
         lock.unlock()
-        if rings { ring(header) }
+        if rings { ring(cell) }
         return isAdded
     }
 
-    private func ring(_ header: CellPointer) {
+    private func ring(_ cell: ActorCell) {
         let thread = ThreadState.current
         let doorbell = NodePool.allocate(0, thread)
         doorbell.pointee.kind = .doorbell
-        header.pointee.cell.enqueue(doorbell, thread)
+        cell.enqueue(doorbell, thread)
     }
 
     // MARK: The receiver

@@ -50,7 +50,11 @@ extension ActorCell {
         if thread.isDiscarding { return refuse(node, .senderAbandoned) }
         noteSender(thread)
         // Relaxed: the flag matters only when this thread is running the actor's start.
-        if isStarting.load(ordering: .relaxed), thread.pointee.current == header, sendAhead(node) { return }
+        if isStarting.load(ordering: .relaxed),
+            thread.outsideOfCode({ thread.pointee.current == header && sendAhead(node) })
+        {
+            return
+        }
         if lane != nil { return sendBounded(node) }
         if mustSenderDiscard(thread) { return refuseAfterEnd(node) }
         enqueue(node, thread)
@@ -65,7 +69,7 @@ extension ActorCell {
     /// Returns false if the actor has ended. The caller then keeps the signal.
     func addSignal(_ node: NodePointer, _ thread: ThreadPointer) -> Bool {
         noteSender(thread)
-        if let lane { return lane.addSignal(node, for: header) }
+        if let lane { return lane.addSignal(node, for: self) }
         if mustSenderDiscard(thread) { return false }
         enqueue(node, thread)
         return true
@@ -81,7 +85,7 @@ extension ActorCell {
 
     /// Adds a message to a bounded mailbox. Returns the reason if the actor has ended. The caller keeps the node then.
     func sendUnlessEnded(_ message: NodePointer) -> ExitReason? {
-        switch bounded.add(message, for: header) {
+        switch bounded.add(message, for: self) {
         case .accepted: break
         case .displaced(let oldest): refuse(oldest, sender: nil, .mailboxFull(.dropOldest))
         case .full: refuse(message, .mailboxFull(bounded.overflow))
@@ -103,7 +107,7 @@ extension ActorCell {
         switch lane.overflow {
         case .dropOldest, .fail: sendBounded(message)
         case .rejectNewest, .dropNewest, .suspendSender:
-            switch lane.add(message, for: header) {
+            switch lane.add(message, for: self) {
             case .accepted: break
             case .ended(let reason): refuse(message, .ended(reason))
             case .full, .overflowed, .displaced:
@@ -135,7 +139,7 @@ extension ActorCell {
 
     /// Returns nil if the sender has to wait.
     func addOrWait(_ waiter: RoomWaiter, _ lane: BoundedLane) -> RoomAnswer? {
-        switch lane.addOrWait(waiter, for: header) {
+        switch lane.addOrWait(waiter, for: self) {
         case .waits:
             publishOverflow()
             return nil

@@ -1,3 +1,4 @@
+internal import ConclavePlatform
 public import Synchronization
 
 /// The node sizes that are pooled. Larger nodes are allocated and freed one at a time.
@@ -98,7 +99,8 @@ enum NodePool {
     }
 
     private static func classOfMemory(_ byteCount: Int, _ alignment: Int) -> UInt32 {
-        if alignment > NodeHeader.payloadOffset { return SizeClass.unpooled }
+        // The sanitizer cannot see that releasing an actor's last reference comes before the reuse of its memory.
+        if alignment > NodeHeader.payloadOffset || conclave_has_thread_sanitizer != 0 { return SizeClass.unpooled }
         return SizeClass.of(payloadBytes: byteCount - NodeHeader.payloadOffset)
     }
 

@@ -59,7 +59,7 @@ public struct DynamicSupervisor<Argument: Sendable, Child: ActorBehavior>: Behav
             context.stop(child)
         case .ended(let child): for reply in stopping.removeValue(forKey: child) ?? [] { reply() }
         case .children(let reply):
-            reply((context.cell.relations?.children?.all ?? []).map { ActorRef<Child.Message>($0) })
+            reply(context.call { $0.relations?.children?.all ?? [] }.map { ActorRef<Child.Message>($0) })
         }
     }
 }
@@ -68,8 +68,10 @@ extension Context {
     /// Children restart individually and stop simultaneously.
     func superviseDynamically(intensity: RestartIntensity? = nil, autoShutdown: AutoShutdown = .never) {
         supervise(.oneForOne, intensity: intensity, autoShutdown: autoShutdown)
-        cell.children.stopTogether = true
-        cell.children.supervision.rules.isDynamic = true
+        call { cell in
+            cell.children.stopTogether = true
+            cell.children.supervision.rules.isDynamic = true
+        }
     }
 }
 

@@ -29,6 +29,9 @@ static inline void **conclave_own_sender_slot(void) { return &conclave_sender_sl
 static inline void *conclave_load_sender(void **slot) { return __atomic_load_n(slot, __ATOMIC_RELAXED); }
 static inline void conclave_store_sender(void **slot, void *state) { __atomic_store_n(slot, state, __ATOMIC_RELAXED); }
 
+// Whether this code was compiled for the thread sanitizer.
+extern const int conclave_has_thread_sanitizer;
+
 // The calling thread's nesting depth in the runtime's short critical sections. Inside one, it holds a lock or is about
 // to hand over an item that other threads wait for. Trap isolation never parks a thread in such a section. See
 // ConclaveTraps.h.

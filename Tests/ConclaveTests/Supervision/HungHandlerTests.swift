@@ -150,6 +150,27 @@ import Testing
         await system.shutdown()
     }
 
+    @Test("an actor that abandoned code wakes does not wait for that code")
+    func lateWake() async throws {
+        let system = ActorSystem("wake", workers: 2)
+        let hangs = [Hang(), Hang()]
+        let (actor, other) = (try system.spawn { Puppet() }, try system.spawn { Puppet() })
+        for hang in hangs { hang.getReady() }
+        actor.act { context in
+            hangs[0].hangIfReady()
+            context.monitor(other) { _ in .note("") }
+            hangs[1].hangIfReady()
+        }
+        _ = await hangs[0].begun.first(1)
+        actor.kill()
+        _ = try await actor.terminated()
+        hangs[0].end()
+        _ = await hangs[1].begun.first(1)
+        #expect(await askFailure { try await other.ask(timeout: .seconds(20)) { .count($0) } } == "answered: 1")
+        hangs[1].end()
+        try await expectNothingLeft(of: system)
+    }
+
     /// Abandoned code has the context of a different actor. Its cancellation once raced with the next incarnation.
     @Test("only a timer's own actor can cancel it")
     func foreignTimer() async throws {
