@@ -55,7 +55,7 @@ final class ChildTable: @unchecked Sendable {
     func insert(_ child: ActorCell) throws(SpawnError) {
         lock.lock()
         let freed = gone.takeFew()
-        var unwanted: EndedChild?
+        var unwanted: AnyObject?
         defer {
             lock.unlock()
             freed.release()
@@ -67,7 +67,7 @@ final class ChildTable: @unchecked Sendable {
             guard names.insert(name).inserted else { throw .nameTaken(name) }
             child.ownsName = true
             // A new child with the same name replaces the ended one.
-            unwanted = group?.takeEnded(name)
+            unwanted = group?.takeEnded(name)?.factory
         }
         lastNumber += 1
         liveCount += 1
