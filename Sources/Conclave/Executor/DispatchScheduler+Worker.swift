@@ -1,3 +1,4 @@
+internal import ConclavePlatform
 internal import Dispatch
 internal import Synchronization
 
@@ -5,6 +6,11 @@ extension DispatchScheduler {
     /// How long an idle worker keeps its thread.
     static var linger: DispatchTimeInterval { .milliseconds(200) }
     private static var searchRounds: Int { 4 }
+    /// The minimum time between two steals by one worker, in nanoseconds.
+    ///
+    /// A thief that takes short items one by one slows their producer down, because it keeps taking the producer's
+    /// cache lines. After a short wait it gets several items at once.
+    private static var stealInterval: UInt64 { 4000 }
     /// The maximum number of consecutive items from the next-slot while others wait in the run queue.
     private static var nextSlotLimit: Int { 64 }
     /// Every N batches, the poller and the shared queue go first, so that busy workers cannot starve them.
@@ -22,11 +28,12 @@ extension DispatchScheduler {
         var isSearching = true
         var batches = worker.pointee.batches.load(ordering: .relaxed)
         var nextSlotRuns = 0
+        var lastSteal: UInt64?
         while true {
             batches &+= 1
             // Relaxed: the watchdog only checks whether the count changes.
             worker.pointee.batches.store(batches, ordering: .relaxed)
-            guard let item = take(worker, batches, &nextSlotRuns) ?? search(worker, &isSearching) else {
+            guard let item = take(worker, batches, &nextSlotRuns) ?? search(worker, &isSearching, &lastSteal) else {
                 isSearching = true
                 if park(seat) { continue } else { return }
             }
@@ -94,13 +101,20 @@ extension DispatchScheduler {
     }
 
     /// Searches every queue a few times. Afterwards the caller counts as searching, whatever the result.
-    private func search(_ worker: WorkerPointer, _ isSearching: inout Bool) -> WorkItem? {
+    private func search(_ worker: WorkerPointer, _ isSearching: inout Bool, _ lastSteal: inout UInt64?) -> WorkItem? {
         if !isSearching {
             isSearching = true
             searching.add(1, ordering: .sequentiallyConsistent)
         }
+        if let time = lastSteal.take() {
+            while MonotonicClock.now < time + Self.stealInterval { conclave_cpu_relax() }
+        }
         for _ in 0..<Self.searchRounds {
-            if let item = takeShared() ?? steal(worker) { return item }
+            if let item = takeShared() { return item }
+            if let item = steal(worker) {
+                lastSteal = MonotonicClock.now
+                return item
+            }
         }
         return nil
     }
