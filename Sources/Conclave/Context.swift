@@ -13,6 +13,10 @@ public struct Context<Message>: ~Copyable {
         try ThreadState.current.outsideOfCode { () throws(Failure) in try body(header.pointee.cell) }
     }
 
+    /// Like `call`, for state that the next incarnation inherits. Returns nil if the caller was abandoned.
+    @discardableResult
+    func unlessAbandoned<Result>(_ body: () -> Result) -> Result? { call { $0.isAbandoned ? nil : .some(body()) } }
+
     /// This actor's own reference.
     @inlinable
     public var myself: ActorRef<Message> {
@@ -51,7 +55,7 @@ public struct Context<Message>: ~Copyable {
     /// Permanently stops a child according to its `shutdown` option, without waiting for it.
     public func stop<Other>(_ child: ActorRef<Other>) {
         precondition(child.cell.parent === myself.cell, "\(child) is not a child of \(myself)")
-        call { if !$0.isAbandoned { child.cell.orderEnd(isFinal: true) } }
+        unlessAbandoned { child.cell.orderEnd(isFinal: true) }
     }
 
     /// Sets what happens when a child of this incarnation ends.

@@ -41,7 +41,7 @@ import Testing
             if place == .restart { throw Planned() }
             loop.runIfArmed(context)
         }
-        _ = await loop.begun.first(1)
+        try #require(await loop.begun.first(1, within: 90) == [1])
         let memory = actor.cell.header
         actor.kill()
         while actor.cell.header == memory {

@@ -61,10 +61,10 @@ import Testing
                         let actor = actors[place]
                         switch Int.random(in: 0..<100, using: &random) {
                         case 0:
-                            let failure = await askFailure { try await actor.ask { .fail($0) } }
+                            let failure = await askFailure { try await actor.ask(timeout: .seconds(60)) { .fail($0) } }
                             if failure != "restarted(failed(Planned()))" { wrong.up() }
                         case 1:
-                            let failure = await askFailure { try await actor.ask { .drop($0) } }
+                            let failure = await askFailure { try await actor.ask(timeout: .seconds(60)) { .drop($0) } }
                             if failure != "unanswered" { wrong.up() }
                         case 2..<20:
                             actor.send(.add(sender: sender))

@@ -193,7 +193,7 @@ extension Agent {
     }
 
     /// Stops the agent permanently, turning actions that have not run into dead letters.
-    public func stop() { ref?.cell.orderEnd(isFinal: true) }
+    public func stop() { if !ThreadState.current.isDiscarding { ref?.cell.orderEnd(isFinal: true) } }
 
     /// Waits until the agent has ended and returns the reason.
     /// - Throws: `CancellationError` as soon as the calling task is cancelled.

@@ -33,7 +33,7 @@ struct AgentBehavior<State: Sendable>: Behavior {
     /// The child that runs blocking actions. Spawned on first use.
     private var runner: ActorRef<BlockingAction<State>>?
     /// Whether `condition` is ready and nothing is held.
-    @usableFromInline var isOpen: Bool
+    @usableFromInline var isOpen = false
 
     /// How many held actions run before yielding to other messages.
     private static var resumedPerTurn: Int { 64 }
@@ -50,7 +50,6 @@ struct AgentBehavior<State: Sendable>: Behavior {
         self.mode = mode
         self.loop = loop
         self.isSupervised = isSupervised
-        isOpen = shared.held.isEmpty
     }
 
     @usableFromInline
@@ -65,7 +64,7 @@ struct AgentBehavior<State: Sendable>: Behavior {
     @usableFromInline
     mutating func started(_ context: borrowing Context<Message>) {
         shared.published.publish(state)
-        if !isOpen { context.myself.send(.resume) }
+        openOrResumeLater(context)
     }
 
     @inlinable
@@ -106,18 +105,17 @@ struct AgentBehavior<State: Sendable>: Behavior {
         switch consume message {
         case .restart(let state, let discardingHeld, let reply):
             guard case .failed = condition else { return reply(.failure(.notFailed)) }
-            if discardingHeld { shared.held = Ring() }
+            if discardingHeld { context.unlessAbandoned { shared.held = Ring() } }
             self.state = state
             shared.published.publish(state)
             shared.failure.publish(nil)
             reply(.success(()))
-            // Send `.resume` so that the held actions run on a worker. This handler may be on the asking task's thread.
+            // The held actions must run on a worker. This handler may be on the asking task's thread.
             condition = .ready
-            isOpen = shared.held.isEmpty
-            if !isOpen { context.myself.send(.resume) }
+            openOrResumeLater(context)
         case .returned(let result, let turn):
             // Ignores an action of an earlier incarnation.
-            guard case .blocked = condition, turn == shared.turn else { return }
+            guard case .blocked = condition, turn == context.unlessAbandoned({ shared.turn }) else { return }
             switch result {
             case .success(let state): self.state = state
             case .failure(let error): try fail(error, context)
@@ -152,22 +150,24 @@ struct AgentBehavior<State: Sendable>: Behavior {
         }
     }
 
-    private mutating func hold(_ action: consuming Message, _ context: borrowing Context<Message>) {
+    private mutating func hold(_ action: Message, _ context: borrowing Context<Message>) {
         if case .failed(let error) = condition, action.answer(.failed(error)) { return }
-        shared.hold(action, for: context.cell)
+        context.unlessAbandoned { shared.hold(action, for: context.cell) }
     }
 
     private mutating func resume(_ context: borrowing Context<Message>) throws {
         condition = .ready
         var turns = 0
-        while case .ready = condition, let action = shared.held.popFirst() {
+        while case .ready = condition, case let action?? = context.unlessAbandoned({ shared.held.popFirst() }) {
             try perform(action, context)
-            if ThreadState.current.isDiscarding { return }  // as in `fail`
             turns += 1
             if turns == Self.resumedPerTurn { break }
         }
-        guard case .ready = condition else { return }
-        isOpen = shared.held.isEmpty
+        if case .ready = condition { openOrResumeLater(context) }
+    }
+
+    private mutating func openOrResumeLater(_ context: borrowing Context<Message>) {
+        isOpen = context.unlessAbandoned { shared.held.isEmpty } ?? true
         if !isOpen { context.myself.send(.resume) }
     }
 
@@ -182,11 +182,13 @@ struct AgentBehavior<State: Sendable>: Behavior {
         shared.failure.publish(error)
         context.system.publishFailure(path: context.myself.path, error)
         // Held actions may include asks, which must not wait for a failed agent.
-        var actions: Ring<Message> = Ring()
-        while let action = shared.held.popFirst() {
-            if !action.answer(.failed(error)) { actions.append(action) }
+        context.unlessAbandoned {
+            var actions: Ring<Message> = Ring()
+            while let action = shared.held.popFirst() {
+                if !action.answer(.failed(error)) { actions.append(action) }
+            }
+            shared.held = actions
         }
-        shared.held = actions
     }
 
     // MARK: Blocking
@@ -200,8 +202,10 @@ struct AgentBehavior<State: Sendable>: Behavior {
         isOpen = false
         // Publishes finished actions now, because a blocking action may take long.
         shared.published.publish(state)
-        shared.turn += 1
-        runner.send(BlockingAction(state: state, turn: shared.turn, run: action))
+        context.unlessAbandoned {
+            shared.turn += 1
+            runner.send(BlockingAction(state: state, turn: shared.turn, run: action))
+        }
     }
 
     private mutating func startRunner(_ context: borrowing Context<Message>) throws -> ActorRef<BlockingAction<State>> {

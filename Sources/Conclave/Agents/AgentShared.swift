@@ -1,7 +1,8 @@
 /// The parts of an agent that its incarnations share and that can be read from outside.
 @usableFromInline
 final class AgentShared<State: Sendable>: @unchecked Sendable {
-    // SAFETY: only the agent's handlers access `held`, `isEndWatched` and `turn`. The others have their own locks.
+    // SAFETY: the agent's scheduling right guards `held`, `isEndWatched` and `turn`: see `unlessAbandoned`. The others
+    // have their own locks.
 
     let published: Published<State>
     let failure = Published<(any Error)?>(nil)
@@ -68,8 +69,10 @@ final class Published<Value: Sendable>: @unchecked Sendable {
 
     func publish(_ value: Value) {
         var previous: Value? = value
+        let thread = ThreadState.current
         lock.lock()
-        swap(&current, &previous)
+        // Checked under the lock, so that abandoned code cannot overwrite the next incarnation's value.
+        if !thread.isDiscarding { swap(&current, &previous) }
         lock.unlock()
         // The previous value is destroyed here, outside the lock: its `deinit` may run any code.
     }

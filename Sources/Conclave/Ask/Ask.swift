@@ -58,7 +58,7 @@ extension Context {
     }
 
     /// Cancels an ask and discards its reply, even if already sent. The target may still handle the request.
-    public func cancel(_ ask: PendingAsk) { call { if !$0.isAbandoned { ask.promise.withdraw() } } }
+    public func cancel(_ ask: PendingAsk) { unlessAbandoned { ask.promise.withdraw() } }
 }
 
 /// An actor's ask, for `Context.cancel`.

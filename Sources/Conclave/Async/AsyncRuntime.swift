@@ -188,7 +188,11 @@ final class HandlerExecutor: TaskExecutor, @unchecked Sendable {
 
     init(_ header: CellPointer) { self.header = header }
 
-    func enqueue(_ job: consuming ExecutorJob) { header.post(.job(UnownedJob(job))) }
+    func enqueue(_ job: consuming ExecutorJob) {
+        let job = UnownedJob(job)
+        // The job may end both the task and the actor before `post` returns.
+        withExtendedLifetime(header.pointee.cell) { header.post(.job(job)) }
+    }
 }
 
 extension ActorCell {

@@ -250,6 +250,8 @@ final class ActorCell: @unchecked Sendable {
         defer {
             thread.pointee.running.store(running, ordering: .relaxed)
             frame.noteEnd(thread)
+            // `attend` hid the spawning actor from the check for overdue code.
+            if running != ThreadState.job { CellPointer(bitPattern: running)?.pointee.cell.expectEndOfHook() }
         }
         return withUnsafeMutablePointer(to: &frame) { frame in
             thread.pointee.starting = frame

@@ -28,7 +28,7 @@ extension UnsafeMutablePointer where Pointee == ThreadState {
             clear()
             endReleasing()
         } else {
-            pointee.releases.items.append((.owned(owned()), pointee.askFailure))
+            pointee.releases.pointee.items.append((.owned(owned()), pointee.askFailure))
             clear()
         }
     }
@@ -39,26 +39,26 @@ extension UnsafeMutablePointer where Pointee == ThreadState {
             ask.fail(error)
             endReleasing()
         } else {
-            pointee.releases.items.append((.ask(ask, error), pointee.askFailure))
+            pointee.releases.pointee.items.append((.ask(ask, error), pointee.askFailure))
         }
     }
 
     private func beginReleasing() -> Bool {
-        if pointee.releases.isReleasing { return false }
-        pointee.releases.isReleasing = true
+        if pointee.releases.pointee.isReleasing { return false }
+        pointee.releases.pointee.isReleasing = true
         return true
     }
 
     private func endReleasing() {
-        if !pointee.releases.items.isEmpty { releaseRest() }
-        pointee.releases.isReleasing = false
+        if !pointee.releases.pointee.items.isEmpty { releaseRest() }
+        pointee.releases.pointee.isReleasing = false
     }
 
     @inline(never)
     private func releaseRest() {
         let askFailure = pointee.askFailure
         defer { pointee.askFailure = askFailure }
-        while let next = pointee.releases.items.popLast() {
+        while let next = pointee.releases.pointee.items.popLast() {
             withExtendedLifetime(next) {
                 pointee.askFailure = next.askFailure
                 if case .ask(let ask, let error) = next.item { ask.fail(error) }

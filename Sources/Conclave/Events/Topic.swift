@@ -66,7 +66,7 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
         _ actor: ActorRef<Message>,
         _ message: @escaping @Sendable (Event) -> sending Message?
     ) {
-        if actor.cell.isKnownToHaveEnded { return }
+        if actor.cell.isKnownToHaveEnded || ThreadState.current.isDiscarding { return }
         let watch = ListingWatch(actor.cell) { [weak self, unowned cell = actor.cell] in
             self?.remove(ObjectIdentifier(cell))
         }
@@ -78,7 +78,10 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
     }
 
     /// Ends a subscription, though the actor may still receive events that were already published.
-    public func unsubscribe<Message>(_ actor: ActorRef<Message>) { remove(ObjectIdentifier(actor.cell)) }
+    public func unsubscribe<Message>(_ actor: ActorRef<Message>) {
+        if ThreadState.current.isDiscarding { return }
+        remove(ObjectIdentifier(actor.cell))
+    }
 
     // MARK: Tasks
 

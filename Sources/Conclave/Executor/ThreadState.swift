@@ -34,8 +34,9 @@ struct ThreadState: ~Copyable {
     var starting: UnsafeMutablePointer<StartFrame>?
     /// The error of an unanswered ask whose token is destroyed now. Nil outside the runtime's own clean-up.
     var askFailure: AskError?
-    /// Releases deferred by deinitialisers that run on this thread.
-    var releases = ReleaseQueue()
+    /// Releases deferred by deinitialisers that run on this thread. Stored separately, because the thread sanitizer
+    /// counts a change to an array as a write to the whole struct, which other threads read.
+    let releases = UnsafeMutablePointer<ReleaseQueue>.allocate(capacity: 1)
     /// How many more times the current task may lend this thread to an actor that it asks. 0 outside tasks on workers.
     var lendingsLeft = 0
     /// The first clock reading since the current task began lending this thread, or 0.
@@ -56,6 +57,7 @@ struct ThreadState: ~Copyable {
     init() {
         freeLists = .allocate(capacity: SizeClass.count)
         freeLists.initialize(repeating: FreeList(), count: SizeClass.count)
+        releases.initialize(to: ReleaseQueue())
     }
 
     /// The value of `running` while the thread runs a job of a task.
@@ -169,6 +171,7 @@ struct ThreadState: ~Copyable {
             NodePool.drain(UInt32(sizeClass), state.pointee.freeLists + sizeClass)
         }
         state.pointee.freeLists.deallocate()
+        state.pointee.releases.deinitialize(count: 1).deallocate()
         conclave_set_thread_state(nil)
         // Looked up again, because Darwin may have freed the slot that `senderSlot` points to.
         conclave_store_sender(conclave_own_sender_slot(), nil)

@@ -22,7 +22,7 @@ public final class Group<Message>: @unchecked Sendable {
 
     /// Adds `actor` to the group, unless it is already a member or has ended.
     public func join(_ actor: ActorRef<Message>) {
-        if actor.cell.isKnownToHaveEnded { return }
+        if actor.cell.isKnownToHaveEnded || ThreadState.current.isDiscarding { return }
         let watch = ListingWatch(actor.cell) { [weak self, unowned cell = actor.cell] in self?.remove(cell) }
         lock.lock()
         let previous = entries.set(Member(actor: actor, watch: watch), for: ObjectIdentifier(actor.cell))
@@ -33,7 +33,10 @@ public final class Group<Message>: @unchecked Sendable {
     }
 
     /// Removes `actor` if it is a member, without affecting broadcasts already sent to it.
-    public func leave(_ actor: ActorRef<Message>) { remove(actor.cell)?.watch.cancel() }
+    public func leave(_ actor: ActorRef<Message>) {
+        if ThreadState.current.isDiscarding { return }
+        remove(actor.cell)?.watch.cancel()
+    }
 
     /// The members, in the order they joined.
     public var members: [ActorRef<Message>] { all.map(\.actor) }

@@ -120,7 +120,7 @@ import Testing
         try await expectNothingLeft(of: system)
     }
 
-    @Test("an abandoned handler cannot change channels, topics, names or other actors")
+    @Test("an abandoned handler cannot change channels, topics, groups or other actors")
     func lateCalls() async throws {
         let system = ActorSystem("late", workers: 2)
         let (hang, done, published) = (Hang(), Journal<Int>(), Journal<Int>())
@@ -128,6 +128,9 @@ import Testing
         topic.observe { published.note($0) }
         let other = try system.spawn("other") { Puppet() }
         try system.registry.register("other", other)
+        let (group, agent) = (Group<Puppet.Message>(), Agent(0, in: system))
+        group.join(other)
+        topic.subscribe(other) { _ in nil }
         let actor = try system.spawn("culprit") { Puppet() }
         hang.getReady()
         actor.act { context in
@@ -137,6 +140,9 @@ import Testing
             topic.publish(1)
             context.system.registry.unregister("other")
             context.system.stop(other)
+            group.leave(other)
+            topic.unsubscribe(other)
+            agent.stop()
             done.note(1)
         }
         _ = await hang.begun.first(1)
@@ -147,6 +153,8 @@ import Testing
         try await other.settle()
         #expect(channel.count == 0 && !channel.isClosed && published.entries.isEmpty)
         #expect(system.registry.names == ["other"])
+        #expect(group.members == [other] && topic.subscriberCount == 2)
+        #expect(await agent.settled())
         await system.shutdown()
     }
 
@@ -357,6 +365,29 @@ import Testing
         #expect(try await agent.get() == 1)
         #expect(agent.failure == nil)
         #expect(try await other.get() == 0)
+        try await expectNothingLeft(of: system)
+    }
+
+    @Test("an agent's abandoned error handler takes no action from the next incarnation")
+    func agentErrorHandler() async throws {
+        let system = ActorSystem("agent", workers: 2)
+        let (inHandler, inAction) = (Hang(), Hang())
+        for hang in [inHandler, inAction] { hang.getReady() }
+        let mode = AgentErrorMode<Int>.continue { _, _ in inHandler.hangIfReady() }
+        let agent = try Agent(0, in: system, name: "agent", options: .permanent, onError: mode)
+        let actor = try #require(agent.ref)
+        agent.sendBlocking { _ in throw Planned() }
+        _ = await inHandler.begun.first(1)
+        let abandonedMemory = actor.cell.header
+        actor.kill()
+        agent.sendBlocking { _ in inAction.hangIfReady() }
+        agent.send { $0 += 1 }
+        // This request is not held, so its answer shows that the addition is.
+        await #expect(throws: AgentError.self) { try await agent.restart(with: 0) }
+        inHandler.end()
+        try await waitUntil { abandonedMemory.pointee.cell.isKnownToHaveEnded }
+        inAction.end()
+        #expect(try await agent.get() == 1)
         try await expectNothingLeft(of: system)
     }
 
