@@ -4,7 +4,7 @@ public struct Context<Message>: ~Copyable {
 
     @inlinable init(_ header: CellPointer) { self.header = header }
 
-    /// Only for constant and atomic fields. Use `call` for the others.
+    /// Use this only to access constant and atomic fields. Use `call` for the others.
     @inlinable var cell: ActorCell { header.pointee.cell }
 
     /// Runs runtime code that changes this actor. The handler cannot be abandoned meanwhile: see `leaveCode`.
@@ -13,7 +13,7 @@ public struct Context<Message>: ~Copyable {
         try ThreadState.current.outsideOfCode { () throws(Failure) in try body(header.pointee.cell) }
     }
 
-    /// Like `call`, for state that the next incarnation inherits. Returns nil if the caller was abandoned.
+    /// Like `call`, for state that the next incarnation inherits. Skips `body` if the calling code was abandoned.
     @discardableResult
     func unlessAbandoned<Result>(_ body: () -> Result) -> Result? { call { $0.isAbandoned ? nil : .some(body()) } }
 

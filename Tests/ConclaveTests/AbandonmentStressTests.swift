@@ -5,7 +5,7 @@ import Testing
 
 @testable import Conclave
 
-/// Code that is in the middle of a call into the runtime when it is abandoned.
+/// Abandons code while it is calling the runtime.
 ///
 /// Each actor repeats only one call. Otherwise, a call that synchronises with the thread that abandons the code would
 /// hide the races of the other calls from the thread sanitizer.
@@ -44,12 +44,14 @@ import Testing
         try #require(await loop.begun.first(1, within: 90) == [1])
         let memory = actor.cell.header
         actor.kill()
+        let end = ContinuousClock.now + .seconds(90)
         while actor.cell.header == memory {
+            try #require(ContinuousClock.now < end, "\(call) in \(place) was not abandoned")
             actor.send(.nothing)
             _ = actor.path
             try await Task.sleep(for: .milliseconds(2))
         }
-        let children: [String]? = try? await actor.ask(timeout: .seconds(60)) { reply in .act { reply($0.children) } }
+        let children: [String] = try await actor.ask(timeout: .seconds(60)) { reply in .act { reply($0.children) } }
         #expect(children == [], "\(call) in \(place)")
     }
 }

@@ -105,7 +105,8 @@ struct AgentBehavior<State: Sendable>: Behavior {
         switch consume message {
         case .restart(let state, let discardingHeld, let reply):
             guard case .failed = condition else { return reply(.failure(.notFailed)) }
-            if discardingHeld { context.unlessAbandoned { shared.held = Ring() } }
+            // Each action is destroyed as actor code, so that a deinitialiser that hangs can be abandoned.
+            while discardingHeld, nextHeld(context) != nil {}
             self.state = state
             shared.published.publish(state)
             shared.failure.publish(nil)
@@ -155,10 +156,14 @@ struct AgentBehavior<State: Sendable>: Behavior {
         context.unlessAbandoned { shared.hold(action, for: context.cell) }
     }
 
+    private func nextHeld(_ context: borrowing Context<Message>) -> Message? {
+        context.unlessAbandoned { shared.held.popFirst() } ?? nil
+    }
+
     private mutating func resume(_ context: borrowing Context<Message>) throws {
         condition = .ready
         var turns = 0
-        while case .ready = condition, case let action?? = context.unlessAbandoned({ shared.held.popFirst() }) {
+        while case .ready = condition, let action = nextHeld(context) {
             try perform(action, context)
             turns += 1
             if turns == Self.resumedPerTurn { break }
@@ -202,10 +207,11 @@ struct AgentBehavior<State: Sendable>: Behavior {
         isOpen = false
         // Publishes finished actions now, because a blocking action may take long.
         shared.published.publish(state)
-        context.unlessAbandoned {
+        let turn = context.unlessAbandoned {
             shared.turn += 1
-            runner.send(BlockingAction(state: state, turn: shared.turn, run: action))
+            return shared.turn
         }
+        if let turn { runner.send(BlockingAction(state: state, turn: turn, run: action)) }
     }
 
     private mutating func startRunner(_ context: borrowing Context<Message>) throws -> ActorRef<BlockingAction<State>> {

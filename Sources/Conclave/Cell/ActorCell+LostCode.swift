@@ -57,12 +57,14 @@ extension ActorCell {
     }
 
     /// Schedules another check for overdue code, because the last check may have run before this hook began.
-    func expectEndOfHook() {
+    ///
+    /// - Parameter minimumWait: nanoseconds before the check. It lets frequent calls share one check.
+    func expectEndOfHook(minimumWait: UInt64 = 0) {
         let deadline = endDeadline.load(ordering: .relaxed)
         if deadline == .none { return }
         owningSystem._withUnsafeGuaranteedRef { system in
             let now = system.timers.now
-            if let wait = deadline.wait(at: now) { system.scheduler.expectEnd(by: now + wait) }
+            if let wait = deadline.wait(at: now) { system.scheduler.expectEnd(by: now + max(wait, minimumWait)) }
         }
     }
 

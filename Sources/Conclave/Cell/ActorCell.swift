@@ -250,8 +250,10 @@ final class ActorCell: @unchecked Sendable {
         defer {
             thread.pointee.running.store(running, ordering: .relaxed)
             frame.noteEnd(thread)
-            // `attend` hid the spawning actor from the check for overdue code.
-            if running != ThreadState.job { CellPointer(bitPattern: running)?.pointee.cell.expectEndOfHook() }
+            // `attend` overwrote `running`, so a check for overdue code may have missed the spawning actor.
+            if running != ThreadState.job {
+                CellPointer(bitPattern: running)?.pointee.cell.expectEndOfHook(minimumWait: Self.graceNanoseconds)
+            }
         }
         return withUnsafeMutablePointer(to: &frame) { frame in
             thread.pointee.starting = frame

@@ -27,7 +27,7 @@ extension DispatchScheduler {
         var onBlocked: @Sendable (BlockedWorker) -> Void = { _ in }
         /// Checks that were cancelled in the period that began at `since`.
         private var cancelled = (count: 0, since: UInt64(0))
-        /// Limits the system calls of workers that park often. Beyond this number, the check runs instead.
+        /// Limited because each cancellation costs a system call.
         private static let cancellationsPerPeriod = 8
 
         init(patience: Duration?) {

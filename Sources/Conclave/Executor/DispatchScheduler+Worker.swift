@@ -8,8 +8,8 @@ extension DispatchScheduler {
     private static var searchRounds: Int { 4 }
     /// The minimum time between two steals by one worker, in nanoseconds.
     ///
-    /// A thief that takes short items one by one slows their producer down, because it keeps taking the producer's
-    /// cache lines. After a short wait it gets several items at once.
+    /// Stealing short items one at a time slows the worker that produces them, because both use the same cache lines. A
+    /// short wait lets the thief take several at once.
     private static var stealInterval: UInt64 { 4000 }
     /// The maximum number of consecutive items from the next-slot while others wait in the run queue.
     private static var nextSlotLimit: Int { 64 }

@@ -108,7 +108,7 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
         }
     }
 
-    private func schedule(_ item: WorkItem) {
+    func schedule(_ item: WorkItem) {
         inject(item)
         notifyOfWork()
     }

@@ -53,15 +53,19 @@ extension UnsafeMutablePointer where Pointee == WorkerState {
         } else {
             displaceNext(by: woken)
         }
-        // A replaced worker may never finish its batch. A thread that abandons it sets the flag, runs the patient fence
-        // and empties the slot. Either it sees our store, or we see the flag.
+        // A replaced worker may never finish its batch. `giveUp` sets the flag, runs the patient fence and empties the
+        // slot. Either `giveUp` sees our store, or we see the flag.
         conclave_free_fence()
         if pointee.needsCheckIn.load(ordering: .relaxed) { shareNext() }
     }
 
-    /// Moves the next item to the run queue, where other workers can steal it.
+    /// Moves the next item to the shared queue. The run queue would not do, because busy workers do not steal.
     @usableFromInline @inline(never)
-    func shareNext() { if let next = rescueNext() { queue(bits: next.bits) } }
+    func shareNext() {
+        conclave_enter_section()  // see `queue`
+        defer { conclave_leave_section() }
+        if let next = rescueNext() { pointee.withScheduler { $0.schedule(next) } }
+    }
 
     /// Runs an actor after all others that wait for this worker. Called by the worker's own thread.
     func wakeLast(_ header: CellPointer) {

@@ -158,9 +158,11 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("an actor that abandoned code wakes does not wait for that code")
+    @Test("an actor woken by abandoned code runs while that code still hangs")
     func lateWake() async throws {
-        let system = ActorSystem("wake", workers: 2)
+        let system = ActorSystem("wake", workers: 1)
+        // A worker that always has work of its own does not steal.
+        @Sendable func stayBusy(_ context: borrowing Context<Puppet.Message>) { context.myself.act(stayBusy) }
         let hangs = [Hang(), Hang()]
         let (actor, other) = (try system.spawn { Puppet() }, try system.spawn { Puppet() })
         for hang in hangs { hang.getReady() }
@@ -169,11 +171,12 @@ import Testing
             context.monitor(other) { _ in .note("") }
             hangs[1].hangIfReady()
         }
-        _ = await hangs[0].begun.first(1)
+        try #require(await hangs[0].begun.first(1, within: 60).count == 1)
         actor.kill()
         _ = try await actor.terminated()
+        try system.spawn { Puppet() }.act(stayBusy)
         hangs[0].end()
-        _ = await hangs[1].begun.first(1)
+        try #require(await hangs[1].begun.first(1, within: 60).count == 1)
         #expect(await askFailure { try await other.ask(timeout: .seconds(20)) { .count($0) } } == "answered: 1")
         hangs[1].end()
         try await expectNothingLeft(of: system)
@@ -368,7 +371,7 @@ import Testing
         try await expectNothingLeft(of: system)
     }
 
-    @Test("an agent's abandoned error handler takes no action from the next incarnation")
+    @Test("an abandoned error handler does not consume the restarted agent's actions")
     func agentErrorHandler() async throws {
         let system = ActorSystem("agent", workers: 2)
         let (inHandler, inAction) = (Hang(), Hang())
@@ -377,17 +380,17 @@ import Testing
         let agent = try Agent(0, in: system, name: "agent", options: .permanent, onError: mode)
         let actor = try #require(agent.ref)
         agent.sendBlocking { _ in throw Planned() }
-        _ = await inHandler.begun.first(1)
+        try #require(await inHandler.begun.first(1, within: 60).count == 1)
         let abandonedMemory = actor.cell.header
         actor.kill()
         agent.sendBlocking { _ in inAction.hangIfReady() }
         agent.send { $0 += 1 }
-        // This request is not held, so its answer shows that the addition is.
-        await #expect(throws: AgentError.self) { try await agent.restart(with: 0) }
+        // The agent never holds `restart`, so its reply shows that the increment was received and held.
+        _ = try await actor.ask(timeout: .seconds(60)) { .restart(0, discardingHeld: false, $0) }
         inHandler.end()
         try await waitUntil { abandonedMemory.pointee.cell.isKnownToHaveEnded }
         inAction.end()
-        #expect(try await agent.get() == 1)
+        #expect(try await agent.get(timeout: .seconds(60)) == 1)
         try await expectNothingLeft(of: system)
     }
 
