@@ -46,8 +46,9 @@ extension Context {
         _ request: (Reply<Value>) -> sending Other,
         _ message: @escaping (Result<Value, any Error>) -> Message
     ) -> PendingAsk {
-        let promise = call { PipedAsk<Value, Message>(asker: $0, asking: target.cell, makeMessage: message) }
-        if target.cell === cell {
+        let (asker, incarnation) = ThreadState.current.outsideOfCode { (cell, cell.incarnation) }
+        let promise = PipedAsk<Value, Message>(asker: asker, incarnation, asking: target.cell, makeMessage: message)
+        if target.cell === asker {
             promise.fail(.selfCall)
             return PendingAsk(promise: promise)
         }

@@ -16,10 +16,15 @@ final class PipedAsk<Value, Message>: AskPromise, WithdrawableAsk, @unchecked Se
     /// The request, if it may have to wait for room in a bounded mailbox.
     private(set) var request: WaitingRequest?
 
-    init(asker: ActorCell, asking asked: ActorCell, makeMessage: @escaping (Result<Value, any Error>) -> Message) {
+    init(
+        asker: ActorCell,
+        _ incarnation: UInt32,
+        asking asked: ActorCell,
+        makeMessage: @escaping (Result<Value, any Error>) -> Message
+    ) {
         self.asker = asker
         self.makeMessage = makeMessage
-        incarnation = asker.incarnation
+        self.incarnation = incarnation
         asker.lane?.pendingAsks.add(1, ordering: .relaxed)
         super.init(asking: asked)
     }
