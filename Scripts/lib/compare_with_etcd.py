@@ -109,22 +109,23 @@ class Ours:
         return f"127.0.0.1:{self._cluster.ports[self._cluster.leader()]}"
 
 
-def switches(pid):
-    """How often the threads of a process have waited for something (Linux only)."""
-    total = 0
-    for thread in os.listdir(f"/proc/{pid}/task"):
-        try:
-            with open(f"/proc/{pid}/task/{thread}/status", encoding="ascii") as file:
-                total += sum(int(line.split()[1]) for line in file if line.startswith("voluntary_ctxt_switches"))
-        except FileNotFoundError:
-            pass  # the thread has just ended
-    return total
+def switches(pids):
+    """How often each thread of these processes has waited for something (Linux only)."""
+    counts = {}
+    for pid in pids:
+        for thread in os.listdir(f"/proc/{pid}/task"):
+            try:
+                with open(f"/proc/{pid}/task/{thread}/status", encoding="ascii") as file:
+                    counts[thread] = sum(int(line.split()[1]) for line in file if line.startswith("voluntary_ctxt"))
+            except (FileNotFoundError, ProcessLookupError):
+                pass  # the thread has just ended
+    return counts
 
 
 def measure(loader, servers, operation, clients, options):
     """One run. CPU time and switches are those of all three servers, for each operation."""
     pids, leader = servers.pids(), servers.leader_address()
-    cpu, waits = sum(map(cpu_seconds, pids)), sum(map(switches, pids))
+    cpu, waits = sum(map(cpu_seconds, pids)), switches(pids)
     command = [loader, "-system", servers.system, "-address", leader, "-operation", operation, "-clients", str(clients),
                "-seconds", str(options.seconds), "-size", str(options.size)]
     done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
@@ -136,7 +137,8 @@ def measure(loader, servers, operation, clients, options):
     # The loader runs half a second more than it measures.
     operations = result["per_second"] * (options.seconds + 0.5)
     result["cpu_us"] = (sum(map(cpu_seconds, pids)) - cpu) * 1e6 / operations
-    result["switches"] = (sum(map(switches, pids)) - waits) / operations
+    # Threads that ended during the run are not counted.
+    result["switches"] = sum(count - waits.get(thread, 0) for thread, count in switches(pids).items()) / operations
     return result
 
 
