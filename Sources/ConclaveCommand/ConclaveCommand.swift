@@ -8,6 +8,7 @@ package import ConclaveRaft
 
 package enum ConclaveCommand {
     /// - Parameter probe: lets a test program plant a bug in its servers. Always nil in `conclave`.
+    @MainActor
     package static func main(probe: (any ServerProbe)?) async {
         // Without this, writing to a closed pipe would kill the process without a message.
         signal(SIGPIPE, SIG_IGN)
@@ -15,6 +16,8 @@ package enum ConclaveCommand {
         exit(code.rawValue)
     }
 
+    /// Starts on the main thread, because another thread would get its own heap before `limitHeaps` is called.
+    @MainActor
     private static func run(_ arguments: [String], _ probe: (any ServerProbe)?) async -> ExitCode {
         let request: CommandLineRequest
         do {
@@ -22,6 +25,9 @@ package enum ConclaveCommand {
         } catch {
             StandardStreams.writeError(error.description + "\n")
             return .usage
+        }
+        if case .node(let options) = request {
+            AvailableMemory.limitHeaps(workers: options.threads, limitBytes: options.memoryLimit.totalBytes)
         }
         do {
             let code = try await run(request, probe)

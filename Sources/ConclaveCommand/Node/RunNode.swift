@@ -17,7 +17,6 @@ import RaftLog
 ///   use, `.ioError` for a file that cannot be read or written.
 /// - Its files are in `options.dataDirectory`, where the names `pid` and `log` belong to the launcher.
 func runNode(_ options: NodeOptions, probe: (any ServerProbe)?) async throws {
-    AvailableMemory.limitHeaps(workers: options.threads, limitBytes: options.memoryLimit.totalBytes)
     for warning in options.access.warnings { StandardStreams.log("warning: \(warning)") }
     let signals = StopSignals()
     let (ends, end) = AsyncStream.makeStream(of: ExitReason?.self)
