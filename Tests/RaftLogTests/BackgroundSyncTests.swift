@@ -32,6 +32,26 @@ import Testing
         #expect(try recover(disk).entries == entries(1...10))
     }
 
+    @Test("zeros are written ahead of many small batches, not of one among large ones")
+    func zeros() throws {
+        let disk = MemoryDisk()
+        let (log, _) = try open(disk, options: small(segmentSizeBytes: 2 << 20, zeroAheadBytes: 32 << 10))
+        log.use(DeferredWriter(disk))
+        // Writing zeros blocks, so such a batch cannot start in the background.
+        func blocks(payloadBytes: Int) throws -> Bool {
+            var next = entry(Int(log.lastIndex.next.rawValue))
+            next.payload = Array(repeating: 1, count: payloadBytes)
+            try log.append(entries: [next])
+            let isStarted = try log.startSync()
+            if isStarted { try log.finishSync() } else { try log.sync() }
+            return !isStarted
+        }
+        for _ in 0..<10 { _ = try blocks(payloadBytes: 30_000) }
+        #expect(try !blocks(payloadBytes: 100))
+        // These are padded to 8 KiB, which must not count as their length.
+        #expect(try (0..<30).contains { _ in try blocks(payloadBytes: 5000) })
+    }
+
     @Test("P32: a failed sync in the background makes the log unusable")
     func failure() throws {
         let disk = MemoryDisk()

@@ -30,6 +30,8 @@ struct SegmentFiles {
     private(set) var inFlight: EncodedBatch?
     /// The last background write ran out of space, so the next attempt is a blocking write.
     private var lackedSpace = false
+    /// A moving average of the lengths of recent batches, without padding.
+    private var averageBatchBytes = 0
 
     /// The unit in which file systems allocate space.
     private static let blockBytes = 4096
@@ -94,7 +96,7 @@ extension SegmentFiles {
         let padded = payloadBytes > 0 ? paddedLength(length) ?? length : length
         let encoded = encode(purpose, after: base, hardState, snapshot, entries, lengthBytes: padded)
         do {
-            if length <= options.smallBatchBytes { try writeZerosAhead(of: active.end + padded) }
+            if isWorthZeros(length) { try writeZerosAhead(of: active.end + padded) }
             try disk.write(active.file, at: active.end, UnsafeRawBufferPointer(buffer.bytes).part(0, padded))
             try disk.sync(active.file)
         } catch {
@@ -103,6 +105,7 @@ extension SegmentFiles {
             throw error.cause == .noSpace && error.operation == .write ? .diskFull(error) : .failed(error)
         }
         noteDurable(encoded)
+        addToAverage(length)
     }
 
     /// Starts appending one batch in the background. Returns false, and changes nothing, if the batch needs a step that
@@ -122,6 +125,7 @@ extension SegmentFiles {
             return false
         }
         inFlight = encoded
+        addToAverage(length)
         return true
     }
 
@@ -145,12 +149,21 @@ extension SegmentFiles {
 
     /// The alignment for a batch. Never-written blocks need whole-block writes, because a partial direct write waits.
     private func alignment(_ length: Int, _ background: any BackgroundWriter) -> Int {
-        length <= options.smallBatchBytes || active.end + length <= active.zeroedEnd
+        isWorthZeros(length) || active.end + length <= active.zeroedEnd
             ? background.sectorBytes : Self.blockBytes
     }
 
+    /// Whether this batch and the recent ones are small. One small batch among large ones is not enough: the large ones
+    /// would overwrite the zeros, so most of the log would be written twice.
+    private func isWorthZeros(_ length: Int) -> Bool { max(length, averageBatchBytes) <= options.smallBatchBytes }
+
+    private mutating func addToAverage(_ length: Int) {
+        // The limit keeps one very large batch from dominating the average.
+        averageBatchBytes += (min(length, 4 * options.smallBatchBytes) - averageBatchBytes) / 8
+    }
+
     private func needsZeros(_ length: Int) -> Bool {
-        options.zeroAheadBytes > 0 && length <= options.smallBatchBytes && active.end + length > active.zeroedEnd
+        options.zeroAheadBytes > 0 && isWorthZeros(length) && active.end + length > active.zeroedEnd
     }
 
     /// Puts the next frame into `buffer`.
