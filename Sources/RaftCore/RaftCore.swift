@@ -268,8 +268,7 @@ extension RaftCore {
             replicationDue = false
             if role == .leader { replicate() }
         }
-        var taken = RaftOutput()
-        swap(&taken, &output)
+        var taken = exchange(&output, with: RaftOutput())
         if hardStateChanged {
             hardStateChanged = false
             taken.hardState = hardState

@@ -90,7 +90,10 @@ extension ActorSystem {
 
 extension Context {
     /// The time on the system's clock, which is virtual in a simulation.
-    public var now: ActorClock.Instant { cell.system.clock.now }
+    public var now: ActorClock.Instant {
+        let system = header.pointee.cellReference._withUnsafeGuaranteedRef { $0.owningSystem }
+        return ActorClock.Instant(nanoseconds: system._withUnsafeGuaranteedRef { $0.timers.now })
+    }
 
     /// Suspends an asynchronous handler without holding a thread, while this actor's messages wait.
     /// - Throws: `CancellationError` if the actor has to stop.

@@ -10,7 +10,8 @@
     /// in groups, with other actors in between. Urgent sockets do not wait for the others.
     final class EpollPoller: ReadinessPoller, @unchecked Sendable {
         // SAFETY: `events`, `found` and `isAlarmDue` are only accessed by the thread that may poll, see
-        // `ReadinessPoller`. The rest is constant.
+        // `ReadinessPoller`. No access to them runs code that polls, so they need no exclusivity checks. The rest is
+        // constant.
 
         /// Tokens for events that do not come from a socket.
         private enum Token {
@@ -29,13 +30,13 @@
         let watchdogAlarm: (any Alarm)?
         var timerAlarm: (any Alarm)? { alarm }
         private let alarm: PolledAlarm
-        private var isAlarmDue = false
+        @exclusivity(unchecked) private var isAlarmDue = false
         private let wakeUp: Int32
-        private var events = [conclave_epoll_event](
+        @exclusivity(unchecked) private var events = [conclave_epoll_event](
             repeating: conclave_epoll_event(),
             count: Int(CONCLAVE_EPOLL_BATCH)
         )
-        private var found: [(EpollWatch, Readiness)] = []
+        @exclusivity(unchecked) private var found: [(EpollWatch, Readiness)] = []
 
         init() throws(SocketError) {
             urgent = try EpollSocketEvents()

@@ -111,7 +111,7 @@ struct Applier<Machine: StateMachine>: Behavior {
     private mutating func handle(_ message: consuming ApplierMessage) throws {
         switch consume message {
         case .apply(let entries, let completions, let consensus):
-            for (position, entry) in entries.enumerated() { try apply(entry, completions[position]) }
+            for position in entries.indices { try apply(entries[position], completions[position]) }
             try state.machine.batchEnded()
             status.setApplied(applied, sizeBytes: state.memoryBytes)
             consensus?.send(.applied)

@@ -102,10 +102,4 @@ extension Consensus {
         _ = core.transferLeadership(to: candidates[handoverCount % candidates.count])
         handoverCount += 1
     }
-
-    /// Whether to decline a leadership transfer because the disk is full.
-    func declines(_ message: RaftMessage) -> Bool {
-        guard case .timeoutNow = message.kind else { return false }
-        return disk.space != .ample
-    }
 }

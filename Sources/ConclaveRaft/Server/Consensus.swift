@@ -110,7 +110,9 @@ struct Consensus: Behavior {
         case .peer(let message):
             trace?.record(received: message, at: context.now.nanoseconds)
             membership.answerStranger(message, core)
-            if !declines(message) { core.step(message) }
+            // A server with a full disk declines a leadership transfer.
+            if case .timeoutNow = message.kind, disk.space != .ample { break }
+            core.step(message)
         case .forwarded(let proposal, let peer): accept(proposal, from: peer)
         case .refused(let refused): wasRefused(refused)
         case .propose(let purpose, let command, let completion): propose(purpose, command, completion)

@@ -10,7 +10,7 @@ extension RaftServer {
     ///   answers the query from its own state.
     package func exportSnapshot(after barrier: Machine.Query, _ finish: @escaping ExportHandler) {
         read(
-            QueryCompletion(barrier, isLocal: true) { result in
+            QueryCompletion(barrier, isLocal: true) { [self] result in
                 if case .failure(let error) = result { return finish(.failure(.request(error))) }
                 exportSnapshot(including: status.appliedIndex, attempts: 3, finish)
             }
@@ -26,9 +26,9 @@ extension RaftServer {
     private func exportSnapshot(including index: LogIndex, attempts: Int, _ finish: @escaping ExportHandler) {
         guard attempts > 0 else { return finish(.failure(.refused(.snapshotFailed))) }
         takeSnapshot(
-            AdminCompletion { taken in
+            AdminCompletion { [self] taken in
                 if case .failure(let error) = taken { return finish(.failure(error)) }
-                let opened = EntryCompletion<SnapshotExport?> { result in
+                let opened = EntryCompletion<SnapshotExport?> { [self] result in
                     switch result {
                     case .success(let export?): finish(.success(export))
                     case .success(nil): exportSnapshot(including: index, attempts: attempts - 1, finish)

@@ -58,7 +58,7 @@ package struct UnconfirmedFounder: Error, Hashable, CustomStringConvertible {
 /// Its actors start in this order: snapshots, applier, log writer, consensus, transport. If one of the first four
 /// fails, the whole server stops and must be restarted from its disk. An applier without its state or a core that has
 /// forgotten its vote must not continue.
-package struct RaftServer<Machine: StateMachine>: Sendable {
+package final class RaftServer<Machine: StateMachine>: Sendable {
     private let consensus: ActorRef<ConsensusMessage>
     private let node: ActorRef<Never>
     private let writer: ActorRef<LogWriterMessage>

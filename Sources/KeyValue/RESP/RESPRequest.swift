@@ -31,6 +31,9 @@ package struct RESPRequest: Sendable {
     /// The number of arguments, including the name. At least 1.
     package var count: Int { ranges.count }
 
+    /// The size of the buffer that this request keeps alive. The buffer may also hold other requests.
+    var bufferBytes: Int { storage.capacity }
+
     package subscript(index: Int) -> Bytes {
         let (start, end) = ranges[index]
         return storage[(base + start)..<(base + end)]

@@ -25,7 +25,7 @@ extension ClientConnection {
         case .resetStatistics:
             service.statistics.reset()
             service.information.store.resetExpiredCount()
-        case .slowCommands(let count): return service.slowLog.withLock { $0.latest(count) }
+        case .slowCommands(let count): return service.slowLog.withLock { $0 }.latest(count)
         case .countSlowCommands: return .count(service.slowLog.withLock { $0.count })
         case .resetSlowLog: service.slowLog.withLock { $0.removeAll() }
         case .channels(let pattern):

@@ -4,16 +4,36 @@ struct SlowLog: Sendable {
     static let entryBound = 1024
     private static let wordCount = 32
     private static let wordSizeBytes = 128
+    private static let keptBufferBytes = 8 << 10
+
+    /// Under overload every command is slow, and most entries are never read. So a request is copied only if keeping its
+    /// buffer would take too much memory.
+    fileprivate enum StoredCommand {
+        case whole(RESPRequest)
+        case shortened([RESPReply])
+
+        init(_ request: RESPRequest) {
+            let isSmall = request.bufferBytes <= keptBufferBytes && request.count <= wordCount
+            self = isSmall ? .whole(request) : .shortened(excerpt(request))
+        }
+
+        var words: [RESPReply] {
+            switch self {
+            case .whole(let request): excerpt(request)
+            case .shortened(let words): words
+            }
+        }
+    }
 
     struct Entry: Sendable {
-        fileprivate let words: [RESPReply]
+        fileprivate let command: StoredCommand
         fileprivate let unixSeconds: Int
         fileprivate let microseconds: Int
         fileprivate let address: String
         fileprivate let name: String
 
         init(_ request: RESPRequest, unixSeconds: Int, microseconds: Int, of client: ConnectionState) {
-            words = excerpt(request)
+            command = StoredCommand(request)
             self.unixSeconds = unixSeconds
             self.microseconds = microseconds
             address = client.address
@@ -22,7 +42,7 @@ struct SlowLog: Sendable {
 
         fileprivate func reply(id: Int) -> RESPReply {
             .array([
-                .count(id), .count(unixSeconds), .count(microseconds), .array(words), .bulk(text: address),
+                .count(id), .count(unixSeconds), .count(microseconds), .array(command.words), .bulk(text: address),
                 .bulk(text: name),
             ])
         }

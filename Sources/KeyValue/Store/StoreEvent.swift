@@ -27,7 +27,7 @@ enum KeyEvent: String, Sendable {
 }
 
 /// Receives a store's events while entries are applied. Its methods must return quickly and never block.
-protocol StoreListener: Sendable {
+protocol StoreListener: AnyObject, Sendable {
     /// Read once per entry. If false, the entry produces no events about keys.
     var wantsKeyEvents: Bool { get }
 
