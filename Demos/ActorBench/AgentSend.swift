@@ -10,6 +10,7 @@ extension Benchmark {
         operations: 2_000_000,
         contenders: [
             .conclave { try await conclaveAgent($0) },
+            Contender(name: "with-argument", fraction: 1) { try await conclaveAgentWithArgument($0) },
             .swiftActor { await actorAgent($0) },
             .asyncStream(fraction: 4) { await streamAgent($0) },
             .dispatchQueue(fraction: 4) { await queueAgent($0) },
@@ -24,6 +25,18 @@ private func conclaveAgent(_ count: Int) async throws -> Double {
         let agent = Agent(0, in: system)
         return try await rate(count) {
             for number in 1...count { agent.send { $0 += number > 0 ? 1 : 0 } }
+            let total = try await agent.get(timeout: .seconds(60))
+            precondition(total == count, "an action was lost")
+        }
+    }
+}
+
+/// The same work, but the function captures nothing.
+private func conclaveAgentWithArgument(_ count: Int) async throws -> Double {
+    try await withSystem { system in
+        let agent = Agent(0, in: system)
+        return try await rate(count) {
+            for number in 1...count { agent.send(number) { $0 += $1 > 0 ? 1 : 0 } }
             let total = try await agent.get(timeout: .seconds(60))
             precondition(total == count, "an action was lost")
         }

@@ -35,6 +35,7 @@ import Testing
                 case "ask-executor": ["conclave", "swift-actor"]
                 case "ask-actor", "ask-thread": ["conclave"]
                 case "instrument": ["conclave", "empty", "waiting-times"]
+                case "agent-send": implementations + ["with-argument"]
                 default: implementations
                 }
             let found = Set(lines.filter { $0.bench == bench }.map(\.impl))

@@ -12,6 +12,22 @@ import Testing
         await system.shutdown()
     }
 
+    @Test("arguments of any size and alignment arrive intact and in order", arguments: [false, true])
+    func arguments(areHeld: Bool) async throws {
+        let system = ActorSystem("agents")
+        let numbers = Agent([Int](), in: system)
+        if areHeld { numbers.send { _ in throw Planned() } }
+        numbers.send(()) { state, _ in state.append(0) }
+        numbers.send(UInt8(1)) { $0.append(Int($1)) }
+        numbers.send { $0.append(2) }
+        numbers.send(SIMD2(3, 4)) { $0 += [$1.x, $1.y] }
+        numbers.send((5, 6, 7)) { $0 += [$1.0, $1.1, $1.2] }
+        numbers.send((8, 9, 10, 11)) { $0 += [$1.0, $1.1, $1.2, $1.3] }
+        if areHeld { try await numbers.restart(with: []) }
+        #expect(try await numbers.get() == Array(0...11))
+        await system.shutdown()
+    }
+
     @Test("functions sent by several tasks are all applied")
     func concurrent() async throws {
         let system = ActorSystem("agents")
@@ -67,7 +83,7 @@ import Testing
         let reached = Journal<String>()
         let action: @Sendable (inout [String]) -> Void = { state in
             other.send { $0.append("first") }
-            other.send { $0.append("second") }
+            other.send(()) { state, _ in state.append("second") }
             agent.send { $0.append("later") }
             reached.note("sent")
             gate.wait()

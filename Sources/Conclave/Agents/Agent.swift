@@ -111,6 +111,19 @@ extension Agent {
         submit(.run(consume action))  // without `consume`, the function is retained and released
     }
 
+    /// Like `send`, but passes `argument` to the action, so that the action need not capture it.
+    ///
+    /// In an optimised build, this allocates no memory if the argument has at most 24 bytes and the action is a closure
+    /// literal that captures nothing.
+    @inlinable @inline(__always)
+    public func send<Argument: BitwiseCopyable & Sendable>(
+        _ argument: Argument,
+        _ action: @escaping @Sendable (inout State, Argument) -> Void
+    ) {
+        guard let inline = InlineArgument(argument) else { return submit(.run { action(&$0, argument) }) }
+        submit(.apply({ action(&$0, $1.value(as: Argument.self)) }, inline))
+    }
+
     /// Runs an action that may throw; see `Agent` for what happens to the state then.
     ///
     /// The old state is kept until the action succeeds, so the first change copies the storage of a large array.

@@ -1,6 +1,8 @@
 @usableFromInline
 enum AgentAction<State: Sendable>: Sendable {
     case run(@Sendable (inout State) -> Void)
+    /// A function with an argument that is stored in the message.
+    case apply(@Sendable (inout State, InlineArgument) -> Void, InlineArgument)
     case attempt(@Sendable (inout State) throws -> Void)
     case block(@Sendable (inout State) throws -> Void)
     case get(Reply<Result<State, AgentError>>)
@@ -15,8 +17,28 @@ enum AgentAction<State: Sendable>: Sendable {
     /// Whether this message is held while the agent cannot run actions.
     var isHeld: Bool {
         switch self {
-        case .run, .attempt, .block, .get, .settled: true
+        case .run, .apply, .attempt, .block, .get, .settled: true
         case .restart, .returned, .runnerEnded, .resume: false
         }
+    }
+}
+
+/// The bytes of a small value without references.
+@usableFromInline
+struct InlineArgument: Sendable {
+    // SAFETY: the initialiser checks the size. `value` must be called with the type that was stored.
+    @usableFromInline var words: (UInt64, UInt64, UInt64)
+
+    /// Returns nil if the value does not fit.
+    @inlinable
+    init?<Value: BitwiseCopyable>(_ value: Value) {
+        guard MemoryLayout<Value>.size <= MemoryLayout<Self>.size else { return nil }
+        words = (0, 0, 0)
+        withUnsafeMutableBytes(of: &words) { $0.storeBytes(of: value, as: Value.self) }
+    }
+
+    @inlinable
+    func value<Value: BitwiseCopyable>(as type: Value.Type) -> Value {
+        withUnsafeBytes(of: words) { $0.loadUnaligned(as: type) }
     }
 }

@@ -75,8 +75,12 @@ struct AgentBehavior<State: Sendable>: Behavior {
     /// Not inlined: the compiler would then retain and release the function, which costs more than a call.
     @inlinable @inline(never)
     mutating func runIfPlain(_ message: Message) -> Bool {
-        guard isOpen, case .run(let action) = message else { return false }
-        run(action)
+        guard isOpen else { return false }
+        switch message {
+        case .run(let action): run(action)
+        case .apply(let action, let argument): run { action(&$0, argument) }
+        default: return false
+        }
         return true
     }
 
@@ -129,7 +133,8 @@ struct AgentBehavior<State: Sendable>: Behavior {
             if case .blocked = condition { try resume(context) }
         case .resume:
             if case .ready = condition { try resume(context) }
-        case .run, .attempt, .block, .get, .settled: preconditionFailure("an agent's action is neither held nor run")
+        case .run, .apply, .attempt, .block, .get, .settled:
+            preconditionFailure("an agent's action is neither held nor run")
         }
     }
 
@@ -137,6 +142,7 @@ struct AgentBehavior<State: Sendable>: Behavior {
     private mutating func perform(_ action: consuming Message, _ context: borrowing Context<Message>) throws {
         switch consume action {
         case .run(let action): run(action)
+        case .apply(let action, let argument): run { action(&$0, argument) }
         case .attempt(let action):
             do { try nested.attempt(action, on: &state) } catch { try fail(error, context) }
         case .block(let action): try block(action, context)

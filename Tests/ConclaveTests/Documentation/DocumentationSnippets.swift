@@ -209,6 +209,8 @@ enum AgentsArticle {
         await hits.settled()
         print(hits.snapshot)  // 1
         #expect(hits.snapshot == 1)
+        for count in 1...3 { hits.send(count) { total, count in total += count } }
+        #expect(try await hits.get() == 7)
         let careful = Agent([String](), in: system, onError: .continue { error, log in log.append("\(error)") })
         careful.send { _ in throw Planned() }
         #expect(try await careful.get() == ["Planned()"])
