@@ -28,6 +28,20 @@ import Testing
         #endif
     }
 
+    @Test("a parent that spawns often keeps at most 128 ended children, and no failed one")
+    func endedChildren() async throws {
+        let world = SteppedWorld()
+        let before = world.system.liveCellCount
+        var children = try (0..<2000).map { _ in try world.system.spawn { Puppet() } }
+        children.removeLast().act { _ in throw Planned() }
+        world.settle()
+        #expect(world.system.liveCellCount - before == 1999)
+        while let child = children.popLast() { child.stop() }
+        world.settle()
+        #expect(world.system.liveCellCount - before == 128)
+        await world.shutdown()
+    }
+
     private struct Idler: Behavior {
         enum Message { case add(Int, Reply<Int>?) }
         var total = 0

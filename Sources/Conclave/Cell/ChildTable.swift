@@ -20,7 +20,6 @@ final class ChildTable: @unchecked Sendable {
     /// Not nil if the parent restarts its children in groups.
     @exclusivity(unchecked) private var group: GroupIndex?
     @exclusivity(unchecked) private var lastNumber: UInt64 = 0
-    @exclusivity(unchecked) private var liveCount = 0
     @exclusivity(unchecked) private var gone = GoneChildren()
 
     init(_ intensity: RestartIntensity) { supervision = SupervisionState(SupervisionRules(intensity: intensity)) }
@@ -54,11 +53,11 @@ final class ChildTable: @unchecked Sendable {
 
     func insert(_ child: ActorCell) throws(SpawnError) {
         lock.lock()
-        let freed = gone.takeFew()
+        let freed = gone.take()
         var unwanted: AnyObject?
         defer {
             lock.unlock()
-            freed.release()
+            freed?.release()
             // Released outside the lock, because releasing a factory may run any `deinit`.
             withExtendedLifetime(unwanted) {}
         }
@@ -70,7 +69,6 @@ final class ChildTable: @unchecked Sendable {
             unwanted = group?.takeEnded(name)?.factory
         }
         lastNumber += 1
-        liveCount += 1
         child.number = ChildNumber(lastNumber)
         let entry = Unmanaged.passRetained(child)
         child.previousSibling = newest
@@ -134,17 +132,9 @@ final class ChildTable: @unchecked Sendable {
         unlink(child)
         let parentWaits = isClosed || group != nil
         if group != nil, !isClosed, byItself, let ended = child.asEndedChild { group?.add(ended) }
-        var freed = GoneChildren()
-        liveCount -= 1
-        let areFew = liveCount < GoneChildren.leastSiblings
-        if isClosed || areFew || !gone.add(child) {
-            if areFew { swap(&freed, &gone) }
-            lock.unlock()
-            Unmanaged.passUnretained(child).release()
-        } else {
-            lock.unlock()
-        }
-        freed.release()
+        let isKept = !isClosed && lastNumber > GoneChildren.leastSpawns && gone.add(child)
+        lock.unlock()
+        if !isKept { Unmanaged.passUnretained(child).release() }
         return parentWaits
     }
 
@@ -239,18 +229,19 @@ private struct GroupIndex {
 
 /// The table's references to children that are gone, linked by `previousSibling`. Guarded by its owner.
 ///
-/// The next spawns release them. If one thread allocates memory and another frees it, the two contend for the
+/// Each spawn releases one. If one thread allocates memory and another frees it, the two contend for the
 /// allocator's lock, which costs more than an actor's whole life.
 private struct GoneChildren {
     private var first: Unmanaged<ActorCell>?
     private var count = 0
 
     private static var limit: Int { 128 }
-    /// References are kept only with at least this many live siblings, as is typical of a parent that spawns often.
-    static var leastSiblings: Int { 8 }
+    /// References are kept only after the parent has spawned this many children.
+    static var leastSpawns: UInt64 { 1024 }
 
-    /// Returns false if the list is full.
+    /// Returns false if the list is full, or if the child has failed: its error may own resources.
     mutating func add(_ child: ActorCell) -> Bool {
+        if case .failed = child.exitReason { return false }
         guard count < Self.limit else { return false }
         child.previousSibling = first
         first = Unmanaged.passUnretained(child)
@@ -258,17 +249,12 @@ private struct GoneChildren {
         return true
     }
 
-    /// Removes up to two children. The list then shrinks even if children are spawned as fast as they end, and the
-    /// allocator's cache keeps the memory for the next spawn.
-    mutating func takeFew() -> GoneChildren {
-        var few = GoneChildren()
-        for _ in 0..<2 {
-            guard let taken = first else { break }
-            first = taken._withUnsafeGuaranteedRef { $0.previousSibling }
-            count -= 1
-            taken._withUnsafeGuaranteedRef { _ = few.add($0) }
-        }
-        return few
+    /// Removes one child. When the caller releases it, the allocator caches its memory for the caller's next spawn.
+    mutating func take() -> Unmanaged<ActorCell>? {
+        guard let taken = first else { return nil }
+        first = taken._withUnsafeGuaranteedRef { $0.previousSibling }
+        count -= 1
+        return taken
     }
 
     /// Releases the children. The caller must not hold the lock.
