@@ -34,7 +34,7 @@
             weak var watchdog: (any Alarm)?
             timers = try system.poller(EpollPoller.init)?.timerAlarm
             watchdog = try system.poller(EpollPoller.init)?.watchdogAlarm
-            try await system.clock.sleep(for: .milliseconds(1))
+            try await system.clock.sleep(for: .milliseconds(1))  // gives both alarms a handler
             #expect(timers != nil && watchdog != nil)
             await system.shutdown()
             // A thread that is leaving the system may still hold them.

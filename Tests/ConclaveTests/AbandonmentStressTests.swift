@@ -49,7 +49,7 @@ import Testing
             try #require(ContinuousClock.now < end, "\(call) in \(place) was not abandoned")
             actor.send(.nothing)
             _ = actor.path
-            try await Task.sleep(for: .milliseconds(2))
+            try await Task.sleep(for: .milliseconds(2))  // polls, so that sends overlap the abandonment
         }
         let children: [String] = try await actor.ask(timeout: .seconds(60)) { reply in .act { reply($0.children) } }
         #expect(children == [], "\(call) in \(place)")

@@ -5,13 +5,14 @@ internal import Synchronization
 /// Each subscriber gets the events of one publisher in the order published. Publishing never waits. An event goes to an
 /// actor's mailbox, subject to its capacity, or into the limited buffer of a sequence.
 public final class Topic<Event: Sendable>: @unchecked Sendable {
+    // SAFETY: `entries` and `isFinished` are only accessed under `lock`.
+
     private enum Subscriber {
         case actor(watch: ListingWatch, deliver: @Sendable (Event) -> Void)
         case sequence(AsyncStream<Event>.Continuation, dropped: DroppedCount)
         case handler(@Sendable (Event) -> Void)
     }
 
-    // SAFETY: `entries` and `isFinished` are only accessed under `lock`.
     private let lock = SpinLock()
     private var entries = OrderedEntries<Subscriber>()
     private var isFinished = false

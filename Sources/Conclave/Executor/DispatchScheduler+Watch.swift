@@ -122,9 +122,8 @@ extension DispatchScheduler {
                 watch.detector.forget(seat.worker.pointee.index)
                 continue
             }
-            // Actors that the handler has woken, or wakes later, must not wait for it to return. Other workers can
-            // steal from the run queue anyway. The thread does not touch its next-slot in the meantime: it first checks
-            // in, under our lock.
+            // An actor that the handler has woken must not wait for it to return. Other workers can steal from the run
+            // queue, but not from the next-slot. The thread checks in under our lock before it calls `takeNext`.
             if seat.occupancy == .stuck, let next = seat.worker.rescueNext() {
                 inject(next)
                 rescued = true

@@ -1,11 +1,12 @@
 /// A set of actors with the same message type. A member that ends is removed before any monitor is notified.
 public final class Group<Message>: @unchecked Sendable {
+    // SAFETY: `entries` is only accessed under `lock`.
+
     private struct Member {
         let actor: ActorRef<Message>
         let watch: ListingWatch
     }
 
-    // SAFETY: `entries` is only accessed under `lock`.
     private let lock = SpinLock()
     private var entries = OrderedEntries<Member>()
 

@@ -8,6 +8,8 @@ internal import Synchronization
 /// **Looking up and sending are two steps.** If the actor ends in between, a message becomes a dead letter and an ask
 /// fails with `noProcess`. A reference never changes to another actor with the same name.
 public final class Registry: @unchecked Sendable {
+    // SAFETY: `entries` and `groups` are only accessed under `lock`.
+
     private struct Entry {
         let cell: ActorCell
         let watch: ListingWatch
@@ -19,7 +21,6 @@ public final class Registry: @unchecked Sendable {
         let message: ObjectIdentifier
     }
 
-    // SAFETY: `entries` and `groups` are only accessed under `lock`.
     private let lock = SpinLock()
     private var entries: [String: Entry] = [:]
     private var groups: [GroupKey: AnyObject] = [:]

@@ -13,6 +13,8 @@ internal import Synchronization
 /// Only one thread at a time runs the loop. A message from any other thread during a run is interference, which fails
 /// the run.
 final class SimulatedWorld: @unchecked Sendable {
+    // SAFETY: `guarded` is only accessed under `lock`, which is never held while an actor, a job or an alarm runs.
+
     private struct Guarded {
         var state: WorldState
         var homeThread: pthread_t?
@@ -25,7 +27,6 @@ final class SimulatedWorld: @unchecked Sendable {
         mutating func noteEscape() { if simulation_take_escape() != 0 { isInterferedWith = true } }
     }
 
-    // SAFETY: `guarded` is only accessed under `lock`, which is never held while an actor, a job or an alarm runs.
     private let lock = Mutex(())
     private var guarded: Guarded
     private let crashNotice: String
