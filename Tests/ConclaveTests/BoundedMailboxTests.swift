@@ -216,13 +216,13 @@ import Testing
     func batchEnd() async throws {
         let world = SteppedWorld()
         let journal = Journal<String>()
-        let actor = try world.system.spawn(options: SpawnOptions(mailbox: .bounded(1000, overflow: .dropNewest))) {
+        let actor = try world.system.spawn(options: SpawnOptions(mailbox: .bounded(50_000, overflow: .dropNewest))) {
             Puppet(journal, batchEnding: { _ in journal.note("flush") })
         }
         for number in 0..<3 { actor.send(.note("\(number)")) }
         world.settle()
         #expect(journal.entries == ["0", "1", "2", "flush"])
-        for _ in 0..<1000 { actor.act { _ in } }
+        for _ in 0...3 * 16_384 { actor.act { _ in } }
         world.scheduler.step()
         #expect(journal.entries.count == 5)
         world.settle()

@@ -146,7 +146,7 @@ import Testing
         let world = SteppedWorld()
         let journal = Journal<String>()
         let actor = try world.system.spawn { Puppet(journal, batchEnding: { _ in journal.note("flush") }) }
-        for _ in 0..<1000 { actor.act { _ in } }
+        for _ in 0...3 * 16_384 { actor.act { _ in } }
         world.scheduler.step()
         #expect(journal.entries == ["flush"])
         world.settle()

@@ -3,20 +3,20 @@ import Testing
 
 /// An actor must not hold a worker longer than its batch while another is ready.
 @Suite(.timeLimit(.minutes(1))) struct FairnessTests {
-    @Test("an actor holds its worker for at most 256 messages while others are ready", arguments: [true, false])
+    @Test("an actor holds its worker for one batch of messages while others are ready", arguments: [true, false])
     func count(bounded: Bool) async throws {
         let world = SteppedWorld()
         let received = Counter()
-        let mailbox: Mailbox = bounded ? .bounded(10_000, overflow: .rejectNewest) : .unbounded
+        let mailbox: Mailbox = bounded ? .bounded(40_000, overflow: .rejectNewest) : .unbounded
         let busy = try world.system.spawn(options: SpawnOptions(mailbox: mailbox)) { Puppet() }
-        for _ in 0..<10_000 { busy.act { _ in received.up() } }
+        for _ in 0..<40_000 { busy.act { _ in received.up() } }
         var most = 0
-        while received.value < 10_000 {
+        while received.value < 40_000 {
             let before = received.value
             world.scheduler.step()
             most = max(most, received.value - before)
         }
-        #expect(most <= 256)
+        #expect(most <= 16_384)  // in a debug build, the time limit applies first
         await world.shutdown()
     }
 

@@ -146,10 +146,10 @@ private func currentThread() -> UInt { UInt(bitPattern: pthread_self().hashValue
         await system.shutdown()
     }
 
-    @Test("an actor that is never idle delays events and other actors by a few batches")
-    func longBatches() async throws {
+    @Test("an actor that is never idle delays events and other actors by a few batches", arguments: [true, false])
+    func longBatches(hasPoller: Bool) async throws {
         let system = ActorSystem("long", workers: 1, watchdog: .seconds(1000))
-        let events = PlannedEvents.make(for: system)
+        let events = hasPoller ? PlannedEvents.make(for: system) : nil
         let (batches, seenAt, begun) = (Counter(), Journal<Int>(), Journal<Int>())
         let busy = try system.spawn { Puppet(batchEnding: { _ in batches.up() }) }
         let others = try (0..<10).map { _ in try system.spawn { Puppet() } }
@@ -159,11 +159,12 @@ private func currentThread() -> UInt { UInt(bitPattern: pthread_self().hashValue
             gate.wait()
         }
         _ = await begun.first(1)
-        for _ in 0..<20_000 { busy.act { _ in } }
+        for _ in 0..<100_000 { busy.act { _ in } }
         for other in others { other.act { _ in seenAt.note(batches.value) } }
-        events.add { seenAt.note(batches.value) }
+        events?.add { seenAt.note(batches.value) }
         gate.signal()
-        #expect(await seenAt.first(11).count { $0 <= 3 } == 11)
+        let count = hasPoller ? 11 : 10
+        #expect(await seenAt.first(count).count { $0 <= 3 } == count)
         await system.shutdown()
     }
 

@@ -123,7 +123,7 @@ extension AsyncBehavior {
     /// Measures time from when the task last resumed, because a suspended task holds no worker.
     @inlinable
     static func isBatchOver(_ received: Int, _ nextClockCheck: inout Int, _ thread: ThreadPointer) -> Bool {
-        if received >= BatchLimit.messages { return true }
+        if received >= BatchLimit.untimedMessages { return true }
         // A simulation's batches do not depend on time.
         if thread.pointee.yieldsAtCheck { return false }
         if thread.pointee.jobStart == 0 {

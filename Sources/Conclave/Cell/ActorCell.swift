@@ -401,7 +401,7 @@ final class ActorCell: @unchecked Sendable {
                 // already be handling a late order from the parent.
                 let (wasGone, byItself) = (isGone, !life.isFinal)
                 isGone = true
-                guard drainTerminated(sender: nil, atMost: BatchLimit.messages) else {
+                guard drainTerminated(sender: nil, atMost: BatchLimit.untimedMessages) else {
                     isGone = wasGone
                     return .goesOn
                 }

@@ -9,7 +9,12 @@ public import Synchronization
 @usableFromInline
 enum BatchLimit {
     /// Messages in one batch.
-    @inlinable static var messages: Int { 256 }
+    ///
+    /// High enough that the time limit usually applies first. Otherwise an actor with cheap messages would get less
+    /// time than its senders, and its mailbox would grow.
+    @inlinable static var messages: Int { 16_384 }
+    /// Messages in a batch that the time limit may never end: dead letters, and asynchronous handlers that suspend.
+    @inlinable static var untimedMessages: Int { 256 }
     /// Messages before the batch first reads the clock. After a batch that ran too long, the actor's next batch reads
     /// the clock after one message instead.
     ///

@@ -46,8 +46,8 @@ extension DispatchScheduler {
             }
             if let header = item.header {
                 if RunnableCell(header).runBatch() {
-                    // Poll now, because `sharedQueueInterval` long batches would delay sockets and timers too much.
-                    if hasPoller.load(ordering: .relaxed) { admitWaiting(worker) }
+                    // Waiting for `sharedQueueInterval` long batches would delay sockets, timers and other threads.
+                    admitWaiting(worker)
                     worker.queue(bits: item.bits)
                 }
             } else {
@@ -70,7 +70,7 @@ extension DispatchScheduler {
         }
         // A worker that parked meanwhile may have missed an item that was between the two queues.
         if count > 0 { notifyOfWork() }
-        lookForEvents(worker)
+        if hasPoller.load(ordering: .relaxed) { lookForEvents(worker) }
     }
 
     private func run(_ job: UnownedJob, _ thread: ThreadPointer) {
