@@ -1,9 +1,10 @@
 import Conclave
+import Dispatch
 import Testing
 
 /// An actor must not hold a worker longer than its batch while another is ready.
 @Suite(.timeLimit(.minutes(1))) struct FairnessTests {
-    @Test("an actor holds its worker for one batch of messages while others are ready", arguments: [true, false])
+    @Test("an actor holds its worker for at most one batch while others are ready", arguments: [true, false])
     func count(bounded: Bool) async throws {
         let world = SteppedWorld()
         let received = Counter()
@@ -85,6 +86,25 @@ import Testing
         let other = try system.spawn { Puppet() }
         for _ in 0..<100 { try await other.settle() }
         #expect(first.value > 0 && second.value > 0)
+        await system.shutdown()
+    }
+
+    @Test("actors behind a blocked handler run while the other workers stay busy", arguments: [true, false])
+    func behindBlocked(isDeclared: Bool) async throws {
+        @Sendable func stayBusy(_ context: borrowing Context<Puppet.Message>) { context.myself.act(stayBusy) }
+
+        let system = ActorSystem("behind", workers: 1, watchdog: .milliseconds(20))
+        let (waiting, busy) = (try system.spawn { Puppet() }, try system.spawn { Puppet() })
+        let (gate, hasRun) = (DispatchSemaphore(value: 0), Journal<Bool>())
+        try system.spawn { Puppet() }.act { context in
+            // In this order, `waiting` starves unless all of the blocked worker's items are shared.
+            if isDeclared { busy.act(stayBusy) }
+            waiting.act { _ in gate.signal() }
+            if !isDeclared { busy.act(stayBusy) }
+            let wait = { gate.wait(timeout: .now() + 20) == .success }
+            hasRun.note(isDeclared ? try context.blocking(wait) : wait())
+        }
+        #expect(await hasRun.first(1) == [true])
         await system.shutdown()
     }
 

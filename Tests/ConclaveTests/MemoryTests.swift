@@ -28,7 +28,7 @@ import Testing
         #endif
     }
 
-    @Test("a parent that spawns often keeps at most 128 ended children, and no failed one")
+    @Test("a parent that spawns often keeps at most 128 ended children, and no failed ones")
     func endedChildren() async throws {
         let world = SteppedWorld()
         let before = world.system.liveCellCount

@@ -32,12 +32,12 @@ import Testing
         #expect(try recover(disk).entries == entries(1...10))
     }
 
-    @Test("zeros are written ahead of many small batches, not of one among large ones")
+    @Test("zeros are written ahead for a run of small batches, but not for an isolated one")
     func zeros() throws {
         let disk = MemoryDisk()
         let (log, _) = try open(disk, options: small(segmentSizeBytes: 2 << 20, zeroAheadBytes: 32 << 10))
         log.use(DeferredWriter(disk))
-        // Writing zeros blocks, so such a batch cannot start in the background.
+        // A batch that needs zeros requires a blocking write, so it cannot start in the background.
         func blocks(payloadBytes: Int) throws -> Bool {
             var next = entry(Int(log.lastIndex.next.rawValue))
             next.payload = Array(repeating: 1, count: payloadBytes)

@@ -113,7 +113,7 @@ extension Agent {
 
     /// Like `send`, but passes `argument` to the action, so that the action need not capture it.
     ///
-    /// In an optimised build, this allocates no memory if the argument has at most 24 bytes and the action is a closure
+    /// In an optimised build, this allocates no memory if the argument is at most 24 bytes and the action is a closure
     /// literal that captures nothing.
     @inlinable @inline(__always)
     public func send<Argument: BitwiseCopyable & Sendable>(

@@ -46,7 +46,7 @@ extension Context {
         _ request: (Reply<Value>) -> sending Other,
         _ message: @escaping (Result<Value, any Error>) -> Message
     ) -> PendingAsk {
-        // Not `call`: it would run as unspecialised generic code, which is slow.
+        // Avoids `call`, because it would run as unspecialised generic code, which is slow.
         let (asker, incarnation) = ThreadState.current.outsideOfCode { (cell, cell.incarnation) }
         let promise = PipedAsk<Value, Message>(asker: asker, incarnation, asking: target.cell, makeMessage: message)
         if target.cell === asker {

@@ -205,6 +205,7 @@ extension ActorCell {
         }
         restoreStash()
         restoreSentInStart()
+        factory = nil
         // From here on, this cell behaves like any actor that has ended.
         memory.pointee.markTerminated()
         hasEnded.store(true, ordering: .releasing)

@@ -53,7 +53,7 @@ final class ActorCell: @unchecked Sendable {
     /// Retained; released by `deinit`. Nil for the root of a system.
     @exclusivity(unchecked) private(set) var parentReference: Unmanaged<ActorCell>?
     /// Makes the behaviour on a restart. Nil if the actor will not restart.
-    @exclusivity(unchecked) private(set) var factory: AnyObject?
+    @exclusivity(unchecked) var factory: AnyObject?
 
     @exclusivity(unchecked) var previousSibling: Unmanaged<ActorCell>?
     @exclusivity(unchecked) var nextSibling: Unmanaged<ActorCell>?

@@ -13,7 +13,7 @@ enum BatchLimit {
     /// High enough that the time limit usually applies first. Otherwise an actor with cheap messages would get less
     /// time than its senders, and its mailbox would grow.
     @inlinable static var messages: Int { 16_384 }
-    /// Messages in a batch that the time limit may never end: dead letters, and asynchronous handlers that suspend.
+    /// Messages per batch where the time limit may not apply: dead letters and all asynchronous handlers.
     @inlinable static var untimedMessages: Int { 256 }
     /// Messages before the batch first reads the clock. After a batch that ran too long, the actor's next batch reads
     /// the clock after one message instead.

@@ -50,8 +50,7 @@ extension DispatchScheduler {
     /// Called before the calling thread, which has `worker`'s seat, blocks.
     fileprivate func beginBlocking(_ worker: WorkerPointer) throws(BlockingError) {
         guard ThreadBudget.take() else { throw .tooManyThreads(limit: ThreadBudget.limit) }
-        // Move the next-slot's item to the run queue, where other workers can steal it.
-        if let next = worker.rescueNext() { worker.push(next) }
+        shareItems(of: worker)
         lock.lock()
         let seat = seats[worker.pointee.index]
         if seat.occupancy == .running {  // otherwise it was replaced: its handler had run for too long

@@ -155,7 +155,7 @@ extension DispatchScheduler {
             lock.unlock()
             conclave_patient_fence()  // see `wakeNext`
             lock.lock()
-            if let next = seat.worker.rescueNext() { inject(next) }
+            shareItems(of: seat.worker)
         } else if header.pointee.runsOnOwnThread,
             thread.pointee.running.load(ordering: .relaxed) == UInt(bitPattern: header)
         {

@@ -122,12 +122,8 @@ extension DispatchScheduler {
                 watch.detector.forget(seat.worker.pointee.index)
                 continue
             }
-            // An actor that the handler has woken must not wait for it to return. Other workers can steal from the run
-            // queue, but not from the next-slot. The thread checks in under our lock before it calls `takeNext`.
-            if seat.occupancy == .stuck, let next = seat.worker.rescueNext() {
-                inject(next)
-                rescued = true
-            }
+            // This cannot race with `takeNext`: the stuck thread must first check in under the lock.
+            if seat.occupancy == .stuck, shareItems(of: seat.worker) { rescued = true }
         }
         let isWave = seats.contains { $0.occupancy == .stuck && !$0.isAbandoned }
         let goesOn = isWave || seats.contains { $0.occupancy == .running }

@@ -46,7 +46,7 @@ extension DispatchScheduler {
             }
             if let header = item.header {
                 if RunnableCell(header).runBatch() {
-                    // Waiting for `sharedQueueInterval` long batches would delay sockets, timers and other threads.
+                    // Admit waiting work now: with long batches, the periodic check comes too late.
                     admitWaiting(worker)
                     worker.queue(bits: item.bits)
                 }
@@ -198,7 +198,7 @@ extension DispatchScheduler {
         lock.unlock()
         if mustWatch { scheduleCheck() }
         if !isSurplus { return true }
-        while let item = seat.worker.takeNext() ?? seat.worker.pointee.runQueue.pop() { inject(item) }
+        shareItems(of: seat.worker)
         lock.lock()
         defer { lock.unlock() }
         seat.releaseBudget()

@@ -120,6 +120,21 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
         sharedLock.unlock()
     }
 
+    /// Moves the items of a worker that cannot run them to the shared queue, because busy workers do not steal.
+    ///
+    /// See `rescueNext` for the threads that may call this. Returns whether an item was moved. Wakes no worker.
+    @discardableResult
+    func shareItems(of worker: WorkerPointer) -> Bool {
+        var hasMoved = false
+        while let item = worker.pointee.runQueue.pop() {
+            inject(item)
+            hasMoved = true
+        }
+        guard let next = worker.rescueNext() else { return hasMoved }
+        inject(next)
+        return true
+    }
+
     func takeShared() -> WorkItem? {
         guard sharedCount.load(ordering: .relaxed) > 0 else { return nil }
         sharedLock.lock()

@@ -56,15 +56,15 @@ extension UnsafeMutablePointer where Pointee == WorkerState {
         // A replaced worker may never finish its batch. `giveUp` sets the flag, runs the patient fence and empties the
         // slot. Either `giveUp` sees our store, or we see the flag.
         conclave_free_fence()
-        if pointee.needsCheckIn.load(ordering: .relaxed) { shareNext() }
+        if pointee.needsCheckIn.load(ordering: .relaxed) { shareItems() }
     }
 
-    /// Moves the next item to the shared queue. The run queue would not do, because busy workers do not steal.
+    /// Passes this worker's items to the other workers.
     @usableFromInline @inline(never)
-    func shareNext() {
+    func shareItems() {
         conclave_enter_section()  // see `queue`
         defer { conclave_leave_section() }
-        if let next = rescueNext() { pointee.withScheduler { $0.schedule(next) } }
+        pointee.withScheduler { if $0.shareItems(of: self) { $0.notifyOfWork() } }
     }
 
     /// Runs an actor after all others that wait for this worker. Called by the worker's own thread.
@@ -123,8 +123,8 @@ extension UnsafeMutablePointer where Pointee == WorkerState {
         return WorkItem(bits: bits)
     }
 
-    /// Empties the next-slot of a thread that is in a batch. Called by that thread, or, if it is stuck or gone, by
-    /// another thread under the scheduler's lock.
+    /// Atomically empties a thread's next-slot. Called by that thread, or, if it is stuck or gone, by another thread
+    /// under the scheduler's lock.
     func rescueNext() -> WorkItem? {
         guard pointee.nextSlot.load(ordering: .relaxed) != 0 else { return nil }
         let bits = pointee.nextSlot.exchange(0, ordering: .acquiring)
@@ -169,11 +169,11 @@ struct RunQueue: ~Copyable {
         return true
     }
 
-    /// Takes the oldest item. Called by the owner only.
+    /// Takes the oldest item. Any thread may call this.
     func pop() -> WorkItem? {
         var start = head.load(ordering: .acquiring)
-        let end = tail.load(ordering: .relaxed)
-        while start != end {
+        // Acquiring: see `push`. Reload `tail` on each retry, because `start` may have passed its old value.
+        while start != tail.load(ordering: .acquiring) {
             let bits = slot(start).pointee.load(ordering: .relaxed)
             let (taken, now) = head.compareExchange(
                 expected: start,

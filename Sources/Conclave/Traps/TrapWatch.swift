@@ -101,7 +101,7 @@ extension DispatchScheduler {
             seat.releaseBudget()
             seat.worker.pointee.needsCheckIn.store(false, ordering: .relaxed)
             seat.renewQueue()
-            if let next = seat.worker.rescueNext() { inject(next) }
+            shareItems(of: seat.worker)
         } else {
             ownThreads -= 1
             abandonedOwnThreads.remove(UInt(bitPattern: thread))

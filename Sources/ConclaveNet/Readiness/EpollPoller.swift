@@ -10,8 +10,7 @@
     /// in groups, with other actors in between. Urgent sockets do not wait for the others.
     final class EpollPoller: ReadinessPoller, @unchecked Sendable {
         // SAFETY: `events`, `found` and `isAlarmDue` are only accessed by the thread that may poll, see
-        // `ReadinessPoller`. No access to them runs code that polls, so they need no exclusivity checks. The rest is
-        // constant.
+        // `ReadinessPoller`. Polling is never re-entered, so they need no exclusivity checks. The rest is constant.
 
         /// Tokens for events that do not come from a socket.
         private enum Token {

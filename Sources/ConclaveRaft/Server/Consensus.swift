@@ -110,7 +110,7 @@ struct Consensus: Behavior {
         case .peer(let message):
             trace?.record(received: message, at: context.now.nanoseconds)
             membership.answerStranger(message, core)
-            // A server with a full disk declines a leadership transfer.
+            // A server that is low on disk space declines a leadership transfer.
             if case .timeoutNow = message.kind, disk.space != .ample { break }
             core.step(message)
         case .forwarded(let proposal, let peer): accept(proposal, from: peer)

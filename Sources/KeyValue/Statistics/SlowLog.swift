@@ -6,8 +6,8 @@ struct SlowLog: Sendable {
     private static let wordSizeBytes = 128
     private static let keptBufferBytes = 8 << 10
 
-    /// Under overload every command is slow, and most entries are never read. So a request is copied only if keeping its
-    /// buffer would take too much memory.
+    /// Under overload every command is slow, and most entries are never read. So a request is copied only if it has a
+    /// large buffer or many arguments.
     fileprivate enum StoredCommand {
         case whole(RESPRequest)
         case shortened([RESPReply])
