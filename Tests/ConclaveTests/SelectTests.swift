@@ -112,7 +112,8 @@ import Testing
             _ = try await task.value
         }
         try await run()
-        #expect(kept == nil)
+        // The task's result is the value, and Swift may release the task after it has resumed this one.
+        try await waitUntil { kept == nil }
         #expect(silent.trySend(1))
         #expect(silent.count == 1)
     }
