@@ -4,7 +4,7 @@
 struct Approach: Sendable {
     /// The name on the command line, such as `green-threads`.
     var name: String
-    /// One of `Notes.headings`, such as "Green Threads".
+    /// One of `Outline.headings`, such as "Lightweight tasks".
     var heading: String
     /// What it is, when to use it and what it costs. `--list` shows only the first sentence.
     var about: String
@@ -17,7 +17,7 @@ struct Approach: Sendable {
     /// The file with its code: `#filePath`.
     var file: String
 
-    /// All approaches, in the order of the notes.
+    /// All approaches, in the order of the tour.
     static let all: [Approach] = [
         .mutexes,
         .semaphores,

@@ -5,8 +5,8 @@ struct UsageError: Error {
 }
 
 struct Options {
-    /// What to run, in the order of the notes.
-    var entries = Notes.entries
+    /// What to run, in the order of the tour.
+    var entries = Outline.entries
     /// Where to write the page.
     var html: String?
     var size = Size.full

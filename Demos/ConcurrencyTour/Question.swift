@@ -1,19 +1,19 @@
-// A question from the notes (see `Notes`), with the measurement that answers it.
+// A question about concurrency, with the measurement that answers it.
 
 /// One question. Each has one file in `Questions`.
 struct Question: Sendable {
     /// The name on the command line, such as `call-stacks`.
     var name: String
-    /// The question as the notes put it, such as "Callstacks take up space, but I don't see why it's so much".
-    var quote: String
-    /// One of `Notes.headings`.
+    /// The question in one sentence, such as "How much memory does an idle thread use?"
+    var text: String
+    /// One of `Outline.headings`.
     var heading: String
     /// Measures on this machine. Throws if a check fails.
     var measure: @Sendable (Size) async throws -> Finding
     /// The file with its code: `#filePath`.
     var file: String
 
-    /// All questions, in the order of the notes.
+    /// All questions, in the order of the tour.
     static let all: [Question] = [
         .workQueue,
         .socketPerThread,

@@ -16,7 +16,7 @@ struct Tour {
             complain("\(error.text)\n\n\(Options.usage)", exitCode: 2)
         }
         if options.wantsHelp { return print(Options.usage) }
-        if options.wantsList { return print(Notes.list) }
+        if options.wantsList { return print(Outline.list) }
         Task {
             do {
                 try await run(options)

@@ -5,7 +5,7 @@ import Conclave
 extension Approach {
     static let asyncAwait = Approach(
         name: "async-await",
-        heading: "async/await",
+        heading: "Async functions",
         about: """
             An async function reads like ordinary code, but holds no thread while it waits. Use async functions for \
             requests that wait for several others. Callers that need the result must be async too, and shared state \

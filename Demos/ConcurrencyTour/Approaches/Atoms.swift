@@ -5,7 +5,7 @@ import Synchronization
 extension Approach {
     static let atoms = Approach(
         name: "atoms",
-        heading: "STM",
+        heading: "Transactions and atoms",
         about: """
             An atom computes its new value from the old one, and tries again if another thread changed it first. Use \
             atoms for counters and other single values. They are lock-free: a suspended thread never blocks the \

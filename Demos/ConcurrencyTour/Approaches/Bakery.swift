@@ -3,7 +3,7 @@
 extension Approach {
     static let bakery = Approach(
         name: "bakery",
-        heading: "Locking primitives",
+        heading: "Locks and waiting",
         about: """
             Lamport's bakery algorithm is a lock without special instructions. Each thread draws a ticket, and the \
             lowest enters. It is worth reading, but not worth using. Waiting threads keep their cores busy, the number \

@@ -3,7 +3,7 @@
 extension Approach {
     static let callbacks = Approach(
         name: "callbacks",
-        heading: "Pure Async",
+        heading: "Callbacks",
         about: """
             A function returns at once and passes its result to a callback later. One thread can serve thousands of \
             connections without locks. But each function that calls such a function needs a callback too, loops become \

@@ -5,7 +5,7 @@ import Foundation
 extension Approach {
     static let conditionVariables = Approach(
         name: "condition-variables",
-        heading: "Locking primitives",
+        heading: "Locks and waiting",
         about: """
             A thread that waits for a condition sleeps until another thread signals a change. Use condition variables \
             for queues between threads. If a change is not signalled, the thread stays asleep, and the compiler does \

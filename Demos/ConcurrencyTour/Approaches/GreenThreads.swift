@@ -5,7 +5,7 @@ import Synchronization
 extension Approach {
     static let greenThreads = Approach(
         name: "green-threads",
-        heading: "Green Threads",
+        heading: "Lightweight tasks",
         about: """
             A task is sequential code that can wait without holding a thread, so one process can run thousands of \
             them. Use tasks for work that mostly waits. State that tasks share still needs a lock or an owner, and a \

@@ -5,7 +5,7 @@ import Foundation
 extension Approach {
     static let mutexes = Approach(
         name: "mutexes",
-        heading: "Locking primitives",
+        heading: "Locks and waiting",
         about: """
             A mutex lets one thread at a time into a section; the others sleep. Use mutexes for short sections that \
             change a few values. Threads that take two locks must take them in the same order, or they can deadlock.

@@ -3,7 +3,7 @@
 extension Approach {
     static let promises = Approach(
         name: "promises",
-        heading: "Promises/Task/Future",
+        heading: "Promises",
         about: """
             A promise is an object for a result that arrives later. It passes errors on, and several promises can be \
             combined into one. Use promises for values that are computed once. They do not protect shared state, so \

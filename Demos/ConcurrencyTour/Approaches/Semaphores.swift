@@ -5,7 +5,7 @@ import Foundation
 extension Approach {
     static let semaphores = Approach(
         name: "semaphores",
-        heading: "Locking primitives",
+        heading: "Locks and waiting",
         about: """
             A semaphore counts free resources. A thread that finds none sleeps until another thread returns one. Use \
             semaphores for limits, such as ten connections to a database. With one resource a semaphore works as a \

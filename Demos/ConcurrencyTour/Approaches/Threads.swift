@@ -3,7 +3,7 @@
 extension Approach {
     static let threads = Approach(
         name: "threads",
-        heading: "Native Threads",
+        heading: "Kernel threads",
         about: """
             A thread runs ordinary sequential code, and can block without stopping the others. Use about as many \
             threads as there are cores. Each needs a stack and a place in the kernel's scheduler. Nothing stops two \

@@ -3,7 +3,7 @@
 extension Approach {
     static let transactions = Approach(
         name: "transactions",
-        heading: "STM",
+        heading: "Transactions and atoms",
         about: """
             A transaction reads and changes variables as if it ran alone, and runs again after a conflict. Use \
             transactions for values that must change together. Readers never block writers. A transaction must not \

@@ -7,8 +7,8 @@ import Foundation
 extension Question {
     static let asyncInfects = Question(
         name: "async-infects",
-        quote: "You have to pass callbacks everywhere. Infects everything.",
-        heading: "Pure Async",
+        text: "How much code changes when the innermost function has to wait?",
+        heading: "Callbacks",
         measure: { _ in
             let order = [3, 1, 4, 1, 5]
             let expected = Direct.invoice(for: order)
@@ -31,7 +31,7 @@ extension Question {
             let source = try String(contentsOfFile: #filePath, encoding: .utf8)
             let before = try lines(of: "Direct", in: source)
             let styles = [
-                "Blocking calls": "BlockingCalls", "async/await": "AsyncAwait", "Callbacks": "Callbacks",
+                "Blocking calls": "BlockingCalls", "Async functions": "AsyncAwait", "Callbacks": "Callbacks",
                 "Promises": "Promises", "Actor messages": "Messages",
             ]
             let changes = try styles.map { style, type in

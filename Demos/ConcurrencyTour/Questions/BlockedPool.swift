@@ -7,7 +7,7 @@ import Synchronization
 extension Question {
     static let blockedPool = Question(
         name: "blocked-pool",
-        quote: "won't realize if the function blocks, which stops any work on the thread-pool",
+        text: "What happens to other work when every thread of a pool blocks?",
         heading: "Agents",
         measure: { size in
             let pause = size.conversations < 1_000 ? Duration.milliseconds(40) : .milliseconds(400)

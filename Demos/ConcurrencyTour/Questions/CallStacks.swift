@@ -6,8 +6,8 @@ import Foundation
 extension Question {
     static let callStacks = Question(
         name: "call-stacks",
-        quote: "Callstacks take up space, but I don't see why it's so much.",
-        heading: "Native Threads",
+        text: "How much memory does an idle thread, task or actor use?",
+        heading: "Kernel threads",
         measure: { size in
             let counts = [10, 1_000, 10_000].filter { $0 <= size.conversations }
             let cases = Idler.allCases.flatMap { idler in counts.map { (idler, count: $0) } }

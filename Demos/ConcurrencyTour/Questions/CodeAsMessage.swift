@@ -6,7 +6,7 @@ import Foundation
 extension Question {
     static let codeAsMessage = Question(
         name: "code-as-message",
-        quote: "Couldn't code be the payload of the message?",
+        text: "What does it cost to send a closure instead of an enum case?",
         heading: "Actors",
         measure: { size in
             let results = try await medians(of: [sendCases, sendClosures]) { send in [try await send(size.transfers)] }
@@ -25,7 +25,7 @@ extension Question {
                     Finding.Row(name: "Closure", values: [Finding.Value(amount: closure, unit: "ns")]),
                 ],
                 answer: """
-                    Yes: an agent runs any function that a caller sends. Each closure took \(number(closure)) ns, \
+                    An agent runs any function that a caller sends. Each closure took \(number(closure)) ns, \
                     \(comparison(closure, "long", enumeration)) a case of an enum. But a closure cannot leave its \
                     process. The enum's case was encoded in \(bytes.count) bytes, and an actor in another process \
                     handled it.

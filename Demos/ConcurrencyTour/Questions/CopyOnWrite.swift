@@ -6,7 +6,7 @@ import Foundation
 extension Question {
     static let copyOnWrite = Question(
         name: "copy-on-write",
-        quote: "COW should help, but maybe GC causes problems?",
+        text: "How much memory does a forked process copy when it only reads?",
         heading: "Processes",
         measure: { size in
             let nodes = size.transfers
@@ -26,7 +26,7 @@ extension Question {
                     )
                 },
                 answer: """
-                    Yes. A forked child that only read \(number(Double(nodes))) nodes copied \(text[0]) of plain data, \
+                    A forked child that only read \(number(Double(nodes))) nodes copied \(text[0]) of plain data, \
                     but \(text[1]) of objects. Each visit to an object changes its reference count, and the first \
                     write to a page copies the page. Marking the nodes, as a garbage collector does, copied \(text[2]) \
                     with the marks in the nodes, and \(text[3]) with the marks in a table.

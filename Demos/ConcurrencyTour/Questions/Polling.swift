@@ -1,12 +1,12 @@
-// A thread that waits for work: in the polling loop of the notes, and with a condition variable.
+// A thread that waits for work: in a polling loop, and with a condition variable.
 
 import Foundation
 
 extension Question {
     static let polling = Question(
         name: "polling",
-        quote: "This is silly; effectively it's busy-waiting.",
-        heading: "Locking primitives",
+        text: "What does polling cost, compared with a condition variable?",
+        heading: "Locks and waiting",
         measure: { size in
             let results = try Waiting.all.map { try $0.measure(events: size.transfers / 5_000) }
             let texts = results.map { load, delay, _ in

@@ -8,7 +8,7 @@ import RaftCore
 extension Question {
     static let raft = Question(
         name: "raft",
-        quote: "Works good for Raft.",
+        text: "How fast is a Raft cluster of actors, and what if its leader stops?",
         heading: "Actors",
         measure: { size in
             var cluster = try Cluster()

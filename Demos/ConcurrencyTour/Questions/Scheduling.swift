@@ -7,10 +7,8 @@ import Synchronization
 extension Question {
     static let scheduling = Question(
         name: "scheduling",
-        quote: """
-            Is the kernel so dumb that deciding what processes are runnable is so hard? Is it because of fairness?
-            """,
-        heading: "Native Threads",
+        text: "What does a switch between threads, tasks or actors cost, and is each one treated equally?",
+        heading: "Kernel threads",
         measure: { size in
             let kinds: [any Players.Type] = [ThreadPlayers.self, TaskPlayers.self, ActorPlayers.self]
             let many = size.conversations

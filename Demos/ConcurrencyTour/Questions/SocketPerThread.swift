@@ -7,11 +7,8 @@ import Foundation
 extension Question {
     static let socketPerThread = Question(
         name: "socket-per-thread",
-        quote: """
-            At some point you can't run a socket per server. I guess the point is that performance is bad even if you run a \
-            socket per thread?
-            """,
-        heading: "Long connections",
+        text: "What do thousands of connections cost with a thread, a task or an actor for each?",
+        heading: "Many open connections",
         measure: { size in
             // Some files are open already.
             let count = min(size.conversations, raiseFileLimit() - 100)

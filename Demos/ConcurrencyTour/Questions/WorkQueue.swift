@@ -6,8 +6,8 @@ import Foundation
 extension Question {
     static let workQueue = Question(
         name: "work-queue",
-        quote: "Why don't the workers just take work off a queue? This should ensure good balancing, right?",
-        heading: "Scaling Independent Tasks With More Servers",
+        text: "Do jobs start sooner from a shared queue than when they are assigned in turn?",
+        heading: "Sharing out jobs",
         measure: { size in
             let jobs = Workload(count: size.conversations < 1_000 ? 14 : 420)
             let results = try await medians(of: [jobs.assigned, jobs.pulled]) { run in try await run() }

@@ -38,7 +38,7 @@ struct Page {
     }
 
     func html(_ results: Results, _ jobs: Jobs) -> String {
-        let sections = Notes.headings.compactMap { heading in
+        let sections = Outline.headings.compactMap { heading in
             let chosen = entries.filter { $0.heading == heading.title }
             return chosen.isEmpty ? nil : section(heading.title, chosen, results)
         }
@@ -67,9 +67,9 @@ struct Page {
             """
     }
 
-    /// The notes' headings, with links to what belongs to them.
+    /// The tour's headings, with links to what belongs to them.
     private var contents: String {
-        let items = Notes.headings.map { heading in
+        let items = Outline.headings.map { heading in
             var links = entries.filter { $0.heading == heading.title }.map { "<a href=\"#\($0.name)\">\($0.name)</a>" }
             if let job = heading.job { links.insert("<a href=\"#job-\(job)\">all approaches: \(job)</a>", at: 0) }
             return links.isEmpty ? "" : "<li><b>\(heading.title)</b> \(links.joined(separator: ", "))</li>"
@@ -138,7 +138,7 @@ struct Page {
         let listing = finding.listing.map { "<pre class=\"listing\" tabindex=\"0\">\($0.escaped)</pre>" }
         return """
             <article class="question" id="\(question.name)">
-            <h3>“\(question.quote.escaped)”</h3><p>\(finding.answer.escaped)</p>
+            <h3>\(question.text.escaped)</h3><p>\(finding.answer.escaped)</p>
             <div class="scroll" tabindex="0"><table><tr>\(titles.joined())</tr>\(rows.joined())</table></div>\(listing ?? "")
             <details><summary>The measurement</summary>\(codeBlock(question.name, question.file))</details>
             </article>

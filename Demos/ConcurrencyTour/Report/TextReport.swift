@@ -13,7 +13,7 @@ final class TextReport {
         let text =
             switch entry {
             case .approach(let approach): approach.about
-            case .question(let question): "“\(question.quote)”"
+            case .question(let question): question.text
             }
         show("\n[\(begun)/\(entryCount)] \(entry.name)\n\(text.wrapped())\n")
     }

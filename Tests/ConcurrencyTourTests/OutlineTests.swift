@@ -1,21 +1,21 @@
-// The tour covers all of the notes, and shows it.
+// The tour's outline, its options and its page.
 
 import Foundation
 import Testing
 
 @testable import ConcurrencyTour
 
-@Suite("The notes and the page", .timeLimit(.minutes(1)))
-struct NotesTests {
+@Suite("The outline and the page", .timeLimit(.minutes(1)))
+struct OutlineTests {
     @Test("each approach and each question belongs to a heading of the tour")
     func headings() {
-        #expect(Notes.entries.count == Approach.all.count + Question.all.count, "a heading is not in the notes")
-        #expect(Set(Notes.entries.map(\.name)).count == Notes.entries.count, "two entries have the same name")
+        #expect(Outline.entries.count == Approach.all.count + Question.all.count, "a heading is not in the outline")
+        #expect(Set(Outline.entries.map(\.name)).count == Outline.entries.count, "two entries have the same name")
     }
 
     @Test("arguments choose what runs, and wrong ones are named")
     func options() throws {
-        #expect(try Options([]).entries.count == Notes.entries.count)
+        #expect(try Options([]).entries.count == Outline.entries.count)
         let some = try Options(["agents", "--html", "page.html", "actors", "--quick"])
         #expect(some.entries.map(\.name) == ["actors", "agents"])
         #expect(some.html == "page.html")
@@ -32,7 +32,7 @@ struct NotesTests {
         defer { try? FileManager.default.removeItem(atPath: path) }
         let question = Question(
             name: "question",
-            quote: "Is 1 < 2?",
+            text: "Is 1 < 2?",
             heading: "Actors",
             measure: { _ in Finding(columns: [], rows: [], answer: "") },
             file: Approach.agents.file

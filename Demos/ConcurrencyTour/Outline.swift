@@ -1,4 +1,4 @@
-// The order of the tour. It follows the headings of a set of notes on concurrency, which are not in this repository.
+// The order of the tour: its headings, and the approaches and questions under each.
 
 /// Something that the tour can run by its name.
 enum Entry: Sendable {
@@ -30,32 +30,31 @@ enum Entry: Sendable {
     var title: String {
         switch self {
         case .approach(let approach): String(approach.about.prefix { $0 != "." }) + "."
-        case .question(let question): "“\(question.quote)”"
+        case .question(let question): question.text
         }
     }
 }
 
-enum Notes {
-    /// The sections of the notes, and then the approaches that their last section lists. If a heading has a job, every
-    /// approach that does the job belongs to it.
+enum Outline {
+    /// Problems first, then approaches. If a heading has a job, every approach that does the job belongs to it.
     static let headings: [(title: String, job: Job?)] = [
-        ("Task-level parallelism/concurrency", .sum),
-        ("Scaling Independent Tasks With More Servers", nil),
-        ("Long connections", .conversations),
-        ("Locking primitives", .transfers),
+        ("One computation on many cores", .sum),
+        ("Sharing out jobs", nil),
+        ("Many open connections", .conversations),
+        ("Locks and waiting", .transfers),
         ("Processes", nil),
-        ("Native Threads", nil),
-        ("Green Threads", nil),
-        ("STM", nil),
+        ("Kernel threads", nil),
+        ("Lightweight tasks", nil),
+        ("Transactions and atoms", nil),
         ("Actors", nil),
         ("Agents", nil),
-        ("Pure Async", nil),
-        ("Promises/Task/Future", nil),
-        ("async/await", nil),
+        ("Callbacks", nil),
+        ("Promises", nil),
+        ("Async functions", nil),
         ("Channels", nil),
     ]
 
-    /// All approaches and questions, in the order of the notes.
+    /// All approaches and questions, in the order of the tour.
     static let entries: [Entry] = headings.flatMap { entries(under: $0.title) }
 
     static func entries(under heading: String) -> [Entry] {
