@@ -1,0 +1,143 @@
+"""Records and checks the command lines that a release's executables accept.
+
+A line of the file has an exit code and a command. No command does real work: it ends with --help, or it fails after its
+arguments are parsed, because its directory cannot be created or no server listens on its port.
+"""
+
+import concurrent.futures
+import os
+import pathlib
+import re
+import socket
+import subprocess
+from collections.abc import Iterator, Sequence
+
+from cluster import ToolMissing, check, free_base_port
+from release_support import PATIENCE, help_text, new_folder
+
+FILE = "calls.txt"
+
+# The exit codes for wrong arguments.
+USAGE_OF_CONCLAVE = 64
+USAGE_OF_OTHERS = 2
+
+# What the help texts do not list as flags: hidden flags, words, and the forms of values.
+# {file} is a file with a secret, {closed} a port that refuses connections, and {port} a free port.
+LIMITS = "--memory 64mb --snapshot-bytes 1g --snapshot-entries 1000 --max-clients 1 --threads 1"
+TIMES = "--heartbeat 5 --election-timeout 500 --lease-reads 5"
+ACCESS = "--host 127.0.0.1 --advertise localhost --password-file {file} --cluster-secret-file={file}"
+NODE = "conclave node --id 1 --client-port {port} --data {file}/data"
+TORTURE = "conclave torture --output {file}/runs --seconds 2 --nodes 3 --clients 1 --seed 0 --allowed-gap 1 --faults"
+WRITTEN_CALLS = [
+    "conclave --help",
+    "conclave -h",
+    "conclave help",
+    "conclave help cluster",
+    "conclave --version",
+    f"conclave cluster -n 1 -p {{port}} -d {{file}}/data --http-port off --json {LIMITS} {TIMES} {ACCESS}",
+    "conclave cluster --nodes=9 --port={port} --data={file}/data --faults --restore {file}/backup",
+    f"{NODE} --peers 1=127.0.0.1:{{closed}} --new-cluster --http-port off {LIMITS} {TIMES} {ACCESS}",
+    f"{NODE} --peers 1=[::1]:{{closed}} --host 127.0.0.1 --cluster-id {'0f' * 16} --adopt-term 3",
+    f"{NODE} --join localhost:{{closed}} --peer-port {{closed}} --peer-proxy 127.0.0.1:{{closed}}",
+    "conclave client -h 127.0.0.1 -p {closed} --resp3 --password-file {file} -- GET -key",
+    *(f"conclave sim --seed 1 --runs 1 --minutes 0.01 --twice --profile {name} --plan {{file}}/plan"
+      for name in ("calm", "net", "disk", "all")),
+    "conclave sim --scenario {file}/scenario",
+    *(f"{TORTURE} {faults}" for faults in ("all", "none", "kill,pause,partition,one-way,slow,disk,membership")),
+    "conclave check {file}/history --timeline {file}/timeline",
+    "conclave recover -d {file}/data --yes",
+    "conclave status --json --endpoints 127.0.0.1:{closed},localhost:{closed}",
+    *(f"conclave {words} -p {{closed}}" for words in (
+        "members", "health", "hash", "snapshot", "snapshot save backup", "add 4 127.0.0.1:{closed} --learner",
+        "remove 1", "promote 1", "demote 1", "transfer", "transfer 1",
+        "change add 4 127.0.0.1:{closed} learner promote 1 demote 2 remove 3")),
+    "demo-chat-server --clients-of 1 --help",
+    "tour --part forked-sum 100",
+]  # fmt: skip
+
+
+def calls_of_conclave(binary: str) -> Iterator[str]:
+    """The help text of a verb comes from the parser's own table, so it has every flag."""
+    for verb in re.findall(r"^  ([a-z-]+)  +\S", help_text(binary).partition("--help")[0], re.MULTILINE):
+        table = help_text(binary, verb).split("\n\n")[1]
+        for short, name, value in re.findall(r"^  (?:(-\w), )?(--[\w-]+)( \S+)?  ", table, re.MULTILINE):
+            for flag in filter(None, (name, short)):
+                ending = "" if name == "--help" else f"{' 1' if value else ''} --help"
+                yield f"conclave {verb} {flag}{ending}"
+
+
+def calls_of_others(programs: pathlib.Path) -> Iterator[str]:
+    demos = sorted(path.name for path in programs.glob("demo-*") if path.is_file() and not path.suffix)
+    for name in ["actor-bench", "tour", *demos]:
+        text = help_text(str(programs / name))
+        yield from (f"{name} --help", f"{name} -h")
+        usage = text[text.index("usage:") :].splitlines()[0]
+        for flag, value in re.findall(r"(--[\w-]+)( \w+)?", usage):
+            yield f"{name} {flag}{' 1' if value else ''} --help"
+    benchmarks = help_text(str(programs / "actor-bench")).partition("Benchmarks:")[2]
+    for name in re.findall(r"^  (\S+)", benchmarks, re.MULTILINE):
+        # No implementation has this name, so nothing is measured.
+        yield f"actor-bench --bench {name} --impl none"
+    entries = help_text(str(programs / "tour")).partition("Approaches:")[2].replace("Questions:", ",")
+    for name in entries.split(","):
+        yield f"tour {name.strip()} --list"
+
+
+def perform(
+    calls: Sequence[str], binary: str, programs: pathlib.Path | None, work: pathlib.Path
+) -> list[subprocess.CompletedProcess[str]]:
+    folder = new_folder(work)
+    secret = folder / "secret"
+    secret.write_text("a secret that is long enough\n")
+
+    def call(line: str) -> subprocess.CompletedProcess[str]:
+        name, *words = line.split()
+        program = binary if name == "conclave" or programs is None else str(programs / name)
+        if not os.access(program, os.X_OK):
+            return subprocess.CompletedProcess(line, 127, "", f"there is no {program}; 'swift build' must make it")
+        port = free_base_port(9) if "{port}" in line else 0
+        command = [program, *(word.format(file=secret, closed=closed.getsockname()[1], port=port) for word in words)]
+        return subprocess.run(
+            command, cwd=folder, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=PATIENCE, check=False
+        )
+
+    with socket.socket() as closed, concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
+        closed.bind(("127.0.0.1", 0))
+        # Calls that need a free port run one at a time.
+        results = {line: call(line) for line in calls if "{port}" in line}
+        others = [line for line in calls if line not in results]
+        results.update(zip(others, pool.map(call, others), strict=True))
+    return [results[line] for line in calls]
+
+
+def usage_code(line: str) -> int:
+    return USAGE_OF_CONCLAVE if line.startswith("conclave ") else USAGE_OF_OTHERS
+
+
+def record(release: pathlib.Path, binary: str, programs: pathlib.Path, work: pathlib.Path) -> None:
+    if not (programs / "tour").exists():
+        raise ToolMissing(f"the executables in {programs}; run 'swift build'")
+    calls = [*calls_of_conclave(binary), *calls_of_others(programs), *WRITTEN_CALLS]
+    lines = []
+    for call, done in zip(calls, perform(calls, binary, programs, work), strict=True):
+        check(done.returncode not in (usage_code(call), 127) and done.returncode >= 0, f"{call}: {done.stderr}")
+        lines.append(f"{done.returncode} {call}\n")
+    (release / FILE).write_text("".join(lines))
+
+
+def verify(release: pathlib.Path, binary: str, programs: pathlib.Path | None, work: pathlib.Path) -> list[str]:
+    """Returns what it has checked."""
+    lines = (line.split(" ", 1) for line in (release / FILE).read_text().splitlines())
+    codes = {call: int(code) for code, call in lines if programs or call.startswith("conclave ")}
+    count = len(codes)
+    # A call that ends with --help proves something only if the parser still rejects unknown flags before it.
+    for call in list(codes):
+        if call.endswith(" -h") and call != "conclave -h":
+            codes[f"{call.removesuffix(' -h')} --no-such-flag --help"] = usage_code(call)
+    failures = [
+        f"\n  {call}: exit code {done.returncode}, not {code}. {done.stderr.partition(chr(10))[0]}"
+        for (call, code), done in zip(codes.items(), perform(list(codes), binary, programs, work), strict=True)
+        if done.returncode != code
+    ]
+    check(not failures, f"command lines of the release have another result:{''.join(failures)}")
+    return [f"{count} command lines work"]

@@ -1,0 +1,130 @@
+"""What the parts of Scripts/releases share: archives, single servers, and requests that outlast an election."""
+
+import contextlib
+import io
+import json
+import lzma
+import os
+import pathlib
+import subprocess
+import tarfile
+import tempfile
+from collections.abc import Iterator
+from typing import Any
+
+from cluster import CheckFailed, Client, ProtocolError, ReplyError, check, eventually, free_base_port
+
+# In seconds. Only ends a hang.
+PATIENCE = 120
+
+# These files describe a process, and a server's text log has paths of the machine.
+PROCESS_FILES = {"log", "pid", "lock", "LOCK"}
+
+# The codes of errors that an election or a slow disk can cause.
+TRANSIENT_ERRORS = ("BUSY", "CLUSTERDOWN", "TIMEOUT", "UNKNOWN")
+
+
+def new_folder(work: pathlib.Path) -> pathlib.Path:
+    return pathlib.Path(tempfile.mkdtemp(dir=work))
+
+
+def write_json(path: pathlib.Path, value: object) -> None:
+    path.write_text(json.dumps(value, indent=1, sort_keys=True) + "\n")
+
+
+def pack(folder: pathlib.Path, archive: pathlib.Path) -> None:
+    """Compresses the files in a folder, without their owners and times.
+
+    Segments are preallocated, so the zeros at the end of a file are left out. The member's comment has the full size.
+    """
+    with tarfile.open(archive, "w:xz", format=tarfile.PAX_FORMAT) as tar:
+        for path in sorted(folder.rglob("*")):
+            if path.is_file() and path.name not in PROCESS_FILES:
+                content = path.read_bytes().rstrip(b"\0")
+                member = tarfile.TarInfo(str(path.relative_to(folder)))
+                member.size = len(content)
+                member.pax_headers = {"comment": str(path.stat().st_size)}
+                tar.addfile(member, io.BytesIO(content))
+
+
+def unpack(archive: pathlib.Path, work: pathlib.Path) -> pathlib.Path:
+    """Returns a new folder with the files that `pack` was given, byte for byte."""
+    folder = new_folder(work).resolve()
+    try:
+        with tarfile.open(fileobj=io.BytesIO(lzma.decompress(archive.read_bytes()))) as tar:
+            for member in tar:
+                path = (folder / member.name).resolve()
+                source = tar.extractfile(member)
+                if source is None or folder not in path.parents:
+                    raise CheckFailed(f"{member.name} is not a file inside the archive's folder")
+                path.parent.mkdir(parents=True, exist_ok=True)
+                path.write_bytes(source.read())
+                os.truncate(path, int(member.pax_headers["comment"]))
+    except (OSError, lzma.LZMAError, tarfile.TarError) as error:
+        raise CheckFailed(f"cannot unpack {archive}: {error}") from None
+    return folder
+
+
+def insist(port: int, *words: object) -> Any:
+    """Repeats a command until a leader answers it. The command must be safe to repeat."""
+
+    def attempt() -> list[Any] | None:
+        with contextlib.suppress(OSError, ProtocolError), Client(port, timeout=PATIENCE) as client:
+            reply = client.command(*words)
+            if not (isinstance(reply, ReplyError) and reply.startswith(TRANSIENT_ERRORS)):
+                return [reply]
+        return None
+
+    return eventually(attempt, PATIENCE, f"port {port} answers {words[0]}")[0]
+
+
+def require(port: int, *words: object) -> Any:
+    """Like `insist`, but an error reply fails the check."""
+    reply = insist(port, *words)
+    check(not isinstance(reply, ReplyError), f"{' '.join(map(str, words))} fails: {reply}")
+    return reply
+
+
+def fields(reply: list[Any]) -> dict[str, Any]:
+    """A map from its form in RESP2: names and values in turn."""
+    return {name.decode(): value for name, value in zip(reply[::2], reply[1::2], strict=True)}
+
+
+class Server:
+    """The ports of one `conclave node`."""
+
+    def __init__(self, number: int) -> None:
+        self.number = number
+        self.port = free_base_port(2)
+        self.http_port = self.port + 1
+        self.peer_port = self.port + 100
+        self.peer_address = f"127.0.0.1:{self.peer_port}"
+
+    @contextlib.contextmanager
+    def running(self, binary: str, data: pathlib.Path, *options: str) -> Iterator[None]:
+        """Runs the server alone, unless the options have --join. Ends it with kill -9."""
+        command = [binary, "node", "--json", "--id", str(self.number), "--data", str(data), *options]
+        command += ["--client-port", str(self.port), "--peer-port", str(self.peer_port)]
+        if "--join" not in options:
+            command += ["--peers", f"{self.number}={self.peer_address}"]
+        with tempfile.TemporaryFile("w+") as log:
+            process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+
+            def listens() -> bool:
+                if process.poll() is not None:
+                    log.seek(0)
+                    raise CheckFailed(f"server {self.number} exits with code {process.returncode}: {log.read()}")
+                with contextlib.suppress(OSError, ProtocolError), Client(self.port, timeout=PATIENCE) as client:
+                    return bool(client.command("PING") == "PONG")
+                return False
+
+            try:
+                eventually(listens, PATIENCE, f"server {self.number} listens")
+                yield
+            finally:
+                process.kill()
+                process.wait()
+
+
+def help_text(*command: str) -> str:
+    return subprocess.run([*command, "--help"], stdout=subprocess.PIPE, text=True, check=True).stdout
