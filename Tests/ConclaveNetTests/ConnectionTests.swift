@@ -29,7 +29,7 @@ private enum Documentation {
 
     static func serve() async throws {
         let system = ActorSystem("echo")
-        let socket = try Socket.listen(on: .loopback(port: 7000))
+        let socket = try Socket.listen(on: .loopback(port: 7400))
         try system.spawn("listener", options: .permanent) {
             Listener(on: socket) { Echo(connection: $0) }
         }
@@ -37,7 +37,7 @@ private enum Documentation {
     }
 
     static func connect(_ system: ActorSystem) throws {
-        let client = try system.connect(to: .loopback(port: 7000)) { Client(connection: $0) }
+        let client = try system.connect(to: .loopback(port: 7400)) { Client(connection: $0) }
         client.send([1])
     }
 }

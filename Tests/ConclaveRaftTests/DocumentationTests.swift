@@ -50,21 +50,11 @@ import Testing
         }.filter { !$0.isEmpty }
     }
 
-    @Test("links in the Raft articles lead to an article, a file or a declaration")
-    func links() throws {
-        let articles = try Self.articles()
+    @Test("names in double backticks in the Raft articles are declared")
+    func symbols() throws {
         let source = try Self.source()
         let kinds = ["struct", "enum", "class", "protocol", "func", "var", "case", "let"]
-        for (name, text) in articles {
-            for link in text.components(separatedBy: "<doc:").dropFirst() {
-                let target = link.prefix { $0 != ">" && $0 != "#" }
-                #expect(articles.contains { $0.name == target }, "\(name) links to the article \(target)")
-            }
-            for link in text.components(separatedBy: "](../").dropFirst() {
-                let path = "../" + link.prefix { $0 != ")" }
-                let file = Self.catalogue.appending(path: path).standardizedFileURL
-                #expect(FileManager.default.fileExists(atPath: file.path), "\(name) links to the file \(path)")
-            }
+        for (name, text) in try Self.articles() {
             // Every second part is code: first the fenced blocks, which are skipped, then the symbols.
             let prose = text.components(separatedBy: "```").enumerated().filter { $0.offset % 2 == 0 }
             let parts = prose.map(\.element).joined().components(separatedBy: "``")

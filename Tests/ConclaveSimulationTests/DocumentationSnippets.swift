@@ -22,8 +22,8 @@ import Testing
         }
     }
 
-    @Test("the example of \"Testing your actors\" runs for an hour of virtual time")
-    func testingYourActors() throws {
+    @Test("advance runs an actor's timers for an hour of virtual time")
+    func advance() throws {
         let simulation = Simulation(seed: 42)
         let machine = try simulation.machine("bank") { try $0.system.spawn("saver") { Saver() } }
         try simulation.advance(by: .seconds(3600))

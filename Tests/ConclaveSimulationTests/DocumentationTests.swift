@@ -4,15 +4,28 @@ import Testing
 enum Documentation {
     private static let root = URL(filePath: #filePath)
         .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
-    private static let catalogue = root.appending(path: "Sources/ConclaveSimulation/ConclaveSimulation.docc")
+    static let modules = ["ConclaveActorSimulation", "ConclaveLinearizability", "ConclaveSimulation"]
+
+    /// The articles about simulations. Those about `conclave sim` are in the command's catalogue.
+    private static func files() throws -> [URL] {
+        try ["ConclaveActorSimulation", "ConclaveSimulation", "ConclaveCommand"].flatMap { module in
+            let catalogue = root.appending(path: "Sources/\(module)/\(module).docc")
+            return try FileManager.default.contentsOfDirectory(at: catalogue, includingPropertiesForKeys: nil)
+        }
+        .filter { $0.pathExtension == "md" }
+    }
 
     static func names() throws -> [String] {
-        try FileManager.default.contentsOfDirectory(at: catalogue, includingPropertiesForKeys: nil)
-            .filter { $0.pathExtension == "md" }.map { $0.deletingPathExtension().lastPathComponent }.sorted()
+        try files().map { $0.deletingPathExtension().lastPathComponent }.sorted()
     }
 
     static func article(_ name: String) throws -> String {
-        try String(contentsOf: catalogue.appending(path: "\(name).md"), encoding: .utf8)
+        let file = try #require(try files().first { $0.lastPathComponent == "\(name).md" })
+        return try String(contentsOf: file, encoding: .utf8)
+    }
+
+    static func moduleSource() throws -> String {
+        try modules.map { try source("Sources/\($0)") }.joined(separator: "\n")
     }
 
     /// The Swift examples in the module's comments: blocks with four more spaces after an empty comment line.
@@ -20,7 +33,7 @@ enum Documentation {
         var examples: [[String]] = []
         var isInside = false
         var isBehindEmptyLine = false
-        for line in try source("Sources/ConclaveSimulation").components(separatedBy: "\n") {
+        for line in try moduleSource().components(separatedBy: "\n") {
             let text = line.trimmingCharacters(in: .whitespaces)
             if text.hasPrefix("///     "), isInside || isBehindEmptyLine {
                 if !isInside { examples.append([]) }
@@ -79,21 +92,17 @@ enum Documentation {
         text.components(separatedBy: "\n").map { $0.trimmingCharacters(in: .whitespaces) }.filter { !$0.isEmpty }
     }
 
-    @Test("links between the articles work, and linked names belong to the module")
-    func linksAndNames() throws {
-        let source = try Documentation.source("Sources/ConclaveSimulation")
-        let names = try Documentation.names()
+    @Test("names in double backticks belong to the simulation's modules")
+    func symbols() throws {
+        let source = try Documentation.moduleSource()
         let kinds = ["struct", "enum", "class", "protocol", "func", "var", "case", "let"]
-        for article in names {
+        for article in try Documentation.names() {
             let text = try Documentation.article(article)
-            for link in text.components(separatedBy: "<doc:").dropFirst() {
-                #expect(names.contains(String(link.prefix { $0 != ">" })), "\(article) links to \(link.prefix(30))")
-            }
             let prose = text.components(separatedBy: "```").enumerated().filter { $0.offset % 2 == 0 }
             for (place, symbol) in prose.map(\.element).joined().components(separatedBy: "``").enumerated()
             where place % 2 == 1 {
                 for name in symbol.split(separator: "/").map({ $0.prefix { $0 != "(" } })
-                where name != "ConclaveSimulation" {
+                where !Documentation.modules.contains(String(name)) {
                     #expect(kinds.contains { source.contains("\($0) \(name)") }, "\(article): ``\(symbol)``")
                 }
             }

@@ -31,7 +31,8 @@ private enum Readme {
         let here = URL(filePath: #filePath)
         let root = here.deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
         let readme = try String(contentsOf: root.appending(path: "README.md"), encoding: .utf8)
-        let afterFence = try #require(readme.components(separatedBy: "```swift\n").dropFirst().first)
+        let blocks = readme.components(separatedBy: "```swift\n")
+        let afterFence = try #require(blocks.first { $0.hasPrefix("import Conclave\n") })
         let example = try #require(afterFence.components(separatedBy: "```").first)
         var compiled = try String(contentsOf: here, encoding: .utf8).lines[...]
         for line in example.lines {

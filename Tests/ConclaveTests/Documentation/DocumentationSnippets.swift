@@ -413,34 +413,11 @@ enum FromSwiftActors {
         func waitForTheEnd() async throws -> ExitReason { try await account.terminated() }
     }
 
-    struct Clerk: Behavior {
-        enum Message { case look, seen(Int?) }
-        let ledger: Ledger
-        let report: @Sendable (Int) -> Void
-
-        mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
-            switch consume message {
-            case .look:
-                context.run { [ledger] in
-                    try await ledger.look()
-                    return await ledger.seen
-                } then: {
-                    .seen(try? $0.get())
-                }
-            case .seen(let total): report(total ?? 0)
-            }
-        }
-    }
-
     static func run() async throws {
         let system = ActorSystem("native")
         let account = try system.spawn { Account() }
         let ledger = Ledger(account)
         try await ledger.look()
-        let totals = Journal<Int>()
-        account.send(.deposit(3))
-        try system.spawn { Clerk(ledger: ledger) { totals.note($0) } }.send(.look)
-        #expect(await totals.first(1) == [3])
         try await withTaskExecutorPreference(system.taskExecutor) {
             _ = try await account.ask { .balance($0) }
         }

@@ -73,17 +73,6 @@ import Testing
         #endif
     }
 
-    @Test("each link to an article leads to one")
-    func links() throws {
-        let articles = try Self.articles()
-        for article in articles {
-            for link in article.text.components(separatedBy: "<doc:").dropFirst() {
-                let name = link.prefix { $0 != ">" && $0 != "#" }
-                #expect(articles.contains { $0.name == name }, "\(article.name) links to \(name)")
-            }
-        }
-    }
-
     @Test("each name in double backticks exists in the library")
     func symbols() throws {
         let source = try Self.swiftFiles("Sources/Conclave").joined(separator: "\n")
