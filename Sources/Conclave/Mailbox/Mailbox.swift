@@ -14,7 +14,9 @@ public enum Mailbox: Hashable, Sendable {
         case rejectNewest
         /// The oldest message becomes a dead letter to make room.
         case dropOldest
-        /// The new message becomes a dead letter.
+        /// The same as `rejectNewest`: `offer` returns the new message, and `send` makes it a dead letter.
+        ///
+        /// Only the reason in the dead letter differs, because it names the rule.
         case dropNewest
         /// The sender waits for room: `ActorRef.sendWhenRoom` suspends it, and an ask waits within its timeout.
         ///
