@@ -26,6 +26,10 @@ CLONE_NEWNET = 0x40000000
 # Options for tests that are not about elections. With the default timeout, one slow disk sync can depose a leader.
 STABLE_LEADER = ("--election-timeout", "2000")
 
+# With --untimed, a wait fails only after this number of seconds, which only a hang reaches.
+HANG_SECONDS = 120
+_is_timed = True
+
 
 class CheckFailed(Exception):
     """The system under test violated a guarantee."""
@@ -48,6 +52,39 @@ def say(text):
     print(text, flush=True)
 
 
+def skip(what: str, reason: str) -> None:
+    """Reports a part that this machine cannot run. Scripts/check names it in its last line."""
+    say(f"skipped: {what}: {reason}")
+
+
+def skip_missing(what: str, tool: str) -> None:
+    """Reports a part that lacks a tool which Scripts/install-tools installs. Fails if CI is set."""
+    line = f"{what}: {tool} is not installed; run Scripts/install-tools"
+    if os.environ.get("CI"):
+        raise ToolMissing(line)
+    say(f"missing: {line}")
+
+
+def is_timed() -> bool:
+    """Whether limits on real time are checked. False with --untimed."""
+    return _is_timed
+
+
+def patience(seconds: float) -> float:
+    """The time limit of a wait: `seconds`, or with --untimed a limit that only stops a hang."""
+    return seconds if _is_timed else max(seconds, HANG_SECONDS)
+
+
+def stable_leader() -> tuple[str, ...]:
+    """STABLE_LEADER. With --untimed, a leader is deposed no sooner than its requests time out."""
+    return STABLE_LEADER if _is_timed else ("--election-timeout", "5000")
+
+
+def is_transient(reply: object) -> bool:
+    """With --untimed, whether an election or a stalled disk explains a reply. Clients then repeat the command."""
+    return not _is_timed and isinstance(reply, str) and reply.startswith(("CLUSTERDOWN", "TIMEOUT"))
+
+
 def arguments(description, time_bound):
     """A parser with the options that all scripts have."""
     parser = argparse.ArgumentParser(description=description, formatter_class=argparse.RawDescriptionHelpFormatter)
@@ -55,6 +92,8 @@ def arguments(description, time_bound):
     parser.add_argument("--time-bound", type=int, default=time_bound, metavar="SECONDS",
                         help="time limit for the whole script (default %(default)s)")
     parser.add_argument("--keep", action="store_true", help="keep the data directory and print its path")
+    parser.add_argument("--untimed", action="store_true",
+                        help="check no limit on real time, for a busy machine; timeouts only stop a hang")
     return parser
 
 
@@ -66,6 +105,10 @@ def run(main, options):
     def terminated(_number, _frame):
         raise KeyboardInterrupt()
 
+    global _is_timed
+    _is_timed = not getattr(options, "untimed", False)
+    if not _is_timed:
+        options.time_bound = max(options.time_bound, 5 * HANG_SECONDS)
     signal.signal(signal.SIGALRM, out_of_time)
     signal.signal(signal.SIGTERM, terminated)
     try:
@@ -170,6 +213,7 @@ def cpu_seconds(pid):
 
 def eventually(condition, timeout, message, pause=0.02):
     """Waits until the condition returns a true value. Returns this value."""
+    timeout = patience(timeout)
     deadline = time.monotonic() + timeout
     while True:
         value = condition()
@@ -238,6 +282,7 @@ class Cluster:
 
     def wait_for(self, event, timeout, since=0, **fields):
         """Waits for an event with these fields and returns it."""
+        timeout = patience(timeout)
         deadline = time.monotonic() + timeout
         with self._changed:
             while True:
@@ -289,7 +334,7 @@ class Cluster:
         """Waits until a server answers reads, which means that it knows a leader."""
         def answers():
             with contextlib.suppress(OSError, ProtocolError):
-                with Client(self.ports[number], timeout=2) as client:
+                with Client(self.ports[number], timeout=patience(2)) as client:
                     return not isinstance(client.command("GET", "no-such-key"), ReplyError)
             return False
         eventually(answers, timeout, f"server {number} answers reads")
@@ -305,6 +350,7 @@ class Cluster:
 
     def stop(self, timeout=15):
         """Sends SIGTERM to the launcher and returns its exit code."""
+        timeout = patience(timeout)
         self.launcher.send_signal(signal.SIGTERM)
         try:
             return self.launcher.wait(timeout)
@@ -352,8 +398,8 @@ class ReplyError(str):
 class Client:
     """A connection with RESP2."""
 
-    def __init__(self, port, timeout=5):
-        self._socket = socket.create_connection(("127.0.0.1", port), timeout=timeout)
+    def __init__(self, port, timeout=None):
+        self._socket = socket.create_connection(("127.0.0.1", port), timeout=timeout or patience(5))
         self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self._buffer = b""
 
@@ -374,6 +420,10 @@ class Client:
     def command(self, *words):
         self._socket.sendall(self.encode(*words))
         return self.read()
+
+    def settled(self, *words: object) -> object:
+        """The first reply that is not transient. For commands that may be applied twice."""
+        return eventually(lambda: not is_transient(reply := self.command(*words)) and [reply], 0, f"a reply to {words[0]}")[0]
 
     def pipeline(self, commands):
         self._socket.sendall(b"".join(self.encode(*words) for words in commands))
