@@ -1,0 +1,103 @@
+# shellcheck shell=bash
+# Runs the steps of Scripts/check, and sums them up in one last line. The caller sets `-euo pipefail`.
+#
+# A step reports a part that it does not run with one of these lines:
+#
+#     skipped: WHAT: REASON    this machine cannot run it, for example without root
+#     missing: WHAT: REASON    this machine could run it, for example with a tool installed; fails the run if CI is set
+
+background_pids=()
+background_logs=()
+are_steps_done=false
+
+# Empties the folder for the steps' logs. From here on, the shell prints the last line when it exits.
+begin_steps() {
+    step_logs=$1
+    rm -rf "$step_logs"
+    mkdir -p "$step_logs"
+    trap 'sum_up $?' EXIT
+    trap 'exit 130' INT TERM
+}
+
+# Marks the end of the steps. A shell that exits before has failed.
+end_steps() {
+    await_background
+    are_steps_done=true
+}
+
+# usage: step NAME COMMAND...
+step() {
+    local name=$1 start=$SECONDS
+    shift
+    # Does not start another step after one has failed in the background.
+    [[ ! -e $step_logs/failed ]] || exit 1
+    echo "== $name: $*"
+    if ! "$@" 2>&1 | tee -a "$step_logs/$name.step"; then
+        echo "$name" >>"$step_logs/failed"
+        exit 1
+    fi
+    echo "== $name: done in $((SECONDS - start)) s"
+}
+
+# Runs a function with steps in the background. Its output appears in `await_background`, or at the end.
+in_background() {
+    # Job control gives it a process group, so that `sum_up` can stop all of its processes.
+    set -m
+    "$1" </dev/null >"$step_logs/$1.background" 2>&1 &
+    set +m
+    background_pids+=($!)
+    background_logs+=("$step_logs/$1.background")
+}
+
+# Waits for all functions in the background, and fails if one has failed.
+await_background() {
+    while ((${#background_pids[@]} > 0)); do
+        wait "${background_pids[0]}" || exit 1
+        show_background "${background_logs[0]}"
+        background_pids=("${background_pids[@]:1}")
+        background_logs=("${background_logs[@]:1}")
+    done
+}
+
+# Leaves out the progress lines of builds and simulations.
+show_background() { grep --text -v '^\[' "$1" || true; }
+
+# Turns the skipped tests in logs of `swift test` into the lines above.
+#
+# A reason that begins with "this" describes the machine. One that names a CONCLAVE_ variable marks an optional test.
+report_skipped_tests() {
+    sed -n -E \
+        -e '/ skipped: ".*CONCLAVE_/d' \
+        -e 's/^[^ ]+ +Test (.*) skipped: "(this .*)"$/skipped: test \1: \2/p' \
+        -e 's/^[^ ]+ +Test (.*) skipped: "(.*)"$/missing: test \1: \2/p' \
+        -e 's/^[^ ]+ +Test (.*) skipped\.$/missing: test \1: no reason is given/p' "$@"
+}
+
+# Prints "WHAT: REASON" of all lines whose first word matches, separated by semicolons.
+reported() {
+    find "$step_logs" -name '*.step' -exec sed -n -E "s/^($1): //p" {} + | sort -u | joined
+}
+
+joined() { awk '{ printf "%s%s", (NR > 1 ? "; " : ""), $0 }'; }
+
+# Stops the background, prints the last line, and exits.
+sum_up() {
+    local status=$1 failed="" skipped place
+    [[ ! -e $step_logs/failed ]] || failed=$(joined <"$step_logs/failed")
+    for ((place = 0; place < ${#background_pids[@]}; place++)); do
+        kill -- "-${background_pids[place]}" 2>/dev/null || true
+        show_background "${background_logs[place]}"
+    done
+    skipped=$(reported 'skipped|missing')
+    if ! $are_steps_done || ((status != 0)); then
+        echo "== failed after $SECONDS s${failed:+: $failed}${skipped:+. Skipped: $skipped}"
+        exit $((status == 0 ? 1 : status))
+    elif [[ -n ${CI:-} && -n $(reported missing) ]]; then
+        echo "== failed, because CI is set and this machine could have run more. Skipped: $skipped"
+        exit 1
+    elif [[ -n $skipped ]]; then
+        echo "== the checks that ran passed in $SECONDS s. Skipped: $skipped"
+    else
+        echo "== all checks passed in $SECONDS s"
+    fi
+}
