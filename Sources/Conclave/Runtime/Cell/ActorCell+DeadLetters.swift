@@ -114,3 +114,44 @@ extension ActorCell {
         node.pointee.kind = .hollow
     }
 }
+
+// MARK: - Refused messages
+
+extension ActorCell {
+    func refuse(_ message: NodePointer, _ reason: DeadLetter.Reason) {
+        refuse(message, sender: ThreadState.current.pointee.current, reason)
+    }
+
+    /// Turns a message, or a signal that carries a closure, into a dead letter. The node must not be in the mailbox.
+    func refuse(_ message: NodePointer, sender: CellPointer?, _ reason: DeadLetter.Reason) {
+        let failure: AskError
+        switch reason {
+        case .mailboxFull:
+            publishOverflow()
+            failure = .mailboxFull
+        case .ended(let reason): failure = .afterEnd(reason)
+        case .recipientRestarted, .senderAbandoned: failure = .unanswered
+        }
+        let thread = ThreadState.current
+        thread.withAskFailure(failure) { discard(message, sender, reason) }
+        NodePool.free(message, thread)
+    }
+
+    func publishOverflow() {
+        system.counters.overflows.add(1, ordering: .relaxed)
+        system.publish(
+            .mailboxOverflowed(path: path, bounded.overflow, overflows: bounded.counts.overflows)
+        )
+    }
+
+    func publishDeadLetter(sender: CellPointer?, _ reason: DeadLetter.Reason) {
+        system.publishDeadLetter(
+            DeadLetter(
+                messageType: header.pointee.runtime.messageType,
+                recipient: path,
+                sender: sender?.pointee.cell.path,
+                reason: reason
+            )
+        )
+    }
+}

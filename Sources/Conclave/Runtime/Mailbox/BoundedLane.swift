@@ -156,3 +156,14 @@ final class BoundedLane: @unchecked Sendable {
         return (queue.count, queue.overflowCount)
     }
 }
+
+extension CellPointer {
+    /// Takes the next node behind a doorbell, or nil if system mail comes first. Requires the scheduling right.
+    @usableFromInline @inline(never)
+    func takeWaiting(behind doorbell: NodePointer) -> NodePointer? {
+        guard let lane = pointee.cell.lane else { preconditionFailure("a doorbell without a bounded mailbox") }
+        let (node, more) = lane.take(unlessMailFor: self)
+        if !more { doorbell.pointee.kind = .hollow }
+        return node
+    }
+}

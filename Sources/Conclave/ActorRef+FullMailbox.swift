@@ -1,0 +1,27 @@
+extension ActorRef {
+    /// Sends `message` and returns nil, or returns the message if the mailbox is full.
+    ///
+    /// `dropOldest` and `fail` never return a message: they make room or fail the receiver. A message to an actor that
+    /// has ended becomes a dead letter.
+    @inlinable
+    public func offer(_ message: consuming sending Message) -> sending Message? {
+        let node = makeNode(message)
+        if cell.offer(node) { return nil }
+        let rejected = node.payload.assumingMemoryBound(to: Message.self).move()
+        node.pointee.kind = .hollow
+        NodePool.free(node, ThreadState.current)
+        return Transferred(rejected).value
+    }
+
+    /// Sends `message`, waiting in line for room if the mailbox is full.
+    ///
+    /// Senders are served in order of arrival, and each task's messages arrive in the order sent. Waits with every
+    /// overflow rule except `dropOldest`, which makes room at once.
+    ///
+    /// - Throws: `SendError.ended` if the actor ends before there is room; the message becomes a dead letter.
+    ///   `CancellationError` if the task is cancelled first; the message is lost. An unbounded mailbox never throws.
+    @inlinable
+    public func sendWhenRoom(_ message: consuming sending Message) async throws {
+        try await cell.sendWhenRoom(RoomNode(makeNode(message)))
+    }
+}

@@ -1,0 +1,84 @@
+// A send that leaves the fast path of `ActorRef.send`, and signals.
+
+internal import Synchronization
+
+extension ActorCell {
+    @usableFromInline
+    func send(_ node: NodePointer) {
+        let thread = ThreadState.current
+        if thread.isDiscarding { return refuse(node, .senderAbandoned) }
+        noteSender(thread)
+        // Relaxed: the flag matters only when this thread is running the actor's start.
+        if isStarting.load(ordering: .relaxed),
+            thread.outsideOfCode({ thread.pointee.current == header && sendAhead(node) })
+        {
+            return
+        }
+        if lane != nil { return sendBounded(node) }
+        if mustSenderDiscard(thread) { return refuseAfterEnd(node) }
+        enqueue(node, thread)
+    }
+
+    /// Notifies the simulation, if any, when mail comes from a thread that is not simulated.
+    private func noteSender(_ thread: ThreadPointer) {
+        if thread.pointee.yieldsAtCheck { return }
+        owningSystem._withUnsafeGuaranteedRef { $0.onOutsider?() }
+    }
+
+    /// Returns false if the actor has ended. The caller then keeps the signal.
+    func addSignal(_ node: NodePointer, _ thread: ThreadPointer) -> Bool {
+        noteSender(thread)
+        if let lane { return lane.addSignal(node, for: self) }
+        if mustSenderDiscard(thread) { return false }
+        enqueue(node, thread)
+        return true
+    }
+
+    /// A message becomes a dead letter, and so does a signal that carries a closure.
+    func refuseAfterEnd(_ node: NodePointer) { refuse(node, .ended(exitReason ?? .noProcess)) }
+
+    @usableFromInline @inline(never)
+    func sendBounded(_ message: NodePointer) {
+        if let reason = sendUnlessEnded(message) { refuse(message, .ended(reason)) }
+    }
+
+    /// Adds a message to a bounded mailbox. Returns the reason if the actor has ended. The caller keeps the node then.
+    func sendUnlessEnded(_ message: NodePointer) -> ExitReason? {
+        switch bounded.add(message, for: self) {
+        case .accepted: break
+        case .displaced(let oldest): refuse(oldest, sender: nil, .mailboxFull(.dropOldest))
+        case .full: refuse(message, .mailboxFull(bounded.overflow))
+        case .overflowed:
+            header.post(.mailboxOverflowed)
+            refuse(message, .mailboxFull(.fail))
+        case .ended(let reason): return reason
+        }
+        return nil
+    }
+
+    /// Returns false if there is no room. The caller then keeps the message.
+    @usableFromInline
+    func offer(_ message: NodePointer) -> Bool {
+        guard let lane, !ThreadState.current.isDiscarding else {
+            send(message)
+            return true
+        }
+        switch lane.overflow {
+        case .dropOldest, .fail: sendBounded(message)
+        case .rejectNewest, .dropNewest, .suspendSender:
+            switch lane.add(message, for: self) {
+            case .accepted: break
+            case .ended(let reason): refuse(message, .ended(reason))
+            case .full, .overflowed, .displaced:
+                publishOverflow()
+                return false
+            }
+        }
+        return true
+    }
+
+    private var bounded: BoundedLane {
+        guard let lane else { preconditionFailure("\(path) has no bounded mailbox") }
+        return lane
+    }
+}

@@ -1,0 +1,7 @@
+/// A value without other references: it was sent and is returned to its sender.
+@usableFromInline
+struct Transferred<Value>: @unchecked Sendable {
+    // SAFETY: made from a value that was sent, and read once.
+    @usableFromInline let value: Value
+    @inlinable init(_ value: Value) { self.value = value }
+}

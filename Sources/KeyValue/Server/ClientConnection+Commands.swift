@@ -1,0 +1,213 @@
+import Conclave
+import ConclaveNet
+import ConclaveRaft
+
+// Groups commands, submits them to the cluster and takes their replies.
+
+extension ClientConnection {
+    private static let groupedReads = 4096
+    /// A proposal that has reached this many bytes takes no more writes.
+    private static let proposalBytes = 1 << 20
+    /// Maximum costly writes per proposal, so that a pipeline never exceeds the budgets for replies and work.
+    private static let groupedCostlyWrites = min(
+        ClientLimits.replyBytes / KeyValueStore.valueSizeBytesLimit,
+        WorkBudget.costlyWrites
+    )
+
+    /// Executes commands until a group is in progress, there are replies to send, or no command is left.
+    mutating func advance(_ io: ConnectionIO, _ context: borrowing Context<Message>) {
+        while inProgress == nil, io.outgoing.isEmpty, replies.isEncoded, replies.bytes.count < Self.chunkBytes {
+            if let group = unanswered.take() {
+                ask(group, context.myself)
+            } else if refused != nil {
+                proposeRefused(context.myself)
+            } else if hasMessages, !isCommandDue {
+                addMessages()
+            } else {
+                isCommandDue = false
+                if let handling = takeNext(io) {
+                    beginCommands()
+                    execute(handling, io, context)
+                    if inProgress == nil { endCommands() }
+                } else if !hasMessages {
+                    return
+                }
+            }
+        }
+    }
+
+    /// The command after CLIENT REPLY SKIP runs alone, because only its reply is discarded.
+    private mutating func takeNextForGroup(_ io: ConnectionIO) -> ConnectionState.Handling? {
+        replies.isMuted && replyMode == .on ? nil : takeNext(io)
+    }
+
+    private mutating func execute(
+        _ handling: ConnectionState.Handling,
+        _ io: ConnectionIO,
+        _ context: borrowing Context<Message>
+    ) {
+        let myself = context.myself
+        switch handling {
+        case .reply(let reply) where state.meter.runs.last?.id.name == .ping: addAfterMessages(reply)
+        case .reply(let reply): replies.add(reply, state.version)
+        case .info(let sections): replies.add(service.info(sections: sections), state.version)
+        case .local(let command): replies.add(perform(command), state.version)
+        case .wait(let wait): start(wait, context)
+        case .subscription(let change): if change.subscribes { subscribe(change, myself) } else { apply(change) }
+        case .close(after: let reply):
+            addAfterMessages(reply)
+            ignoreInput(io)
+        case .refuseBrowser:
+            service.onEvent(.browserRefused(address: state.address))
+            ignoreInput(io)
+        case .write(let write): propose(write, io, myself)
+        case .read(let read): query(read, io, myself)
+        case .once(let label, let write):
+            state.meter.outcome = .write
+            inProgress = Group(count: 1, version: state.version)
+            service.server.propose(label, WriteBatch([write]).bytes, commandCompletion(myself))
+        case .transaction(let request):
+            inProgress = Group(count: 1, version: state.version, transaction: request)
+            ask(request, myself)
+        case .session(let request):
+            inProgress = Group(count: 1, version: state.version)
+            ask(request, myself)
+        case .cluster(let request):
+            inProgress = Group(count: 1, version: state.version)
+            ask(request, myself)
+        }
+    }
+
+    private mutating func propose(_ first: KeyValueWrite, _ io: ConnectionIO, _ myself: ActorRef<Message>) {
+        let version = state.version
+        state.meter.outcome = .write
+        // Reserve room for a typical write plus the input that is waiting in the parser.
+        var batch = WriteBatch(reservingBytes: 384 + parser.unusedCount)
+        batch.append(first)
+        var costlyWrites = first.isCostly ? 1 : 0
+        var isMixed = false
+        let isShortOfSpace = service.server.isShortOfSpace
+        while batch.bytes.count < Self.proposalBytes, costlyWrites < Self.groupedCostlyWrites,
+            let handling = takeNextForGroup(io)
+        {
+            // Batches are refused as a whole, so keep deletions apart from other writes when space is short.
+            guard case .write(let write) = handling, !isShortOfSpace || write.freesSpace == first.freesSpace else {
+                next = handling
+                break
+            }
+            state.meter.startParsed()
+            batch.append(write)
+            if write.isCostly { costlyWrites += 1 }
+            if write.freesSpace != first.freesSpace { isMixed = true }
+        }
+        inProgress = Group(count: batch.count, version: version, mixedWrites: isMixed ? batch.bytes : [])
+        service.server.propose(batch.bytes, commandCompletion(myself))
+    }
+
+    /// Proposes the leading run of refused writes that either all free space or all add data.
+    private mutating func proposeRefused(_ myself: ActorRef<Message>) {
+        guard var rest = refused.take(), let first = rest.writes.last else { return }
+        var batch = WriteBatch()
+        while let write = rest.writes.last, write.freesSpace == first.freesSpace {
+            batch.append(write)
+            rest.writes.removeLast()
+        }
+        if !rest.writes.isEmpty { refused = rest }
+        inProgress = Group(count: batch.count, version: rest.version)
+        service.server.propose(batch.bytes, commandCompletion(myself))
+    }
+
+    private mutating func query(_ first: KeyValueRead, _ io: ConnectionIO, _ myself: ActorRef<Message>) {
+        var group = Group(count: 1, version: state.version, reads: [first])
+        state.meter.outcome = .read
+        while group.count < Self.groupedReads, let handling = takeNextForGroup(io) {
+            guard case .read(let read) = handling else {
+                next = handling
+                break
+            }
+            state.meter.startParsed()
+            group.reads.append(read)
+            group.count += 1
+        }
+        ask(group, myself)
+    }
+
+    mutating func ask(_ reads: Group, _ myself: ActorRef<Message>) {
+        inProgress = reads
+        service.read(reads.reads) { myself.send(.finished($0)) }
+    }
+
+    private func ask(_ request: Command.Session, _ myself: ActorRef<Message>) {
+        switch request {
+        case .register:
+            service.server.registerSession(
+                SessionCompletion { myself.send(.finished($0.map { [.integer(Int64($0.rawValue))] })) }
+            )
+        case .keepAlive(let session):
+            service.server.keepAlive(session, SessionCompletion { myself.send(.finished($0.map { _ in [.ok] })) })
+        case .end(let session):
+            service.server.endSession(session, SessionCompletion { myself.send(.finished($0.map { _ in [.ok] })) })
+        }
+    }
+
+    private mutating func ask(_ request: Command.Cluster, _ myself: ActorRef<Message>) {
+        switch request {
+        case .administrate(let command): service.server.administrate(command, adminCompletion(myself))
+        case .snapshot: service.server.takeSnapshot(adminCompletion(myself))
+        case .backup(let step): step.execute(on: service.server) { myself.send(.finished(.success([$0]))) }
+        case .members: finish(.success([service.information.clusterFacts.members]))
+        case .info: finish(.success([service.information.clusterFacts.info]))
+        case .hash:
+            service.server.hashState(
+                StateHashCompletion { hash in
+                    myself.send(hash.map { .finished(.success([$0.reply])) } ?? .finished(.failure(.serverStopped)))
+                }
+            )
+        }
+    }
+
+    private mutating func start(_ wait: Command.Wait, _ context: borrowing Context<Message>) {
+        let (service, myself) = (service, context.myself)
+        waiter = try? context.spawn { ReplicaWaiter(wait, service: service, client: myself) }
+        guard waiter != nil else { return replies.add(RaftError.overloaded.reply, state.version) }
+        inProgress = Group(count: 1, version: state.version)
+        // As in Redis, the time for which a client is blocked does not count as slow.
+        endCommands()
+    }
+
+    func commandCompletion(_ myself: ActorRef<Message>) -> CommandCompletion<KeyValueMachine> {
+        CommandCompletion<KeyValueMachine> { myself.send(.finished($0)) }
+    }
+
+    private func adminCompletion(_ myself: ActorRef<Message>) -> AdminCompletion {
+        AdminCompletion { result in
+            switch result {
+            case .success: myself.send(.finished(.success([.ok])))
+            case .failure(let error): myself.send(.finished(.success([error.reply])))
+            }
+        }
+    }
+
+    /// Takes the replies to the group in progress. A query with long answers returns only the first ones.
+    mutating func finish(_ result: Result<[RESPReply], RaftError>) {
+        guard var group = inProgress.take() else { preconditionFailure("a result without commands in progress") }
+        switch result {
+        case .success(let answers):
+            if let change = group.subscription { apply(change) } else { add(answers, of: group) }
+            if answers.count < group.count {
+                group.reads.removeFirst(answers.count)
+                group.count = group.reads.count
+                unanswered = group
+            }
+        case .failure(let error) where !group.mixedWrites.isEmpty && [.diskFull, .outOfMemory].contains(error):
+            // No write was applied. Retry the deletions separately, because they must work when space is short.
+            refused = RefusedWrites(writes: WriteBatch.writes(in: group.mixedWrites).reversed(), version: group.version)
+        case .failure(let error):
+            add([RESPReply](repeating: error.reply, count: group.count), of: group)
+        }
+        if waiter != nil { waiter = nil }
+        if case .failure = result { state.meter.outcome = .failure }
+        endCommands()
+        replies.encode(upTo: Self.chunkBytes)
+    }
+}
