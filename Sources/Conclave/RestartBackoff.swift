@@ -20,31 +20,4 @@ public struct RestartBackoff: Hashable, Sendable {
         self.jitter = jitter
         self.quietTime = quietTime ?? maximum * 2
     }
-
-    /// Nanoseconds to wait after `failures` earlier ones in a row. `random` is any number.
-    func delay(after failures: Int, random: UInt64) -> UInt64 {
-        let cap = maximum.nanoseconds
-        let least = minimum.nanoseconds
-        let doubled = failures < least.leadingZeroBitCount ? least << failures : .max
-        let delay = min(cap, doubled)
-        let share = Double(random >> 11) * 0x1p-53  // in 0..<1
-        return delay - UInt64(Double(delay) * jitter * share)
-    }
-}
-
-final class BackoffHistory {
-    let backoff: RestartBackoff
-    private var failures = 0
-    private var startedAt: UInt64 = 0
-
-    init(_ backoff: RestartBackoff) { self.backoff = backoff }
-
-    func noteStart(at now: UInt64) { startedAt = now }
-
-    /// Notes a failure at `now`. Returns how many nanoseconds the next start must wait.
-    func delay(at now: UInt64, random: UInt64) -> UInt64 {
-        if now &- startedAt >= backoff.quietTime.nanoseconds { failures = 0 }
-        defer { failures += 1 }
-        return backoff.delay(after: failures, random: random)
-    }
 }

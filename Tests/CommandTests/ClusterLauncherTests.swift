@@ -1,3 +1,4 @@
+import Conclave
 import RaftCore
 import Testing
 
@@ -110,11 +111,11 @@ struct ClusterLauncherTests {
 
     @Test("after a run of ten seconds, the restart delay is the shortest again")
     func backoffResets() {
-        var backoff = ServerRestartBackoff()
-        #expect(backoff.delay(afterLifetime: .zero) == .milliseconds(100))
-        #expect(backoff.delay(afterLifetime: .milliseconds(9_999)) == .milliseconds(200))
-        #expect(backoff.delay(afterLifetime: .seconds(10)) == .milliseconds(100))
-        #expect(backoff.delay(afterLifetime: .zero) == .milliseconds(200))
+        var backoff = Backoff.servers
+        #expect(backoff.next(afterLifetime: .zero) == .milliseconds(100))
+        #expect(backoff.next(afterLifetime: .milliseconds(9_999)) == .milliseconds(200))
+        #expect(backoff.next(afterLifetime: .seconds(10)) == .milliseconds(100))
+        #expect(backoff.next(afterLifetime: .zero) == .milliseconds(200))
     }
 
     @Test("a server that cannot be started is tried again later")

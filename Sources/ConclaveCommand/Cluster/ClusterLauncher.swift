@@ -1,4 +1,5 @@
 import ClusterPage
+import Conclave
 import RaftCore
 
 /// Decides how to keep the servers of a plan running. `ClusterShell` executes the decisions.
@@ -47,7 +48,7 @@ struct ClusterLauncher {
         /// What the running process last reported. Nil before its first report.
         var role: ServerRole?
         var term: Term?
-        var backoff = ServerRestartBackoff()
+        var backoff = Backoff.servers
         var isPaused = false
         /// Set while a process that the page killed has not exited yet.
         var sequel: Sequel?
@@ -121,7 +122,7 @@ struct ClusterLauncher {
 
     private mutating func spawnFailed(_ index: Int, reason: String) -> [LauncherAction] {
         let id = servers[index].plan.id
-        let delay = servers[index].backoff.delay(afterLifetime: .zero)
+        let delay = servers[index].backoff.next()
         servers[index].state = .restarting(after: delay)
         return [
             .announce(.error("server \(id.rawValue) cannot start: \(reason)")),
@@ -210,7 +211,7 @@ struct ClusterLauncher {
             ]
             return actions + giveUpWhenAllHaveFailed()
         }
-        let delay = servers[index].backoff.delay(afterLifetime: now - startedAt)
+        let delay = servers[index].backoff.next(afterLifetime: now - startedAt)
         servers[index].state = .restarting(after: delay)
         actions += [
             .announce(.nodeExited(id: plan.id, pid: pid, status: status, restartIn: delay)),
@@ -335,4 +336,9 @@ struct ClusterLauncher {
         phase = .over
         return [.announce(.stopped), .exit(exitCode)]
     }
+}
+
+extension Backoff {
+    /// The delay before a server restarts, so that a server that cannot run does not hog the machine.
+    static let servers = Backoff(minimum: .milliseconds(100), maximum: .seconds(5), quietTime: .seconds(10))
 }

@@ -304,10 +304,15 @@ package struct PeerLink: Behavior {
         let wait =
             switch failure {
             case .timeout, .silent: configuration.backoff.minimum
-            default: configuration.backoff.next(using: &configuration.generator)
+            default: configuration.backoff.next(random: configuration.generator.next())
             }
         state = .down(retry: context.after(wait, send: .connect))
         if case .up = before { owner.linkDown(failure) }
         owner.linkFailed(failure, retryIn: wait)
     }
+}
+
+extension Backoff {
+    /// For connecting to a peer. It is short, so that a restarted server is found before clients time out.
+    package static let links = Backoff(minimum: .milliseconds(20), maximum: .milliseconds(250), jitter: 0.5)
 }

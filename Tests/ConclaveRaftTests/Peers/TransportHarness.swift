@@ -66,7 +66,7 @@ final class CarryingServer: Sendable {
         let socketEvents = try system.socketEvents(.urgent)
         let handshake = Handshake(cluster: HandshakeTests.cluster, node: NodeID(node), incarnation: node)
         var configuration = TCPTransport.Configuration(handshake: handshake, peers: peers)
-        configuration.backoff = Backoff(minimum: .milliseconds(1), maximum: .milliseconds(20))
+        configuration.backoff = Backoff(minimum: .milliseconds(1), maximum: .milliseconds(20), jitter: 0.5)
         configuration.onEvent = { [events] in events.add($0) }
         configure(&configuration)
         let transport = try TCPTransport(listeningOn: address, configuration, events: socketEvents)

@@ -8,21 +8,34 @@ import Testing
 
     @Test("the wait after n earlier failures is min(max, min * 2^n)")
     func doubling() {
-        let backoff = RestartBackoff(.seconds(1), upTo: .seconds(10), jitter: 0)
-        let waits = [0, 1, 2, 3, 4, 5, 63, 64, 1_000_000].map { backoff.delay(after: $0, random: 0) / second }
-        #expect(waits == [1, 2, 4, 8, 10, 10, 10, 10, 10])
+        let history = BackoffHistory(RestartBackoff(.seconds(1), upTo: .seconds(10), jitter: 0))
+        let waits: [UInt64] = (0..<1000).map { _ in history.delay(at: 0, random: 0) / second }
+        #expect(waits.starts(with: [1, 2, 4, 8]))
+        #expect(Set(waits.dropFirst(4)) == [10])
+    }
+
+    @Test("after a reset, the wait is the shortest again")
+    func reset() {
+        var backoff = Backoff(minimum: .milliseconds(10), maximum: .milliseconds(75))
+        #expect(backoff.next() == .milliseconds(10))
+        #expect(backoff.next(afterLifetime: .seconds(3600)) == .milliseconds(20))
+        backoff.reset()
+        #expect(backoff.next() == .milliseconds(10))
     }
 
     @Test("jitter shortens a wait, so the maximum holds", arguments: [0.0, 0.2, 1.0])
     func jitter(_ share: Double) {
         var random = TestRandom.seeded()
-        let backoff = RestartBackoff(.milliseconds(3), upTo: .seconds(2), jitter: share)
-        let whole = RestartBackoff(.milliseconds(3), upTo: .seconds(2), jitter: 0)
-        for failures in 0..<1000 {
-            let wait = backoff.delay(after: failures, random: random.next())
-            let most = whole.delay(after: failures, random: 0)
+        let backoff = BackoffHistory(RestartBackoff(.milliseconds(3), upTo: .seconds(2), jitter: share))
+        let whole = BackoffHistory(RestartBackoff(.milliseconds(3), upTo: .seconds(2), jitter: 0))
+        var shortened = 0
+        for _ in 0..<1000 {
+            let wait = backoff.delay(at: 0, random: random.next())
+            let most = whole.delay(at: 0, random: 0)
             #expect(wait <= most && Double(wait) >= Double(most) * (1 - share))
+            if wait < most { shortened += 1 }
         }
+        #expect(share == 0 ? shortened == 0 : shortened > 900)
     }
 
     @Test("the failures in a row end after exactly the quiet time")
