@@ -8,6 +8,7 @@ let package = Package(
         .library(name: "Conclave", targets: ["Conclave"]),
         .library(name: "ConclaveNet", targets: ["ConclaveNet"]),
         .library(name: "ConclaveRaft", targets: ["ConclaveRaft", "RaftCore"]),
+        .library(name: "ConclaveActorSimulation", targets: ["ConclaveActorSimulation"]),
         .library(name: "ConclaveSimulation", targets: ["ConclaveSimulation"]),
         .executable(name: "conclave", targets: ["ConclaveMain"]),
         .executable(name: "actor-bench", targets: ["ActorBench"]),
@@ -29,6 +30,8 @@ let package = Package(
 
         // The shared random number generator. The same seed gives the same numbers everywhere.
         .target(name: "SeededRandom"),
+        // Escaping and formatting of text.
+        .target(name: "ConclaveText"),
 
         .target(name: "Conclave", dependencies: ["ConclavePlatform", "SeededRandom"]),
         .target(name: "ConclaveNet", dependencies: ["Conclave", "ConclavePlatform"]),
@@ -38,11 +41,13 @@ let package = Package(
         .target(name: "ConclaveRaft", dependencies: ["Conclave", "ConclaveNet", "RaftCore", "RaftLog"]),
         // C helpers that print a notice if the process crashes, and detect tasks that escape a simulation.
         .target(name: "SimulationPlatform"),
+        .target(name: "ConclaveActorSimulation", dependencies: ["Conclave", "SeededRandom", "SimulationPlatform"]),
+        .target(name: "ConclaveLinearizability", dependencies: ["ConclaveText"]),
         .target(
             name: "ConclaveSimulation",
             dependencies: [
-                "Conclave", "ConclaveNet", "ConclaveRaft", "RaftCore", "RaftLog", "RaftScenario", "SeededRandom",
-                "SimulationPlatform",
+                "Conclave", "ConclaveActorSimulation", "ConclaveLinearizability", "ConclaveNet", "ConclaveRaft",
+                "RaftCore", "RaftLog", "RaftScenario",
             ]
         ),
         // Known bugs that `conclave sim --planted` and the tests inject.
@@ -54,13 +59,59 @@ let package = Package(
             name: "ClusterPage",
             dependencies: ["Conclave", "ConclaveNet", "ConclaveRaft", "KeyValue", "PageAssets", "RaftCore"]
         ),
+
+        // The parts of the `conclave` command. New modules begin with "Conclave": a module's name must be unique among
+        // all packages of a program.
+        .target(name: "ConclaveProgram", dependencies: ["ConclaveText", "RaftCore"]),
+        .target(name: "ConclaveRedisClient", dependencies: ["ConclaveNet", "ConclaveProgram", "KeyValue"]),
+        .target(
+            name: "ConclaveAdmin",
+            dependencies: [
+                "ConclaveNet", "ConclaveProgram", "ConclaveRaft", "ConclaveRedisClient", "ConclaveText", "KeyValue",
+                "RaftCore", "RaftLog",
+            ]
+        ),
+        .target(name: "ConclaveFaultProxy", dependencies: ["Conclave", "ConclaveNet", "ConclaveProgram", "RaftCore"]),
+        .target(
+            name: "ConclaveStoreNode",
+            dependencies: [
+                "ClusterPage", "Conclave", "ConclaveNet", "ConclavePlatform", "ConclaveProgram", "ConclaveRaft",
+                "ConclaveRedisClient", "KeyValue", "RaftCore", "RaftLog",
+            ]
+        ),
+        .target(
+            name: "ConclaveLauncher",
+            dependencies: [
+                "ClusterPage", "Conclave", "ConclaveAdmin", "ConclaveFaultProxy", "ConclaveNet", "ConclaveProgram",
+                "ConclaveRaft", "ConclaveStoreNode", "ConclaveText", "RaftCore", "RaftLog",
+            ]
+        ),
+        .target(
+            name: "ConclaveRecovery",
+            dependencies: [
+                "Conclave", "ConclaveLauncher", "ConclaveNet", "ConclaveProgram", "ConclaveRaft", "KeyValue",
+                "RaftCore", "RaftLog",
+            ]
+        ),
+        .target(name: "ConclaveCheck", dependencies: ["ConclaveLinearizability", "ConclaveProgram", "ConclaveText"]),
+        .target(
+            name: "ConclaveSimulator",
+            dependencies: ["Conclave", "ConclaveProgram", "ConclaveSimulation", "PlantedBugs", "RaftCore"]
+        ),
+        .target(
+            name: "ConclaveTorture",
+            dependencies: [
+                "Conclave", "ConclaveAdmin", "ConclaveCheck", "ConclaveFaultProxy", "ConclaveLauncher",
+                "ConclaveLinearizability", "ConclaveNet", "ConclaveProgram", "ConclaveRedisClient", "ConclaveStoreNode",
+                "ConclaveText", "KeyValue", "RaftCore", "RaftLog", "SeededRandom",
+            ]
+        ),
         .target(
             name: "ConclaveCommand",
             dependencies: [
-                "ClusterPage",
-                "Conclave", "ConclaveNet", "ConclavePlatform", "ConclaveRaft", "ConclaveSimulation", "KeyValue",
-                "PlantedBugs",
-                "RaftCore", "RaftLog", "RaftScenario", "SeededRandom",
+                "ConclaveAdmin", "ConclaveCheck", "ConclaveLauncher", "ConclaveNet", "ConclaveProgram", "ConclaveRaft",
+                "ConclaveRecovery", "ConclaveRedisClient", "ConclaveSimulation", "ConclaveSimulator",
+                "ConclaveStoreNode", "ConclaveText", "ConclaveTorture", "KeyValue", "RaftCore", "RaftLog",
             ]
         ),
         .executableTarget(name: "ConclaveMain", dependencies: ["ConclaveCommand"]),
@@ -83,12 +134,12 @@ let package = Package(
         ),
         .executableTarget(
             name: "SimulatedBank",
-            dependencies: ["Conclave", "ConclaveSimulation", "DemoSupport"],
+            dependencies: ["Conclave", "ConclaveActorSimulation", "DemoSupport"],
             path: "Demos/SimulatedBank"
         ),
         .executableTarget(
             name: "JobService",
-            dependencies: ["Conclave", "ConclaveSimulation", "DemoSupport"],
+            dependencies: ["Conclave", "ConclaveActorSimulation", "DemoSupport"],
             path: "Demos/JobService"
         ),
         .executableTarget(
@@ -127,16 +178,18 @@ let package = Package(
         .testTarget(
             name: "ConclaveSimulationTests",
             dependencies: [
-                "Conclave", "ConclaveNet", "ConclaveRaft", "ConclaveSimulation", "PlantedBugs", "RaftCore", "RaftLog",
-                "RaftScenario", "TestSupport",
+                "Conclave", "ConclaveActorSimulation", "ConclaveLinearizability", "ConclaveNet", "ConclaveRaft",
+                "ConclaveSimulation", "PlantedBugs", "RaftCore", "RaftLog", "RaftScenario", "TestSupport",
             ]
         ),
         .testTarget(name: "KeyValueTests", dependencies: ["KeyValue", "TestSupport"]),
         .testTarget(
             name: "CommandTests",
             dependencies: [
-                "Conclave", "ConclaveCommand", "ConclaveNet", "ConclaveRaft", "ConclaveSimulation", "KeyValue",
-                "PlantedBugs", "RaftCore", "RaftLog", "TestSupport",
+                "ClusterPage", "Conclave", "ConclaveAdmin", "ConclaveCheck", "ConclaveCommand", "ConclaveFaultProxy",
+                "ConclaveLauncher", "ConclaveNet", "ConclaveProgram", "ConclaveRaft", "ConclaveRecovery",
+                "ConclaveRedisClient", "ConclaveSimulation", "ConclaveSimulator", "ConclaveStoreNode", "ConclaveText",
+                "ConclaveTorture", "KeyValue", "PlantedBugs", "RaftCore", "RaftLog", "TestSupport",
             ]
         ),
         .testTarget(name: "ClusterPageTests", dependencies: ["ClusterPage", "TestSupport"]),

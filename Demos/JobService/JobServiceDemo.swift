@@ -1,7 +1,7 @@
 // Runs the job service on real threads, and then its seeded test.
 
 import Conclave
-import ConclaveSimulation
+import ConclaveActorSimulation
 import DemoSupport
 
 @main enum JobServiceDemo {

@@ -1,7 +1,7 @@
 // The unchanged service in virtual time. The seed decides when jobs arrive, how long they take, and which ones fail.
 
 import Conclave
-import ConclaveSimulation
+import ConclaveActorSimulation
 import Synchronization
 
 /// Stands in for the remote system that jobs call.

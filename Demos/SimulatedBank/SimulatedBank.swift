@@ -1,7 +1,7 @@
 // A bug that depends on the order of messages: a simulation finds it, repeats it and reduces it to a few orders.
 
 import Conclave
-import ConclaveSimulation
+import ConclaveActorSimulation
 import DemoSupport
 
 /// One day of the bank in a simulated world.

@@ -1,4 +1,13 @@
+import ConclaveAdmin
+import ConclaveCheck
+import ConclaveLauncher
+import ConclaveProgram
 package import ConclaveRaft
+import ConclaveRecovery
+import ConclaveRedisClient
+import ConclaveSimulator
+import ConclaveStoreNode
+import ConclaveTorture
 
 #if canImport(Glibc)
     import Glibc

@@ -4,6 +4,8 @@ import RaftLog
 import Testing
 
 @testable import ConclaveCommand
+@testable import ConclaveLauncher
+@testable import ConclaveStoreNode
 
 @Suite("Options for hosts and secrets") final class AccessOptionsTests {
     private let file = FileManager.default.temporaryDirectory.path + "/conclave-\(UUID().uuidString)"

@@ -7,7 +7,9 @@ import RaftCore
 import RaftLog
 import Synchronization
 
+@testable import ConclaveAdmin
 @testable import ConclaveCommand
+@testable import ConclaveProgram
 
 /// Servers as `conclave node` runs them, but in this process, with logs in memory and on free ports.
 final class AdminCluster: Sendable {

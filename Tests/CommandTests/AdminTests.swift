@@ -7,6 +7,8 @@ import TestSupport
 import Testing
 
 @testable import ConclaveCommand
+@testable import ConclaveProgram
+@testable import ConclaveRedisClient
 
 @Suite("Verbs for operators", .timeLimit(.minutes(1)), .serialized)
 struct AdminTests {

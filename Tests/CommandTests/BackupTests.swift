@@ -3,8 +3,12 @@ import RaftCore
 import RaftLog
 import Testing
 
+@testable import ConclaveAdmin
 @testable import ConclaveCommand
+@testable import ConclaveLauncher
+@testable import ConclaveProgram
 @testable import ConclaveRaft
+@testable import ConclaveStoreNode
 
 @Suite("Backups", .timeLimit(.minutes(2))) final class BackupTests {
     private struct Crash: Error {}

@@ -12,6 +12,7 @@ import Synchronization
 import Testing
 
 @testable import ConclaveCommand
+@testable import ConclaveStoreNode
 
 @Suite("Blocked output", .timeLimit(.minutes(1)), .serialized)
 struct BlockedOutputTests {

@@ -3,7 +3,9 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import ConclaveCheck
 @testable import ConclaveCommand
+@testable import ConclaveProgram
 
 @Suite("conclave check")
 struct CheckTests {

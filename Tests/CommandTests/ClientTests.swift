@@ -3,6 +3,8 @@ import KeyValue
 import Testing
 
 @testable import ConclaveCommand
+@testable import ConclaveProgram
+@testable import ConclaveRedisClient
 
 #if canImport(Glibc)
     import Glibc

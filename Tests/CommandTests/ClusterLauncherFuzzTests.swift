@@ -4,6 +4,9 @@ import TestSupport
 import Testing
 
 @testable import ConclaveCommand
+@testable import ConclaveLauncher
+@testable import ConclaveProgram
+@testable import ConclaveStoreNode
 
 /// Simulates processes around a launcher and checks its rules after random events.
 private struct PretendedMachine {

@@ -3,6 +3,10 @@ import RaftCore
 import Testing
 
 @testable import ConclaveCommand
+@testable import ConclaveLauncher
+@testable import ConclaveProgram
+@testable import ConclaveStoreNode
+@testable import ConclaveText
 
 @Suite("The launcher's decisions")
 struct ClusterLauncherTests {

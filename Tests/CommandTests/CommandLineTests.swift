@@ -5,6 +5,10 @@ import TestSupport
 import Testing
 
 @testable import ConclaveCommand
+@testable import ConclaveLauncher
+@testable import ConclaveRedisClient
+@testable import ConclaveSimulator
+@testable import ConclaveStoreNode
 
 @Suite("The command line")
 struct CommandLineTests {

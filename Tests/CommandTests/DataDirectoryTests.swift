@@ -6,6 +6,9 @@ import RaftLog
 import Testing
 
 @testable import ConclaveCommand
+@testable import ConclaveLauncher
+@testable import ConclaveProgram
+@testable import ConclaveStoreNode
 
 @Suite("The cluster's directory")
 struct DataDirectoryTests {

@@ -5,6 +5,7 @@ import TestSupport
 import Testing
 
 @testable import ConclaveCommand
+@testable import ConclaveFaultProxy
 
 @Suite("The fault proxy", .timeLimit(.minutes(2)))
 struct FaultProxyTests {

@@ -4,6 +4,7 @@ import RaftCore
 import Testing
 
 @testable import ConclaveCommand
+@testable import ConclaveStoreNode
 
 @Suite("What a server says about its links")
 struct LinkNewsTests {

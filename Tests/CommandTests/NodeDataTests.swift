@@ -4,6 +4,8 @@ import RaftLog
 import Testing
 
 @testable import ConclaveCommand
+@testable import ConclaveProgram
+@testable import ConclaveStoreNode
 
 /// What `conclave node` does about a directory without data (rule P28).
 @Suite("A server without data") struct NodeDataTests {

@@ -2,6 +2,10 @@ import RaftCore
 import Testing
 
 @testable import ConclaveCommand
+@testable import ConclaveLauncher
+@testable import ConclaveProgram
+@testable import ConclaveStoreNode
+@testable import ConclaveText
 
 @Suite("What the launcher prints")
 struct OutputTests {

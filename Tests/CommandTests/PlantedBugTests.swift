@@ -6,6 +6,8 @@ import Synchronization
 import Testing
 
 @testable import ConclaveCommand
+@testable import ConclaveProgram
+@testable import ConclaveSimulator
 
 /// Tests the output of `conclave sim`. To plant all bugs, run `conclave sim --planted` in a release build.
 @Suite struct PlantedBugTests {

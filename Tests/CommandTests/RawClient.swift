@@ -2,6 +2,8 @@ import ConclaveNet
 import Testing
 
 @testable import ConclaveCommand
+@testable import ConclaveProgram
+@testable import ConclaveRedisClient
 
 #if canImport(Glibc)
     import Glibc

@@ -5,6 +5,9 @@ import RaftLog
 import Testing
 
 @testable import ConclaveCommand
+@testable import ConclaveLauncher
+@testable import ConclaveProgram
+@testable import ConclaveRecovery
 
 @Suite("Recovering a cluster") struct RecoverTests {
     private struct Crash: Error {}

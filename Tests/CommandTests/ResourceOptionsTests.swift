@@ -5,6 +5,9 @@ import TestSupport
 import Testing
 
 @testable import ConclaveCommand
+@testable import ConclaveLauncher
+@testable import ConclaveProgram
+@testable import ConclaveStoreNode
 
 @Suite("What a server may use")
 struct ResourceOptionsTests {

@@ -8,6 +8,7 @@ import RaftLog
 import Testing
 
 @testable import ConclaveCommand
+@testable import ConclaveStoreNode
 
 @Suite("A server's log", .timeLimit(.minutes(1)))
 struct ServerLogTests {

@@ -6,7 +6,11 @@ import RaftCore
 import RaftLog
 import Testing
 
+@testable import ConclaveCheck
 @testable import ConclaveCommand
+@testable import ConclaveProgram
+@testable import ConclaveStoreNode
+@testable import ConclaveTorture
 
 /// `Scripts/torture` tests whole runs.
 @Suite("The decisions of conclave torture")

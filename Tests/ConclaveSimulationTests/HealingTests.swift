@@ -2,6 +2,7 @@ import RaftCore
 import TestSupport
 import Testing
 
+@testable import ConclaveActorSimulation
 @testable import ConclaveSimulation
 
 @Suite struct HealingTests {

@@ -8,6 +8,7 @@ import Synchronization
 import TestSupport
 import Testing
 
+@testable import ConclaveActorSimulation
 @testable import ConclaveSimulation
 @testable import RaftCore
 

@@ -1,6 +1,7 @@
 import TestSupport
 import Testing
 
+@testable import ConclaveLinearizability
 @testable import ConclaveSimulation
 
 @Suite struct OperationSetTests {

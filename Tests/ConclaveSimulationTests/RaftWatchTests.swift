@@ -3,6 +3,7 @@ import RaftScenario
 import Synchronization
 import Testing
 
+@testable import ConclaveLinearizability
 @testable import ConclaveSimulation
 @testable import RaftCore
 

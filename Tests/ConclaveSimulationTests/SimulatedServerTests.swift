@@ -3,6 +3,7 @@ import RaftCore
 import RaftLog
 import Testing
 
+@testable import ConclaveActorSimulation
 @testable import ConclaveSimulation
 
 @Suite struct SimulatedServerTests {

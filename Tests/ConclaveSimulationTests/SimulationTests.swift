@@ -4,6 +4,7 @@ import Foundation
 import Synchronization
 import Testing
 
+@testable import ConclaveActorSimulation
 @testable import ConclaveSimulation
 
 @Suite struct SimulationTests {

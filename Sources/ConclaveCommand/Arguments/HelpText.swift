@@ -1,3 +1,9 @@
+import ConclaveCheck
+import ConclaveProgram
+import ConclaveStoreNode
+import ConclaveText
+import ConclaveTorture
+
 enum HelpText {
     static var overview: String {
         let verbs = Verb.allCases.map { "  \(padded($0.rawValue, to: 9))\($0.summary)" }.joined(separator: "\n")
@@ -251,8 +257,4 @@ enum HelpText {
         Exit codes: 0 done, 1 a reply is an error, 4 unknown: a write was sent, and it may or may not be applied; 69 no
         server answers.
         """
-}
-
-func padded(_ text: String, to width: Int) -> String {
-    text + String(repeating: " ", count: max(0, width - text.count))
 }

@@ -1,3 +1,8 @@
+import ConclaveCheck
+import ConclaveLauncher
+import ConclaveStoreNode
+import ConclaveTorture
+
 enum Verb: String, CaseIterable {
     case cluster
     case node

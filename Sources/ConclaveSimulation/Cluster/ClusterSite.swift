@@ -1,4 +1,5 @@
 internal import Conclave
+internal import ConclaveActorSimulation
 internal import ConclaveNet
 internal import ConclaveRaft
 internal import RaftCore

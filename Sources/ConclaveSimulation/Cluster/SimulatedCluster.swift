@@ -1,4 +1,5 @@
 internal import Conclave
+internal import ConclaveActorSimulation
 internal import ConclaveNet
 public import ConclaveRaft
 public import RaftCore

@@ -1,3 +1,5 @@
+internal import ConclaveActorSimulation
+
 /// Faults of a simulated network. Each frame is affected independently.
 public struct NetworkFaults: Hashable, Sendable {
     /// The delay of a frame, evenly distributed; 50 µs to 2 ms by default. Slow links add to it.

@@ -1,4 +1,5 @@
 internal import Conclave
+internal import ConclaveActorSimulation
 internal import ConclaveNet
 package import ConclaveRaft
 package import RaftCore

@@ -1,4 +1,5 @@
 internal import Conclave
+internal import ConclaveActorSimulation
 
 package enum FaultKind: CaseIterable, Sendable {
     case network, cut, isolate, shape, slowLink, disconnect, heal

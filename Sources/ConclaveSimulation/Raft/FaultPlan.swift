@@ -1,4 +1,5 @@
 internal import Conclave
+internal import ConclaveActorSimulation
 package import RaftCore
 
 /// A fault or a repair. A `NodeID` names a slot in the cluster, counted from 1, and refers to its current server.

@@ -1,4 +1,6 @@
 internal import Conclave
+internal import ConclaveActorSimulation
+internal import ConclaveLinearizability
 internal import ConclaveNet
 internal import ConclaveRaft
 internal import RaftCore

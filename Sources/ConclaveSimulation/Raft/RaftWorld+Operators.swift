@@ -1,6 +1,7 @@
 // Simulated operators, who transfer leadership and replace, demote and promote servers.
 
 internal import Conclave
+internal import ConclaveActorSimulation
 internal import ConclaveRaft
 internal import RaftCore
 

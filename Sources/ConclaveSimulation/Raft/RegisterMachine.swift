@@ -1,3 +1,4 @@
+internal import ConclaveLinearizability
 internal import ConclaveRaft
 internal import RaftCore
 

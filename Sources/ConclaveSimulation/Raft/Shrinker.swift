@@ -1,3 +1,5 @@
+internal import ConclaveActorSimulation
+
 package struct Shrinker {
     private var shrinker: StepShrinker<FaultPlan.Step>
 

@@ -77,7 +77,7 @@ extension ActorCell {
         return true
     }
 
-    private var bounded: BoundedLane {
+    var bounded: BoundedLane {
         guard let lane else { preconditionFailure("\(path) has no bounded mailbox") }
         return lane
     }

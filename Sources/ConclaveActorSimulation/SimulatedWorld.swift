@@ -1,0 +1,188 @@
+internal import Conclave
+internal import SimulationPlatform
+internal import Synchronization
+
+#if canImport(Glibc)
+    internal import Glibc
+#elseif canImport(Darwin)
+    internal import Darwin
+#endif
+
+/// The loop of a simulation, and all state that its machines share.
+///
+/// Only one thread at a time runs the loop. A message from any other thread during a run is interference, which fails
+/// the run.
+package final class SimulatedWorld: @unchecked Sendable {
+    // SAFETY: `guarded` is only accessed under `lock`, which is never held while an actor, a job or an alarm runs.
+
+    private struct Guarded {
+        var state: WorldState
+        var homeThread: pthread_t?
+        var isInterferedWith = false
+
+        mutating func noteThread() {
+            if let homeThread, pthread_equal(homeThread, pthread_self()) == 0 { isInterferedWith = true }
+        }
+
+        mutating func noteEscape() { if simulation_take_escape() != 0 { isInterferedWith = true } }
+    }
+
+    private let lock = Mutex(())
+    private var guarded: Guarded
+    private let crashNotice: String
+    private let messagesPerBatch: Int
+    private let keepsTrace: Bool
+
+    static let start = WorldState.start
+
+    init(seed: UInt64, _ configuration: Simulation.Configuration) {
+        let random = SimulationRandom(seed: seed)
+        crashNotice = "seed \(seed). To repeat it, run the same test or program with Simulation(seed: \(seed))"
+        guarded = Guarded(state: WorldState(configuration, random))
+        messagesPerBatch = configuration.messagesPerBatch
+        keepsTrace = configuration.traceCapacity > 0
+    }
+
+    private func locked<Result>(_ body: (inout WorldState) -> Result) -> Result {
+        lock.withLock { _ in body(&guarded.state) }
+    }
+
+    /// Like `locked`, but also detects calls from outside threads. Used for calls from actors, tasks and timers.
+    private func lockedBySeam(_ body: (inout WorldState) -> Void) {
+        lock.withLock { _ in
+            guarded.noteThread()
+            body(&guarded.state)
+        }
+    }
+
+    // MARK: Called by schedulers, clocks and the network
+
+    package var now: UInt64 { locked { $0.clock } }
+
+    func now(on machine: Int) -> UInt64 { locked { $0.now(on: machine) } }
+
+    func noteOutsider() { lockedBySeam { _ in } }
+
+    func add(_ runnable: Runnable) { lockedBySeam { $0.add(runnable) } }
+
+    func setAlarm(of machine: Int, at deadline: UInt64?, _ handler: @escaping @Sendable () -> Void) {
+        lockedBySeam { $0.setAlarm(of: machine, at: deadline, handler) }
+    }
+
+    /// Runs `handler` at `moment`, or now if that has passed. Handlers for the same moment run in the order added.
+    package func at(_ moment: UInt64, _ handler: @escaping @Sendable () -> Void) {
+        lockedBySeam { $0.at(moment, handler) }
+    }
+
+    // MARK: Called by the simulation
+
+    func addMachine(_ name: String) -> Int { locked { $0.addMachine(name) } }
+
+    func note(_ kind: SimulationTrace.Kind, machine: Int, _ detail: String) {
+        locked { $0.note(kind, machine: machine, detail) }
+    }
+
+    package func fail(_ error: SimulationError) { locked { $0.fail(error) } }
+
+    var currentFailure: SimulationError? {
+        lock.withLock { _ in
+            guarded.noteEscape()
+            return guarded.isInterferedWith ? .outsideInterference : guarded.state.failure
+        }
+    }
+
+    /// Waits up to 100 ms of real time for interference, which explains a failure better than a timeout does.
+    func awaitInterference() -> SimulationError? {
+        for _ in 0..<20 {
+            if let failure = currentFailure { return failure }
+            usleep(5_000)
+        }
+        return currentFailure
+    }
+
+    var currentTrace: SimulationTrace { locked { $0.trace } }
+    var steps: Int { locked { $0.stepCount } }
+
+    var isQuiet: Bool { locked { $0.isQuiet } }
+
+    func draw() -> UInt64 { locked { $0.draw() } }
+
+    func onHomeThread<Result>(_ body: () throws -> Result) rethrows -> Result {
+        let outer = lock.withLock { _ in
+            defer { guarded.homeThread = pthread_self() }
+            return guarded.homeThread
+        }
+        let isOutermost = simulation_enter(crashNotice) != 0
+        // Tasks that the caller started between two calls into the simulation are not interference.
+        if outer == nil { _ = simulation_take_escape() }
+        SimulatedThread.enter(messagesPerBatch: messagesPerBatch)
+        defer {
+            lock.withLock { _ in
+                guarded.noteEscape()
+                guarded.homeThread = outer
+            }
+            if isOutermost { simulation_leave() }
+            if outer == nil { SimulatedThread.leave() }
+        }
+        return try body()
+    }
+
+    /// Returns false if nothing is due by `deadline` or the run has failed.
+    func step(until deadline: UInt64) -> Bool {
+        let next = lock.withLock { _ in
+            guarded.noteEscape()
+            return guarded.isInterferedWith ? .nothing : guarded.state.next(until: deadline)
+        }
+        switch next {
+        case .run(let runnable): run(runnable)
+        case .call(let handler): handler()
+        case .again: break
+        case .nothing: return false
+        }
+        return true
+    }
+
+    private func run(_ runnable: Runnable) {
+        switch runnable {
+        case .actor(let cell, let machine, _):
+            // Read the path first, because the actor may be gone after the batch.
+            let path = keepsTrace ? cell.path : ""
+            let yields = cell.runBatch()
+            if keepsTrace { locked { $0.record(yields ? .runAndYield : .run, machine, path) } }
+            if yields { add(runnable) }
+        case .job(let job, let machine):
+            if keepsTrace { locked { $0.record(.job, machine, "") } }
+            job.run()
+        }
+    }
+
+    /// Discards pending events. Otherwise frames in transit would retain the network, which retains this world.
+    func forgetEvents() {
+        // Released outside of the lock, because a deinitializer may ask for the time.
+        withExtendedLifetime(locked { $0.takeEvents() }) {}
+    }
+
+    func passTime(to moment: UInt64) { locked { $0.passTime(to: moment) } }
+
+    /// Runs what is ready on a crashing machine. These steps are not part of the schedule.
+    func drain(_ machine: Int) {
+        locked { $0.beginEnd(of: machine) }
+        while let next = locked({ $0.takeReady(on: machine) }) {
+            switch next {
+            case .actor(let cell, _, _): if cell.runBatch() { locked { $0.addOnEnd(next) } }
+            case .job(let job, _): job.run()
+            }
+        }
+        locked { $0.forgetAlarm(of: machine) }
+    }
+
+    func pause(_ machine: Int, until moment: UInt64) { locked { $0.pause(machine, until: moment) } }
+
+    func changeClock(of machine: Int, _ change: (inout MachineClock, UInt64) -> Void) {
+        locked { $0.changeClock(of: machine, change) }
+    }
+
+    func slowDisk(of machine: Int, by delay: UInt64) { locked { $0.slowDisk(of: machine, by: delay) } }
+
+    func hangDisk(of machine: Int, until moment: UInt64) { locked { $0.hangDisk(of: machine, until: moment) } }
+}

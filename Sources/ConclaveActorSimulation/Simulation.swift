@@ -1,0 +1,184 @@
+internal import Conclave
+internal import Synchronization
+
+/// Runs unmodified actors on one thread, under virtual time, in an order drawn from a seed.
+///
+///     let simulation = Simulation(seed: 7)
+///     let bank = try simulation.machine("bank") { machine in
+///         let alice = try machine.system.spawn("alice") { Account() }
+///         try machine.system.registry.register("alice", alice)
+///     }
+///     let balance = try simulation.run {
+///         let alice = bank.system.registry.lookup("alice", of: Account.Message.self)
+///         return try await alice?.ask { .balance($0) }
+///     }
+///
+/// The same seed gives the same steps and the same `signature`, if actors depend on nothing but their messages. Using a
+/// `Task`, a dispatch queue, a socket or a thread fails the run when it is noticed. Real clocks and random numbers are
+/// only noticed by `twice(seed:_:_:)`.
+///
+/// If the process crashes, it first prints the seed to standard error. Use a simulation from one thread at a time.
+public final class Simulation: Sendable {
+    /// Options that determine a run, together with the seed.
+    public struct Configuration: Hashable, Sendable {
+        /// How the next ready actor is picked; `random` by default.
+        public var schedule = SchedulePolicy.random
+        /// Maximum messages per actor turn, 1 by default; larger values run faster but find fewer bugs.
+        public var messagesPerBatch = 1
+        /// In how many of 1,000 steps a timer may fire before ready actors run, as on a busy machine; 5 by default.
+        public var earlyAlarmsPerMille = 5
+        /// How far ahead of its deadline a timer may overtake ready actors; 1 ms by default.
+        public var earlyAlarmWindow = Duration.milliseconds(1)
+        /// Maximum steps without time advancing before the run fails as a livelock; 1,000,000 by default.
+        public var stepsWithoutTime = 1_000_000
+        /// How many of the last events `trace` keeps; 0 by default, which is fastest.
+        public var traceCapacity = 0
+
+        /// The default options.
+        public init() {}
+    }
+
+    /// The seed of all random decisions.
+    public let seed: UInt64
+    package let world: SimulatedWorld
+    private let outside: MachineScheduler
+    private let machines = Mutex<[SimulatedMachine]>([])
+
+    /// Creates a simulation without machines.
+    public init(seed: UInt64, _ configuration: Configuration = Configuration()) {
+        self.seed = seed
+        world = SimulatedWorld(seed: seed, configuration)
+        outside = MachineScheduler(machine: world.addMachine("outside"), world)
+    }
+
+    deinit {
+        for machine in machines.withLock({ $0 }) { machine.crash() }
+        world.forgetEvents()
+    }
+
+    /// Adds a machine and starts it.
+    ///
+    /// - Parameters:
+    ///   - name: the name in traces.
+    ///   - clockPartsPerMillion: how much faster its clock runs than true time. Negative is slower.
+    ///   - boot: starts the machine's actors, now and at each restart, on the caller's thread.
+    /// - Throws: any error from `boot`.
+    public func machine(
+        _ name: String,
+        clockPartsPerMillion: Int = 0,
+        boot: @escaping @Sendable (SimulatedMachine) throws -> Void
+    ) throws -> SimulatedMachine {
+        let machine = SimulatedMachine(name, in: world, clockPartsPerMillion: clockPartsPerMillion, boot: boot)
+        machines.withLock { $0.append(machine) }
+        try machine.start()
+        return machine
+    }
+
+    /// Runs `body` in two simulations and compares their steps, which exposes real clocks and random numbers.
+    ///
+    /// - Returns: the result of the first run.
+    /// - Throws: any error from `body` in the first run; `SimulationError.notRepeatable` if the second run differs.
+    public static func twice<Value>(
+        seed: UInt64,
+        _ configuration: Configuration = Configuration(),
+        _ body: (Simulation) throws -> Value
+    ) throws -> Value {
+        let first = Simulation(seed: seed, configuration)
+        let value = try body(first)
+        let second = Simulation(seed: seed, configuration)
+        do { _ = try body(second) } catch { throw SimulationError.notRepeatable }
+        guard first.signature == second.signature else { throw SimulationError.notRepeatable }
+        return value
+    }
+
+    // MARK: Running
+
+    /// Runs `body` as a task in the simulation, until it returns.
+    ///
+    /// - Parameters:
+    ///   - deadline: the limit in virtual time; one hour by default. Waiting takes no real time.
+    ///   - body: must not use other threads or real time.
+    /// - Throws: `SimulationError`, or any error from `body`.
+    public func run<Value: Sendable>(
+        deadline: Duration = .seconds(3600),
+        _ body: @escaping @Sendable () async throws -> Value
+    ) throws -> Value {
+        try world.onHomeThread {
+            let box = ResultBox<Value>()
+            let task = Task(executorPreference: outside) {
+                do { box.put(.success(try await body())) } catch { box.put(.failure(error)) }
+            }
+            let end = world.now + deadline.nanoseconds
+            while true {
+                if let result = box.value {
+                    // A timeout may hide interference: virtual time runs out before another thread can reply.
+                    var isLate = false
+                    if case .failure(let error as AskError) = result, case .timeout = error { isLate = true }
+                    if let failure = isLate ? world.awaitInterference() : world.currentFailure { throw failure }
+                    return try result.get()
+                }
+                if world.step(until: end) { continue }
+                let failure = world.awaitInterference() ?? (world.isQuiet ? .stalled : .deadline(deadline))
+                task.cancel()
+                world.fail(failure)
+                throw failure
+            }
+        }
+    }
+
+    /// Runs the simulation for this much virtual time.
+    ///
+    /// - Throws: `SimulationError`.
+    public func advance(by duration: Duration) throws {
+        let end = world.now + duration.nanoseconds
+        world.onHomeThread { while world.step(until: end) {} }
+        if let failure = world.currentFailure { throw failure }
+        world.passTime(to: end)
+    }
+
+    /// Runs everything that is ready, without letting time pass.
+    ///
+    /// - Throws: `SimulationError`.
+    public func settle() throws { try advance(by: .zero) }
+
+    /// Waits for this much virtual time. For the body of `run` and its child tasks; `Task.sleep` waits for real time.
+    public func sleep(for duration: Duration) async {
+        // The task never resumes if the simulation ends first. A checked continuation would report that as a leak.
+        await withUnsafeContinuation { continuation in
+            world.at(world.now + duration.nanoseconds) { continuation.resume() }
+        }
+    }
+
+    // MARK: Observing
+
+    /// Virtual time since the start.
+    public var time: Duration { .nanoseconds(Int64(world.now - SimulatedWorld.start)) }
+    /// The number of actor, task, timer and event steps so far.
+    public var steps: Int { world.steps }
+    /// A hash of all steps so far: equal for the same steps, in any process.
+    public var signature: UInt64 { world.currentTrace.signature }
+    /// The last events, if `Configuration.traceCapacity` is above 0.
+    public var trace: SimulationTrace { world.currentTrace }
+
+    /// Adds a line to the trace. It also changes the signature.
+    public func note(_ text: String) { world.note(.note, machine: 0, text) }
+
+    /// Fails the run: the function that runs the simulation throws `SimulationError.violation` with this message.
+    public func fail(_ complaint: String) { world.fail(.violation(complaint)) }
+
+    /// Creates an independent generator, for example for a client. Other draws do not change its numbers.
+    public func makeRandom() -> SimulationRandom { SimulationRandom(seed: world.draw()) }
+}
+
+private final class ResultBox<Value: Sendable>: Sendable {
+    private let result = Mutex<Result<Value, any Error>?>(nil)
+    // Relaxed, because the same thread sets and reads it. The result has its own lock.
+    private let isFull = Atomic(false)
+
+    var value: Result<Value, any Error>? { isFull.load(ordering: .relaxed) ? result.withLock { $0 } : nil }
+
+    func put(_ value: Result<Value, any Error>) {
+        result.withLock { $0 = value }
+        isFull.store(true, ordering: .relaxed)
+    }
+}

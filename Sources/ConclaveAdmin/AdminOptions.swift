@@ -1,0 +1,41 @@
+package import ConclaveNet
+
+package enum AdminAction: Equatable {
+    case status
+    case watchStatus
+    case members
+    case health
+    case hash
+    case snapshot
+    case saveBackup(path: String)
+    case add(id: Int, address: SocketAddress, isLearner: Bool)
+    case remove(id: Int)
+    case promote(id: Int)
+    case demote(id: Int)
+    /// The arguments of RAFT.NODE CHANGE.
+    case change([String])
+    /// Nil lets the leader choose.
+    case transfer(to: Int?)
+}
+
+package struct AdminOptions: Equatable {
+    var action: AdminAction
+    /// The client addresses to ask. Nil means the default ports on `host`, and the members that they know.
+    package var endpoints: [SocketAddress]?
+    package var host = SocketAddress.loopback(port: 0)
+    package var password: Secret?
+    package var json = false
+
+    package init(action: AdminAction) {
+        self.action = action
+    }
+
+    /// The servers to ask before the members are known.
+    var firstEndpoints: [SocketAddress] { endpoints ?? [7001, 7002, 7003].map(host.with(port:)) }
+
+    /// The address of a member. A member that advertises loopback is on the machine that was asked.
+    func endpoint(advertised text: String) -> SocketAddress? {
+        guard let address = try? SocketAddress(text, loopbackOnly: false) else { return nil }
+        return address.isLoopback && !host.isLoopback ? host.with(port: address.port) : address
+    }
+}

@@ -1,0 +1,118 @@
+package import ConclaveNet
+import ConclaveProgram
+import ConclaveRedisClient
+import Dispatch
+package import KeyValue
+import Synchronization
+
+/// A server's answer, or the reason why it did not answer.
+package struct Answer: Sendable {
+    var endpoint: String
+    var result: Result<RESPReply, CommandFailure>
+    /// The request may have reached the server.
+    var wasAsked = true
+
+    package var reply: RESPReply? {
+        guard case .success(let reply) = result else { return nil }
+        if case .failure = reply { return nil }
+        return reply
+    }
+
+    /// Why the outcome of the request is unknown. Nil if it is known.
+    var doubt: String? {
+        switch result {
+        case .failure(let failure): wasAsked ? failure.message : nil
+        case .success(.failure(let error)): error.leavesOutcomeUnknown ? error.code : nil
+        case .success: nil
+        }
+    }
+
+    var fault: String? {
+        switch result {
+        case .failure(let failure): failure.message.split(separator: ". ").first.map(String.init)
+        case .success(.failure(let error)): "\(error.code) \(error.message)"
+        case .success: nil
+        }
+    }
+}
+
+/// Sends one request to several servers, each on its own thread, so that a server that hangs does not delay the others.
+/// The thread for such a server ends shortly after the deadline.
+package final class Inquiry: Sendable {
+    /// How long a server may take to accept a connection and to answer HELLO. A healthy server takes milliseconds.
+    static let greetingSeconds = 3
+
+    private let words: [String]
+    private let password: Secret?
+    private let patienceSeconds: Int
+    private let deadline: DispatchTime
+    private let arrived = DispatchSemaphore(value: 0)
+    private let answers = Mutex<[(place: Int, answer: Answer)]>([])
+
+    /// `patienceSeconds` is the overall timeout, starting now.
+    init(_ words: [String], password: Secret? = nil, patienceSeconds: Int) {
+        self.words = words
+        self.password = password
+        self.patienceSeconds = patienceSeconds
+        deadline = .now() + .seconds(patienceSeconds)
+    }
+
+    /// Returns immediately.
+    func ask(_ address: SocketAddress, place: Int) {
+        DispatchQueue(label: "conclave.ask").async { [self] in
+            let answer = Self.ask(address, words, password: password, patienceSeconds: patienceSeconds)
+            answers.withLock { $0.append((place, answer)) }
+            arrived.signal()
+        }
+    }
+
+    /// Waits for the next answer. Returns nil if none arrives within `limit` or before the deadline.
+    func next(within limit: DispatchTimeInterval? = nil) -> (place: Int, answer: Answer)? {
+        let end = limit.map { min(deadline, .now() + $0) } ?? deadline
+        guard arrived.wait(timeout: end) == .success else { return nil }
+        return answers.withLock { $0.removeFirst() }
+    }
+
+    /// Asks all servers concurrently. Returns the answers in the order of `addresses`.
+    static func askAll(_ addresses: [SocketAddress], _ words: [String], password: Secret? = nil, patienceSeconds: Int)
+        -> [Answer]
+    {
+        let inquiry = Inquiry(words, password: password, patienceSeconds: patienceSeconds)
+        for (place, address) in addresses.enumerated() { inquiry.ask(address, place: place) }
+        var answers: [Int: Answer] = [:]
+        while answers.count < addresses.count, let next = inquiry.next() { answers[next.place] = next.answer }
+        return addresses.enumerated().map { place, address in
+            answers[place] ?? Answer(endpoint: "\(address)", result: .failure(.noAnswer(within: patienceSeconds)))
+        }
+    }
+
+    /// `patienceSeconds` applies to each later command.
+    static func connect(to address: SocketAddress, password: Secret?, patienceSeconds: Int) throws(CommandFailure)
+        -> RESPClient
+    {
+        var options = ClientOptions(host: address.host, port: address.port, resp3: true, password: password)
+        options.patienceSeconds = min(patienceSeconds, greetingSeconds)
+        var connection = try RESPClient.open(options)
+        connection.wait(atMost: patienceSeconds)
+        return connection
+    }
+
+    package static func ask(_ address: SocketAddress, _ words: [String], password: Secret? = nil, patienceSeconds: Int)
+        -> Answer
+    {
+        var wasAsked = false
+        do throws(CommandFailure) {
+            var connection = try connect(to: address, password: password, patienceSeconds: patienceSeconds)
+            wasAsked = true
+            return Answer(endpoint: "\(address)", result: .success(try connection.ask(words)))
+        } catch {
+            return Answer(endpoint: "\(address)", result: .failure(error), wasAsked: wasAsked)
+        }
+    }
+}
+
+extension CommandFailure {
+    static func noAnswer(within seconds: Int) -> CommandFailure {
+        CommandFailure(code: .unavailable, message: "no answer within \(seconds) s")
+    }
+}

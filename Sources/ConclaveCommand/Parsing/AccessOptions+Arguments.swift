@@ -1,0 +1,83 @@
+import ConclaveNet
+import ConclaveStoreNode
+
+extension AccessOptions {
+    static let passwordSpecification = OptionSpec(
+        name: "--password-file",
+        placeholder: "FILE",
+        help: "the file with the password that clients must send"
+    )
+
+    static let specifications = [
+        OptionSpec(name: "--host", placeholder: "HOST", help: "numeric address to listen on (see below)"),
+        OptionSpec(
+            name: "--advertise",
+            placeholder: "HOST",
+            help: "address that other machines use, with --host 0.0.0.0"
+        ),
+        passwordSpecification,
+        OptionSpec(
+            name: "--cluster-secret-file",
+            placeholder: "FILE",
+            help: "the file with the secret that servers authenticate with"
+        ),
+    ]
+
+    static let notes = """
+        Without --host, a server listens on its own address in --peers, or else on 127.0.0.1. Any address other than
+        127.0.0.1 and ::1 needs both --password-file and --cluster-secret-file. Make two files, and copy them to all
+        servers:
+
+          \(SecretFile.recipe("password"))
+          \(SecretFile.recipe("cluster-secret"))
+
+        Traffic is not encrypted, and clients send the password in plain text. On a network that you do not trust, use
+        WireGuard or a TLS tunnel. See the article "Securing a cluster".
+        """
+
+    /// - Parameters:
+    ///   - own: this server's address in `--peers`.
+    ///   - contacts: the addresses that the server will connect to.
+    init(_ arguments: ScannedArguments, own: SocketAddress? = nil, contacts: [SocketAddress] = []) throws(UsageError) {
+        self = .defaults
+        let ownHost = own?.with(port: 0)
+        host = try arguments.host("--host") ?? ownHost ?? host
+        // The servers of a launcher are on one machine, so they reach each other without --advertise.
+        let fallback = arguments.verb == .cluster ? localAddress(port: 0) : host
+        advertisedHost = try arguments.host("--advertise") ?? ownHost ?? fallback
+        try Self.requireFiles(arguments, for: [host, advertisedHost] + contacts)
+        passwordFile = try SecretFile("--password-file", in: arguments)
+        clusterSecretFile = try SecretFile("--cluster-secret-file", in: arguments)
+
+        func refusal(_ message: String) -> UsageError { UsageError(message: message, verb: arguments.verb) }
+        if advertisedHost.isWildcard {
+            throw refusal(
+                "other servers cannot connect to \(advertisedHost.host). Pass this machine's address: --advertise HOST"
+            )
+        }
+        if let ownHost, ownHost.isLoopback, ownHost != host, !host.isWildcard, contacts.count > 1 {
+            throw refusal(
+                "--host is \(host.host), but --peers says \(ownHost.host) for this server. Use one address in both"
+            )
+        }
+        if own == nil, advertisedHost.isLoopback, advertisedHost != host, !host.isWildcard {
+            throw refusal("a server on \(host.host) cannot be reached at \(advertisedHost.host). Leave out --advertise")
+        }
+        if own == nil, !arguments.has("--host"), !(contacts + [advertisedHost]).allSatisfy(\.isLoopback) {
+            throw refusal("other machines cannot reach a server on 127.0.0.1. Pass this machine's address: --host HOST")
+        }
+    }
+
+    private static func requireFiles(_ arguments: ScannedArguments, for addresses: [SocketAddress]) throws(UsageError) {
+        let missing = ["--password-file", "--cluster-secret-file"].filter { !arguments.has($0) }
+        guard !missing.isEmpty, let open = addresses.first(where: { !$0.isLoopback }) else { return }
+        throw UsageError(
+            message: """
+                with the address \(open.host), other machines could read and change the data. Pass \
+                \(missing.map { "\($0) FILE" }.joined(separator: " and ")), the same on all servers, or use 127.0.0.1. \
+                To make such a file: \(SecretFile.recipe("FILE"))
+                """,
+            verb: arguments.verb
+        )
+    }
+}

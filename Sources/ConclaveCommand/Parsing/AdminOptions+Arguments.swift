@@ -1,0 +1,70 @@
+import ConclaveAdmin
+import ConclaveNet
+import ConclaveStoreNode
+import KeyValue
+
+extension AdminOptions {
+    init(_ verb: Verb, _ arguments: ScannedArguments) throws(UsageError) {
+        self.init(action: try AdminAction(verb, arguments))
+        json = arguments.has("--json")
+        host = try arguments.host("--host") ?? host
+        password = try SecretFile("--password-file", in: arguments)?.secret
+        guard let text = arguments.values["--endpoints"] else {
+            if let port = try arguments.integer("--port", in: 1...65535) {
+                endpoints = [host.with(port: UInt16(port))]
+            }
+            return
+        }
+        if let other = ["--port", "--host"].first(where: arguments.has) {
+            throw UsageError(message: "--endpoints and \(other) cannot be combined; pass only one", verb: verb)
+        }
+        var addresses: [SocketAddress] = []
+        for item in text.split(separator: ",", omittingEmptySubsequences: false) {
+            addresses.append(try parseAddress(item, what: "--endpoints", verb: verb))
+        }
+        endpoints = addresses
+    }
+}
+
+extension AdminAction {
+    fileprivate init(_ verb: Verb, _ arguments: ScannedArguments) throws(UsageError) {
+        let words = arguments.words
+        func id(_ place: Int) throws(UsageError) -> Int {
+            try parseInteger(words[place], in: 1...Int(Int32.max), what: "the id", verb: verb)
+        }
+        let counts: ClosedRange<Int> =
+            switch verb {
+            case .add: 2...2
+            case .snapshot where words.first == "save": 2...2
+            case .remove, .promote, .demote: 1...1
+            case .change: 2...Int.max
+            case .transfer: 0...1
+            default: 0...0
+            }
+        guard counts.contains(words.count) else {
+            throw UsageError(message: "wrong number of arguments: \(verb.usage)", verb: verb)
+        }
+        switch verb {
+        case .status: self = arguments.has("--watch") ? .watchStatus : .status
+        case .members: self = .members
+        case .health: self = .health
+        case .hash: self = .hash
+        case .snapshot: self = words.last.map { .saveBackup(path: $0) } ?? .snapshot
+        case .add:
+            let address = try parseAddress(words[1], what: "the address", verb: verb)
+            self = .add(id: try id(0), address: address, isLearner: arguments.has("--learner"))
+        case .remove: self = .remove(id: try id(0))
+        case .promote: self = .promote(id: try id(0))
+        case .demote: self = .demote(id: try id(0))
+        case .change:
+            let request = RESPRequest((["RAFT.NODE", "CHANGE"] + words).map { Array($0.utf8) })
+            do throws(ReplyError) { _ = try Command.parse(request) } catch {
+                throw UsageError(message: "\(error.message): \(verb.usage)", verb: verb)
+            }
+            self = .change(words)
+        case .transfer: self = .transfer(to: words.isEmpty ? nil : try id(0))
+        case .cluster, .node, .client, .sim, .torture, .check, .recover:
+            preconditionFailure("'\(verb.rawValue)' is not an administrative command")
+        }
+    }
+}

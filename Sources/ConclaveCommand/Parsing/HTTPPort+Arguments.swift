@@ -1,0 +1,17 @@
+import ConclaveStoreNode
+
+extension HTTPPort {
+    static let specification = OptionSpec(
+        name: "--http-port",
+        placeholder: "PORT",
+        help: "port of the live page and /metrics, or 'off' (default: chosen and printed at startup)"
+    )
+
+    init(_ arguments: ScannedArguments) throws(UsageError) {
+        if arguments.values["--http-port"] == "off" {
+            self = .off
+        } else {
+            self = try arguments.integer("--http-port", in: 1...65535).map { .fixed(UInt16($0)) } ?? .automatic
+        }
+    }
+}

@@ -1,0 +1,61 @@
+import ConclaveStoreNode
+import KeyValue
+
+extension ResourceOptions {
+    static let specifications = [
+        OptionSpec(
+            name: "--memory",
+            placeholder: "SIZE",
+            help: "memory limit of a server, at least 64mb; half is for data (default: its share, see below)"
+        ),
+        OptionSpec(
+            name: "--snapshot-bytes",
+            placeholder: "SIZE",
+            help: "take a snapshot when the log has grown by SIZE, at least 1mb (default 128mb)"
+        ),
+        OptionSpec(
+            name: "--snapshot-entries",
+            placeholder: "N",
+            help: "or by N entries, at least 1000 (default 500000)"
+        ),
+        OptionSpec(
+            name: "--max-clients",
+            placeholder: "N",
+            help: "clients per server at a time; more are refused (default 10000)"
+        ),
+        OptionSpec(
+            name: "--threads",
+            placeholder: "N",
+            help: "worker threads per server (default: the processors divided by the servers)"
+        ),
+    ]
+
+    static let notes = """
+        SIZE is in bytes, or with a unit: 64kb, 400mb, 2gb. Half of --memory is for data: when it is used up,
+        commands that add data are refused (-OOM), while reads and deletions work. The other half is for the log,
+        snapshots and clients. INFO shows used_memory and maxmemory, the limit for data. Give all servers of a cluster
+        the same --memory, because the leader's limit applies.
+        """
+
+    init(_ arguments: ScannedArguments) throws(UsageError) {
+        self = .defaults
+        memoryBytes = try arguments.size("--memory", in: Self.memoryRange)
+        snapshotBytes = try arguments.size("--snapshot-bytes", in: Self.snapshotBytesRange) ?? snapshotBytes
+        snapshotEntries =
+            try arguments.integer("--snapshot-entries", in: Self.snapshotEntriesRange) ?? snapshotEntries
+        clients.maximumClients =
+            try arguments.integer("--max-clients", in: Self.clientsRange) ?? clients.maximumClients
+        threads = try arguments.integer("--threads", in: Self.threadsRange)
+    }
+}
+
+extension ServerTimes {
+    init(_ arguments: ScannedArguments) throws(UsageError) {
+        self = .defaults
+        let heartbeat = try arguments.integer("--heartbeat", in: Self.heartbeatRange) ?? 100
+        let (least, most) = (Self.electionTimeoutRange.lowerBound, Self.electionTimeoutRange.upperBound)
+        let range = least * heartbeat...most * heartbeat
+        self.heartbeat = .milliseconds(heartbeat)
+        electionTimeout = .milliseconds(try arguments.integer("--election-timeout", in: range) ?? 3 * heartbeat)
+    }
+}

@@ -1,0 +1,40 @@
+import ConclaveLauncher
+import ConclaveSimulation
+import ConclaveSimulator
+
+extension SimulateOptions {
+    init(_ arguments: ScannedArguments) throws(UsageError) {
+        self = .defaults
+        firstSeed = try arguments.integer("--seed", in: 0...Int.max).map { UInt64($0) } ?? firstSeed
+        if let count = try arguments.integer("--runs", in: 0...1_000_000_000) { runs = count == 0 ? nil : count }
+        if let text = arguments.values["--minutes"] {
+            guard let number = Double(text), (0.01...1_440).contains(number) else {
+                throw UsageError(
+                    message: "--minutes: '\(text)' is not a number of minutes; use 0.01 to 1440",
+                    verb: .sim
+                )
+            }
+            minutes = number
+        }
+        nodes = try arguments.integer("--nodes", in: ClusterOptions.nodeRange) ?? nodes
+        if let name = arguments.values["--profile"] {
+            guard let known = FaultProfile(rawValue: name) else {
+                let names = FaultProfile.allCases.map(\.rawValue).joined(separator: ", ")
+                throw UsageError(message: "--profile: there is no '\(name)'; choose one of: \(names)", verb: .sim)
+            }
+            profile = known
+        }
+        plan = arguments.values["--plan"]
+        isRepeated = arguments.has("--twice")
+        scenario = arguments.values["--scenario"]
+        plantsBugs = arguments.has("--planted")
+        guard let directory = arguments.values["--scenarios"] else { return }
+        guard plantsBugs else {
+            throw UsageError(
+                message: "--scenarios: only valid with --planted; to run a scenario, pass --scenario FILE",
+                verb: .sim
+            )
+        }
+        scenarioDirectory = directory
+    }
+}

@@ -1,1 +1,0 @@
-let conclaveVersion = "0.1.0-dev"

@@ -1,0 +1,37 @@
+package import RaftCore
+
+/// The path of Raft messages from one server to another. Each direction is a TCP connection of its own.
+package struct Link: Hashable {
+    package var from: NodeID
+    package var to: NodeID
+
+    package init(from: NodeID, to: NodeID) {
+        self.from = from
+        self.to = to
+    }
+
+    /// The links from each sender to each receiver.
+    package static func all(from senders: [NodeID], to receivers: [NodeID]) -> [Link] {
+        senders.flatMap { from in receivers.filter { $0 != from }.map { Link(from: from, to: $0) } }
+    }
+
+    /// The links between two groups, in both directions.
+    package static func between(_ one: [NodeID], and other: [NodeID]) -> [Link] {
+        all(from: one, to: other) + all(from: other, to: one)
+    }
+}
+
+package enum LinkCondition: Hashable {
+    case healthy
+    /// Messages are delayed by this duration.
+    case slow(Duration)
+    /// Nothing arrives, and the sender gets no error. As with lost packets, bytes arrive late if the link is healed
+    /// before the sender closes its connection.
+    case cut
+}
+
+package struct LinkStatus: Equatable {
+    package var condition = LinkCondition.healthy
+    /// The total that was forwarded to the receiver.
+    var bytes = 0
+}

@@ -1,0 +1,306 @@
+import ClusterPage
+import ConclaveFaultProxy
+import ConclaveProgram
+import ConclaveStoreNode
+import Dispatch
+import RaftCore
+
+#if canImport(Glibc)
+    import Glibc
+#else
+    import Darwin
+#endif
+
+/// Executes the decisions of a `ClusterLauncher` and passes events to it.
+///
+/// One task runs the loop and owns this value. Children, timers and signals only add events to the stream.
+struct ClusterShell {
+    /// Longer lines of a server's standard output are discarded.
+    private static let longestLineBytes = ServerReport.longestLineBytes
+    /// A longer log is renamed to `log.old` when its server starts.
+    private static let longestLogBytes: Int64 = 16 << 20
+
+    private enum Occurrence: Sendable {
+        case event(LauncherEvent)
+        /// The child has exited but has not been reaped yet.
+        case childEnded(NodeID)
+        case page(PageServer.Request)
+    }
+
+    private var plan: ClusterPlan
+    private let directory: DataDirectory
+    private var launcher: ClusterLauncher
+    private var display: ClusterDisplay
+    private let output: LauncherOutput
+    private let page: LauncherPage?
+    private let program = ProgramFile()
+    /// The device and inode of the executable that each upgraded server runs.
+    private var upgraded: [NodeID: [UInt64]] = [:]
+    /// The last upgraded executable that rejected its arguments or the data. The launcher does not run it again.
+    private var rejecting: [UInt64]?
+    private var children: [NodeID: ChildProcess] = [:]
+    private let occurrences: AsyncStream<Occurrence>
+    private let source: AsyncStream<Occurrence>.Continuation
+    private let startedAt = ContinuousClock.now
+    /// Started with `nohup`: the launcher and its servers keep running when the terminal closes.
+    private let ignoresHangup = isIgnored(SIGHUP)
+
+    init(_ plan: ClusterPlan, options: ClusterOptions, _ directory: DataDirectory) throws(CommandFailure) {
+        self.plan = plan
+        self.directory = directory
+        launcher = ClusterLauncher(plan)
+        let (occurrences, source) = AsyncStream.makeStream(of: Occurrence.self)
+        (self.occurrences, self.source) = (occurrences, source)
+        // The first event comes before any request of the page.
+        source.yield(.event(.begin))
+        page = try LauncherPage(plan, options) { source.yield(.page($0)) }
+        self.plan.peerProxy = page?.proxy?.address
+        output = LauncherOutput { source.yield(.event(.outputClosed)) }
+        display = ClusterDisplay(plan, options: options, output: output)
+    }
+
+    consuming func run() async -> ExitCode {
+        let signals = Self.watchSignals(source, ignoresHangup: ignoresHangup)
+        defer {
+            signals.forEach { $0.cancel() }
+            output.finish()
+        }
+        display.begin()
+        if let page { display.announce(.page(url: page.url)) }
+        for await occurrence in occurrences {
+            let events: [LauncherEvent] =
+                switch occurrence {
+                case .event(let event): [event]
+                case .childEnded(let id): [reap(id)]
+                case .page(let request): answer(request)
+                }
+            for event in events { if let code = handle(event) { return code } }
+        }
+        preconditionFailure("the event stream ended before the launcher did")
+    }
+
+    private func answer(_ request: PageServer.Request) -> [LauncherEvent] {
+        switch request {
+        case .faults(let faults): return faults.flatMap { page?.inject($0) ?? [] }
+        case .reports(let isTracing):
+            for child in children.values { child.send(isTracing ? .tracing : .plain) }
+            return []
+        }
+    }
+
+    private mutating func handle(_ event: LauncherEvent) -> ExitCode? {
+        // The results of our own actions come before events in the stream.
+        var queue = [event]
+        while !queue.isEmpty {
+            let next = queue.removeFirst()
+            for action in launcher.handle(next, at: ContinuousClock.now - startedAt) {
+                if case .exit(let code) = action {
+                    display.show(ClusterTable(rows: launcher.rows))
+                    return code
+                }
+                if let answer = perform(action) { queue.append(answer) }
+            }
+        }
+        display.show(ClusterTable(rows: launcher.rows))
+        page?.show(launcher.servers)
+        return nil
+    }
+
+    private mutating func perform(_ action: LauncherAction) -> LauncherEvent? {
+        switch action {
+        case .spawn(let id):
+            return spawn(server(id))
+        case .writeProcessID(let id, let pid):
+            writeProcessID(pid, of: server(id))
+        case .removeProcessID(let id):
+            unlink(server(id).pidFile)
+        case .terminate(let pid):
+            kill(pid, SIGTERM)
+        case .kill(let pid):
+            kill(pid, SIGKILL)
+        case .pause(let pid):
+            kill(pid, SIGSTOP)
+        case .resume(let pid):
+            kill(pid, SIGCONT)
+        case .changeMembership(let step, let id):
+            ServerReplacement(server: server(id), plan: plan).perform(step) { [source] in
+                source.yield(.event(.membershipChanged(step, id, failure: $0)))
+            }
+        case .setDataAside(let id):
+            setDataAside(id)
+        case .schedule(let timer, let delay):
+            let source = source
+            DispatchQueue.global().asyncAfter(deadline: .now() + delay.dispatchInterval) {
+                source.yield(.event(.timerFired(timer)))
+            }
+        case .announce(let announcement):
+            if case .leader = announcement, !directory.isFounded { noteFounding() }
+            display.announce(announcement)
+            page?.announce(announcement)
+        case .exit:
+            preconditionFailure("the caller handles exit")
+        }
+        return nil
+    }
+
+    /// Records that the cluster has a leader. From now on, an empty server directory means lost data.
+    private mutating func noteFounding() {
+        plan.isNewCluster = false
+        do throws(CommandFailure) { try directory.noteFounding() } catch {
+            display.announce(.error(error.message))
+        }
+    }
+
+    /// If this fails, the server is added again with its old data, which is safe.
+    private mutating func setDataAside(_ id: NodeID) {
+        let contact = plan.servers.first { $0.id != id }?.clientPort
+        for index in plan.servers.indices where plan.servers[index].id == id { plan.servers[index].joins = contact }
+        do throws(CommandFailure) { try ServerReplacement(server: server(id), plan: plan).setDataAside() } catch {
+            _ = perform(.announce(.error(error.message)))
+        }
+    }
+
+    private func server(_ id: NodeID) -> ServerPlan {
+        guard let server = plan.servers.first(where: { $0.id == id }) else {
+            preconditionFailure("server \(id) is not in the plan")
+        }
+        return server
+    }
+
+    // MARK: Children
+
+    private mutating func spawn(_ server: ServerPlan) -> LauncherEvent {
+        var status = stat()
+        if stat(server.logFile, &status) == 0, status.st_size > Self.longestLogBytes {
+            rename(server.logFile, "\(server.logFile).old")
+        }
+        do throws(CommandFailure) {
+            let child = try start(server)
+            children[server.id] = child
+            follow(child, id: server.id)
+            return .spawned(server.id, pid: child.pid)
+        } catch {
+            return .spawnFailed(server.id, reason: error.message)
+        }
+    }
+
+    /// Starts the installed program. If that fails after an upgrade, starts the launcher's own version.
+    private mutating func start(_ server: ServerPlan) throws(CommandFailure) -> ChildProcess {
+        func run(_ file: String) throws(CommandFailure) -> ChildProcess {
+            try ChildProcess.start(
+                file,
+                arguments: plan.arguments(for: server),
+                logFile: server.logFile,
+                ignoresHangup: ignoresHangup
+            )
+        }
+        let (file, isReplaced) = (program.current, program.isReplaced)
+        do throws(CommandFailure) {
+            if isReplaced, let file, file == rejecting, ProgramFile.running != nil {
+                throw CommandFailure(code: .usage, message: "\(program.path) does not accept its arguments or the data")
+            }
+            let child = try run(program.path)
+            if isReplaced {
+                upgraded[server.id] = file
+                display.announce(
+                    .notice(
+                        "server \(server.id.rawValue) runs \(program.path), which was replaced since the launcher started"
+                    )
+                )
+            }
+            return child
+        } catch {
+            guard isReplaced, let running = ProgramFile.running else { throw error }
+            let child = try run(running)
+            display.announce(.notice("server \(server.id.rawValue) runs the launcher's own version: \(error.message)"))
+            return child
+        }
+    }
+
+    /// A pid file that cannot be written is reported, but does not stop the cluster.
+    private func writeProcessID(_ pid: Int32, of server: ServerPlan) {
+        do throws(CommandFailure) {
+            try replaceFile(
+                directory: server.directory,
+                name: "pid",
+                temporaryName: "pid.new",
+                content: Array("\(pid)\n".utf8),
+                durably: false
+            )
+        } catch {
+            display.announce(.error(error.message))
+        }
+    }
+
+    /// Reads the child's output on its own thread until it closes, then waits for the child to exit.
+    ///
+    /// The child stays a zombie, so that its pid is not reused before the loop has handled its exit.
+    private func follow(_ child: ChildProcess, id: NodeID) {
+        let (source, page) = (source, page?.server)
+        DispatchQueue(label: "conclave.child-\(id.rawValue)").async {
+            var lines = LineBuffer(longestLineBytes: Self.longestLineBytes)
+            var buffer = [UInt8](repeating: 0, count: Self.longestLineBytes)
+            while true {
+                let count = read(child.output, &buffer, buffer.count)
+                if count < 0 && errno == EINTR { continue }
+                guard count > 0 else { break }
+                for line in lines.append(buffer[..<count]) {
+                    if let report = ServerReport(jsonLine: line) {
+                        page?.add(report)
+                    } else {
+                        source.yield(.event(.wrote(id, line: line)))
+                    }
+                }
+            }
+            var info = siginfo_t()
+            while waitid(P_PID, id_t(child.pid), &info, WEXITED | WNOWAIT) != 0 && errno == EINTR {}
+            source.yield(.childEnded(id))
+        }
+    }
+
+    private mutating func reap(_ id: NodeID) -> LauncherEvent {
+        guard let child = children.removeValue(forKey: id) else {
+            preconditionFailure("server \(id) ended without having been started")
+        }
+        var status: Int32 = 0
+        while waitpid(child.pid, &status, 0) < 0 && errno == EINTR {}
+        close(child.output)
+        close(child.lifeline)
+        let exit = ChildExit(waitStatus: status)
+        // The dynamic loader exits with 127 if a library is missing.
+        let cannotRun = exit.isPermanent || exit == .code(127)
+        guard let file = upgraded.removeValue(forKey: id), cannotRun, ProgramFile.running != nil else {
+            return .exited(id, exit)
+        }
+        rejecting = file
+        return .exited(id, exit, hasOtherVersion: true)
+    }
+
+    // MARK: Signals
+
+    private static func watchSignals(
+        _ source: AsyncStream<Occurrence>.Continuation,
+        ignoresHangup: Bool
+    ) -> [any DispatchSourceSignal] {
+        ([SIGINT, SIGTERM] + (ignoresHangup ? [] : [SIGHUP])).map { number in
+            signal(number, SIG_IGN)
+            let watch = DispatchSource.makeSignalSource(signal: number, queue: .global())
+            watch.setEventHandler { source.yield(.event(.stopRequested)) }
+            watch.activate()
+            return watch
+        }
+    }
+}
+
+private func isIgnored(_ number: Int32) -> Bool {
+    let handler = signal(number, SIG_IGN)
+    signal(number, handler)
+    return unsafeBitCast(handler, to: Int.self) == unsafeBitCast(SIG_IGN, to: Int.self)
+}
+
+extension Duration {
+    /// In whole microseconds.
+    fileprivate var dispatchInterval: DispatchTimeInterval {
+        .microseconds(Int(components.seconds) * 1_000_000 + Int(components.attoseconds / 1_000_000_000_000))
+    }
+}

@@ -1,0 +1,221 @@
+package import ConclaveProgram
+package import RaftLog
+
+#if canImport(FoundationEssentials)
+    import FoundationEssentials
+#else
+    import Foundation
+#endif
+#if canImport(Glibc)
+    import Glibc
+#else
+    import Darwin
+#endif
+
+/// A cluster's directory. Only this launcher can use it while this value lives.
+///
+/// `cluster.json` identifies the cluster, `lock` is locked, and `node-<id>/` belongs to a server.
+package final class DataDirectory {
+    static let lockName = "lock"
+
+    let path: String
+    let clusterID: ClusterID
+    /// A description of what was repaired. Nil if nothing was.
+    let notice: String?
+    private var manifest: ClusterManifest
+    /// The cluster has never had a leader and no server has data, so servers need not wait for each other.
+    let isNewCluster: Bool
+    /// Servers without data in a cluster that had data.
+    let serversWithoutData: [Int]
+    /// An advisory lock. It ends with the process, even after a crash.
+    private let lock: Int32
+
+    /// Opens the directory, or creates it with a new cluster id. A damaged or missing manifest is rebuilt from the
+    /// servers' data.
+    /// - Throws: `CommandFailure` if another launcher uses the directory, if it has other content, or if it cannot be
+    ///   read or written.
+    package init(path: String, nodes: Int) throws(CommandFailure) {
+        self.path = path
+        try makeDirectory(path)
+        try Self.refuseIncompleteRestore(path)
+        try Self.refuseStrangers(path)
+        lock = try Self.acquireLock("\(path)/\(Self.lockName)", directory: path)
+        do throws(CommandFailure) {
+            // Check again, because a restore may have begun before the lock was taken.
+            try Self.refuseIncompleteRestore(path)
+            (manifest, clusterID, notice) = try Self.identify(path, nodes: nodes)
+            let empty = (1...nodes).filter { !Self.hasData("\(path)/\(ServerSurvey.directoryName(of: $0))") }
+            // A single server has no peer to confirm that the cluster is new.
+            isNewCluster = manifest.isFounded == false && (empty.count == nodes || nodes == 1)
+            serversWithoutData = manifest.isFounded == true ? empty : []
+            if manifest.isFounded == true, empty.count == nodes {
+                throw CommandFailure(
+                    code: .dataError,
+                    message: """
+                        \(path) held the data of a cluster made \(manifest.created), and that of all its servers is gone; put a \
+                        copy back, or choose another --data DIR for an empty cluster
+                        """
+                )
+            }
+        } catch {
+            close(lock)
+            throw error
+        }
+    }
+
+    deinit { close(lock) }
+
+    var isFounded: Bool { manifest.isFounded == true }
+
+    /// Records that the cluster has had a leader. From now on, an empty server directory means lost data.
+    func noteFounding() throws(CommandFailure) {
+        manifest.isFounded = true
+        try Self.write(manifest, path)
+    }
+
+    package func renameCluster(to id: ClusterID) throws(CommandFailure) {
+        manifest.clusterID = "\(id)"
+        manifest.isFounded = true
+        try Self.write(manifest, path)
+    }
+
+    /// Whether this directory was ever used in the cluster. A server waiting to be added has an empty log.
+    private static func hasData(_ directory: String) -> Bool {
+        guard FileManager.default.fileExists(atPath: directory) else { return false }
+        do {
+            return try !WriteAheadLog.isUnused(on: PosixDisk(directory: directory, createIfMissing: false))
+        } catch {
+            // Let the server report what is wrong with its data.
+            return true
+        }
+    }
+
+    static func list(_ path: String) throws(CommandFailure) -> [String] {
+        do {
+            return try FileManager.default.contentsOfDirectory(atPath: path)
+        } catch {
+            throw CommandFailure(code: .ioError, message: "cannot read the directory \(path): \(error)")
+        }
+    }
+
+    /// Returns `names` sorted, without those that a failed start of an empty cluster may leave behind.
+    static func strangers(among names: [String], in path: String) -> [String] {
+        names.filter { $0 != lockName && $0 != temporaryName && !ServerSurvey.isEmptyServer($0, in: path) }.sorted()
+    }
+
+    /// Refuses a directory with other content, before any file is written to it.
+    private static func refuseStrangers(_ path: String) throws(CommandFailure) {
+        let names = try list(path)
+        guard !names.contains(ClusterManifest.fileName), let first = strangers(among: names, in: path).first,
+            try ServerSurvey(path: path, names: names).cluster(at: path) == nil
+        else { return }
+        throw CommandFailure(
+            code: .dataError,
+            message: """
+                \(path) is not a cluster's directory: it has no \(ClusterManifest.fileName), but other files such as \
+                '\(first)'; choose an empty directory with --data DIR
+                """
+        )
+    }
+
+    static func acquireLock(_ file: String, directory: String) throws(CommandFailure) -> Int32 {
+        let descriptor = openFile(file, O_RDWR | O_CREAT | O_CLOEXEC)
+        guard descriptor >= 0 else { throw ioFailure("cannot open \(file)", errno) }
+        guard flock(descriptor, LOCK_EX | LOCK_NB) == 0 else {
+            let fault = errno
+            close(descriptor)
+            guard fault == EWOULDBLOCK else { throw ioFailure("cannot lock \(file)", fault) }
+            throw CommandFailure(
+                code: .unavailable,
+                message: """
+                    another 'conclave cluster' is running on \(directory); stop it, or choose another directory with \
+                    --data DIR (and other ports with --port)
+                    """
+            )
+        }
+        return descriptor
+    }
+
+    /// Finds the cluster's id in the manifest or else in the servers' data. If neither has one, creates a new one.
+    private static func identify(
+        _ path: String,
+        nodes: Int
+    ) throws(CommandFailure) -> (ClusterManifest, ClusterID, notice: String?) {
+        let survey = ServerSurvey(path: path, names: try list(path))
+        let content = try readManifest(path)
+        if let content, let known = try ClusterManifest.reading(content, path: path),
+            !survey.contradicts(known.clusterID)
+        {
+            try requireSize(known.manifest.nodes, nodes, path)
+            return (known.manifest, known.clusterID, nil)
+        }
+        let file = "\(path)/\(ClusterManifest.fileName)"
+        guard let clusterID = try survey.cluster(at: path) else {
+            // A crash or full disk can leave an empty or zero-filled file. Any other content may be valuable.
+            guard (content ?? []).allSatisfy({ $0 == 0 }) else {
+                throw CommandFailure(
+                    code: .dataError,
+                    message: """
+                        \(file) is damaged or not a manifest of this program, and there is no server's data next to it; \
+                        delete it to start a new cluster here, or choose another --data DIR
+                        """
+                )
+            }
+            let new = ClusterID.random()
+            let manifest = ClusterManifest(clusterID: new, nodes: nodes, created: Date())
+            try write(manifest, path)
+            return (manifest, new, nil)
+        }
+        if survey.count < nodes {
+            throw CommandFailure(
+                code: .dataError,
+                message: """
+                    \(path) has no valid \(ClusterManifest.fileName), and the directories of \(survey.count) servers, not \
+                    \(nodes); start it with --nodes \(survey.count), or create the deleted directories again, empty
+                    """
+            )
+        }
+        try requireSize(survey.count, nodes, path)
+        var manifest = ClusterManifest(clusterID: clusterID, nodes: nodes, created: Date())
+        // There is data, so the cluster is not new. But it is unknown whether it has had a leader.
+        manifest.isFounded = nil
+        try write(manifest, path)
+        let fault = content == nil ? "was missing" : "was damaged"
+        return (manifest, clusterID, "\(file) \(fault) and was rebuilt from the servers' data, which is intact")
+    }
+
+    private static func requireSize(_ actual: Int, _ asked: Int, _ path: String) throws(CommandFailure) {
+        guard actual != asked else { return }
+        throw CommandFailure(
+            code: .dataError,
+            message: """
+                \(path) holds a cluster of \(actual) servers; start it with --nodes \(actual), or choose another \
+                --data DIR for one of \(asked)
+                """
+        )
+    }
+
+    private static let temporaryName = "\(ClusterManifest.fileName).new"
+
+    static func write(_ manifest: ClusterManifest, _ path: String) throws(CommandFailure) {
+        let content: [UInt8]
+        do { content = try manifest.encoded() } catch {
+            throw CommandFailure(code: .software, message: "cannot write the manifest: \(error)")
+        }
+        try replaceFile(
+            directory: path,
+            name: ClusterManifest.fileName,
+            temporaryName: temporaryName,
+            content: content,
+            durably: true
+        )
+    }
+
+    private static func readManifest(_ path: String) throws(CommandFailure) -> [UInt8]? {
+        let file = "\(path)/\(ClusterManifest.fileName)"
+        guard FileManager.default.fileExists(atPath: file) else { return nil }
+        do { return [UInt8](try Data(contentsOf: URL(filePath: file))) } catch {
+            throw CommandFailure(code: .ioError, message: "cannot read \(file): \(error)")
+        }
+    }
+}

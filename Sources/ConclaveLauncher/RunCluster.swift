@@ -1,0 +1,52 @@
+package import ConclaveProgram
+import ConclaveStoreNode
+import Dispatch
+import RaftCore
+
+#if canImport(Glibc)
+    import Glibc
+#else
+    import Darwin
+#endif
+
+package func runCluster(_ options: ClusterOptions) async throws -> ExitCode {
+    do throws(CommandFailure) {
+        sealInheritedDescriptors()
+        for warning in options.access.warnings { StandardStreams.writeError("conclave: warning: \(warning)\n") }
+        if let file = options.restoreFile {
+            let index = try DataDirectory.restore(file, options)
+            StandardStreams.writeError(
+                "conclave: restored \(file), up to entry \(index.rawValue). From now on, start without --restore\n"
+            )
+        }
+        let directory = try DataDirectory(path: options.dataDirectory, nodes: options.nodes)
+        if let notice = directory.notice { StandardStreams.writeError("conclave: \(notice)\n") }
+        var plan = ClusterPlan(options, clusterID: directory.clusterID)
+        if plan.resources.memoryBytes == nil {
+            // The servers inherit the launcher's memory limit, so they have to share it.
+            plan.resources.memoryBytes = AvailableMemory.current.share(ofServers: options.nodes, isLimitShared: true)
+        }
+        plan.isNewCluster = directory.isNewCluster
+        let present = plan.servers.first { !directory.serversWithoutData.contains(Int($0.id.rawValue)) }
+        for id in directory.serversWithoutData {
+            let server = plan.servers[id - 1]
+            plan.servers[id - 1].joins = present?.clientPort
+            StandardStreams.writeError(
+                """
+                server \(id) has no data in \(server.directory) and waits to be added again: 'conclave remove \(id)' if it is \
+                still a member, then 'conclave add \(id) \(plan.peerAddress(of: server))'
+
+                """
+            )
+        }
+        try PortCheck.requireFree(plan)
+        for server in plan.servers { try makeDirectory(server.directory) }
+        let code = try await ClusterShell(plan, options: options, directory).run()
+        // Keeps the directory locked until here, because servers were writing to it.
+        withExtendedLifetime(directory) {}
+        return code
+    } catch {
+        if options.json { StandardStreams.writeOutput(Announcement.error(error.message).jsonLine! + "\n") }
+        throw error
+    }
+}

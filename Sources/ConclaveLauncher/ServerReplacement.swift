@@ -1,0 +1,60 @@
+import ConclaveAdmin
+import ConclaveNet
+import ConclaveProgram
+import ConclaveRaft
+import ConclaveStoreNode
+import Dispatch
+import Foundation
+import RaftCore
+
+/// The effects of replacing a server of a launcher. `ClusterLauncher` decides their order.
+///
+/// The new server has the old id and ports, so the same command resumes the cluster afterwards.
+struct ServerReplacement: Sendable {
+    enum Step: Equatable, Sendable { case remove, add }
+
+    /// The delay before each attempt, so that a viewer can follow the steps.
+    private static let pause = DispatchTimeInterval.seconds(3)
+    private static let maximumAttempts = 8
+
+    let server: ServerPlan
+    let plan: ClusterPlan
+
+    /// Changes the membership on another thread. `finish` gets nil once the change is committed, or else the reason.
+    func perform(_ step: Step, attempt: Int = 1, finish: @escaping @Sendable (String?) -> Void) {
+        DispatchQueue(label: "conclave.replacement").asyncAfter(deadline: .now() + Self.pause) {
+            let failure = ask(step)
+            if failure == nil || attempt == Self.maximumAttempts { return finish(failure) }
+            perform(step, attempt: attempt + 1, finish: finish)
+        }
+    }
+
+    private func ask(_ step: Step) -> String? {
+        let id = Int(server.id.rawValue)
+        let address = plan.peerAddress(of: server)
+        var options = AdminOptions(
+            action: step == .add ? .add(id: id, address: address, isLearner: false) : .remove(id: id)
+        )
+        options.endpoints = plan.servers.filter { $0.id != server.id }.map {
+            plan.access.localAddress(port: $0.clientPort)
+        }
+        options.password = plan.access.password
+        do throws(CommandFailure) {
+            _ = try runAdmin(options) { _ in }
+            return nil
+        } catch {
+            // A leader gives these answers only if its configuration is committed, so an earlier attempt succeeded.
+            let done: AdminRefusal = step == .add ? .alreadyMember : .unknownServer
+            return error.message.hasSuffix("\(done)") ? nil : error.message
+        }
+    }
+
+    /// Gives the stopped server an empty directory. The old one is kept until the server is replaced again.
+    func setDataAside() throws(CommandFailure) {
+        let old = "\(server.directory).replaced"
+        try? FileManager.default.removeItem(atPath: old)
+        guard rename(server.directory, old) == 0 else { throw ioFailure("cannot rename \(server.directory)", errno) }
+        try makeDirectory(server.directory)
+        try synchronizeDirectory("\(server.directory)/..")
+    }
+}

@@ -1,0 +1,23 @@
+#if canImport(Glibc)
+    import Glibc
+#else
+    import Darwin
+#endif
+
+/// Shows progress on stderr: updated in place up to five times a second on a terminal, otherwise every ten seconds.
+package struct ProgressLine {
+    private let isTerminal = isatty(STDERR_FILENO) == 1
+    private var shownAt = ContinuousClock.now
+
+    package init() {}
+
+    package mutating func show(_ text: @autoclosure () -> String) {
+        let now = ContinuousClock.now
+        guard now - shownAt >= .milliseconds(isTerminal ? 200 : 10_000) else { return }
+        shownAt = now
+        StandardStreams.writeError(isTerminal ? "\r\u{1B}[K" + text() : text() + "\n")
+    }
+
+    /// Removes the line from a terminal, so that other output can follow.
+    package func clear() { if isTerminal { StandardStreams.writeError("\r\u{1B}[K") } }
+}

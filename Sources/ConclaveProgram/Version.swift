@@ -1,0 +1,1 @@
+package let conclaveVersion = "0.1.0-dev"

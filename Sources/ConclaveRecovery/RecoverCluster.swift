@@ -1,0 +1,283 @@
+import Conclave
+import ConclaveLauncher
+import ConclaveNet
+package import ConclaveProgram
+import ConclaveRaft
+import KeyValue
+import RaftCore
+import RaftLog
+import Synchronization
+
+#if canImport(FoundationEssentials)
+    import FoundationEssentials
+#else
+    import Foundation
+#endif
+#if canImport(Glibc)
+    import Glibc
+#else
+    import Darwin
+#endif
+
+package struct RecoverOptions: Equatable {
+    /// The directory of the server whose data is kept.
+    var dataDirectory: String
+    /// Do not ask for confirmation.
+    var isConfirmed: Bool
+
+    package init(dataDirectory: String, isConfirmed: Bool = false) {
+        self.dataDirectory = dataDirectory
+        self.isConfirmed = isConfirmed
+    }
+}
+
+/// Creates a new cluster with one member from the data of a stopped server, after a majority is permanently lost.
+///
+/// The new data is written next to the old data and then replaces it. The old directory is kept. If an earlier attempt
+/// was interrupted, this one completes it or starts again.
+/// - Parameters:
+/// - ask: shows a question and returns whether the answer was yes.
+/// - write: receives the text for standard output.
+/// - onStep: see `RecoveredData`.
+/// - Throws: `CommandFailure`. The old data is then still in its directory or next to it.
+package func recoverCluster(
+    _ options: RecoverOptions,
+    ask: (String) -> Bool,
+    write: (String) -> Void,
+    onStep: @escaping () throws -> Void = {}
+) async throws -> ExitCode {
+    var path = options.dataDirectory
+    while path.count > 1, path.hasSuffix("/") { path.removeLast() }
+    let data = RecoveredData(path: path, onStep: onStep)
+    if let advice = try data.resume() {
+        write("An earlier recovery was interrupted, and is complete now.\n" + advice)
+        return .success
+    }
+    try data.checkReplaceable()
+    let survivor = try Survivor(path)
+    guard options.isConfirmed || ask(survivor.question) else {
+        throw CommandFailure(code: .usage, message: "nothing was changed; answer 'yes' or pass --yes")
+    }
+    let launcher = try LaunchedCluster(of: path, survivor.identity.cluster)
+    let identity = try await survivor.beginNewCluster(in: data.newPath)
+    let old = data.oldPath
+    let note = RecoveredData.Note(
+        oldCluster: "\(survivor.identity.cluster)",
+        newCluster: "\(identity.cluster)",
+        advice: survivor.advice(path: path, old: old, identity.cluster, launcher)
+    )
+    survivor.close()
+    try data.replace(launcher, note, oldPath: old)
+    write(note.advice)
+    return .success
+}
+
+/// Asks on the terminal. Without a terminal, the answer is no.
+package func askPerson(_ question: String) -> Bool {
+    guard isatty(STDIN_FILENO) == 1 else { return false }
+    StandardStreams.writeError(question)
+    return readLine() == "yes"
+}
+
+/// The directory of `conclave cluster` that the server belongs to. Locked, so that the launcher cannot start meanwhile.
+struct LaunchedCluster {
+    let path: String
+    let directory: DataDirectory
+    let nodes: Int
+
+    /// Nil if the server was started by hand.
+    init?(of path: String, _ cluster: ClusterID) throws(CommandFailure) {
+        self.path = parentDirectory(of: path)
+        let file = URL(filePath: "\(self.path)/\(ClusterManifest.fileName)")
+        guard let content = try? Data(contentsOf: file),
+            let manifest = try? JSONDecoder().decode(ClusterManifest.self, from: content),
+            manifest.clusterID == "\(cluster)"
+        else { return nil }
+        nodes = manifest.nodes
+        directory = try DataDirectory(path: self.path, nodes: nodes)
+    }
+}
+
+// MARK: - The survivor
+
+/// A server's old data. No other process can use it while this value lives.
+private struct Survivor {
+    let identity: LogIdentity
+    private let log: WriteAheadLog
+    private let recovered: Recovered
+    private let configuration: Configuration
+
+    init(_ path: String) throws(CommandFailure) {
+        do {
+            let disk = try PosixDisk(directory: path, createIfMissing: false)
+            guard let identity = try WriteAheadLog.identity(on: disk) else {
+                throw CommandFailure(
+                    code: .dataError,
+                    message: "\(path) has no server's data; pass the --data directory of a server"
+                )
+            }
+            let (log, recovered) = try WriteAheadLog.open(
+                disk: disk,
+                identity: identity,
+                ifMissing: .refuse,
+                ifDamaged: .quarantine
+            )
+            let entry = recovered.intactEntries.last { $0.kind == .configuration }
+            let snapshot = try recovered.snapshot.map { try log.snapshotFiles.read($0).configuration() }
+            configuration = (entry?.payload ?? snapshot).flatMap { Configuration(decoding: $0) } ?? .unknown
+            (self.identity, self.log, self.recovered) = (identity, log, recovered)
+        } catch let failure as CommandFailure {
+            throw failure
+        } catch LogError.alreadyInUse {
+            throw CommandFailure(code: .unavailable, message: "the server of \(path) is running; stop it first")
+        } catch {
+            throw CommandFailure(code: .dataError, message: "\(error)")
+        }
+        guard last > .zero else {
+            throw CommandFailure(code: .dataError, message: "\(path) has no entries: there is nothing to keep")
+        }
+    }
+
+    func close() { log.close() }
+
+    private var last: LogIndex {
+        recovered.intactEntries.last?.index ?? recovered.snapshot?.position.index ?? .zero
+    }
+
+    private var others: [NodeID] { configuration.members.filter { $0 != identity.node } }
+
+    private var losses: String {
+        let missing = recovered.missing.map {
+            " It has lost entries \($0.lowerBound.rawValue) to \($0.upperBound.rawValue)."
+        }
+        return """
+            Server \(identity.node.rawValue) has everything up to entry \(last.rawValue).\(missing ?? "")
+            Data that only the other servers had is lost, even if clients were told that it was written. Writes whose outcome was
+            unknown may have been applied.
+            """
+    }
+
+    var question: String {
+        """
+        Makes server \(identity.node.rawValue) the only member of a new cluster. Do this only if a majority of the servers is permanently lost.
+        \(losses)
+        To continue, type 'yes': 
+        """
+    }
+
+    /// Writes the new data and starts it once as a single server. This applies all entries and takes a snapshot, which
+    /// other servers will get first.
+    func beginNewCluster(in path: String) async throws -> LogIdentity {
+        let new = LogIdentity(
+            cluster: .random(),
+            node: identity.node,
+            incarnation: UInt64.random(in: .min ... .max)
+        )
+        var record = configuration.record(of: new.node) ?? MemberRecord(new.node)
+        record.incarnation = new.incarnation
+        let alone = Configuration(voters: [new.node], records: [record])
+        let system = ActorSystem("recover")
+        let failure = FailureNote()
+        do {
+            let disk = try PosixDisk(directory: path, createIfMissing: true)
+            // Keep all intact entries, including those that the old cluster may not have committed.
+            let snapshot = try recovered.snapshot.map { try self.log.snapshotFiles.read($0) }
+            try WriteAheadLog.begin(
+                new,
+                on: disk,
+                term: recovered.hardState.term,
+                snapshot: snapshot,
+                entries: recovered.intactEntries,
+                configuration: alone
+            )
+            let (log, found) = try WriteAheadLog.open(disk: disk, identity: new, ifMissing: .refuse)
+            let server = try RaftServer(
+                RaftServerConfiguration(id: new.node, founders: alone, seed: 1, process: new.incarnation),
+                machine: KeyValueMachine(),
+                log: log,
+                recovered: found,
+                transport: RaftNetwork().transport(
+                    of: Handshake(
+                        cluster: new.cluster.number,
+                        node: new.node,
+                        incarnation: new.incarnation
+                    )
+                ),
+                in: system,
+                onFailure: { reason in failure.reason.withLock { $0 = reason } }
+            )
+            try await takeSnapshot(server, failure)
+        } catch {
+            await system.shutdown()
+            throw CommandFailure(code: .dataError, message: "the new cluster's data cannot be written: \(error)")
+        }
+        await system.shutdown()
+        return new
+    }
+
+    /// Waits until all entries are applied, then takes a snapshot.
+    private func takeSnapshot(_ server: RaftServer<KeyValueMachine>, _ failure: FailureNote) async throws {
+        // The new leader appends one more entry.
+        while server.status.current.appliedIndex <= last {
+            if let reason = failure.reason.withLock({ $0 }) {
+                throw CommandFailure(code: .dataError, message: "\(reason)")
+            }
+            try await Task.sleep(for: .milliseconds(10))
+        }
+        let result: AdminResult = await withCheckedContinuation { continuation in
+            server.takeSnapshot(AdminCompletion { continuation.resume(returning: $0) })
+        }
+        try result.get()
+    }
+
+    // MARK: What to do next
+
+    func advice(path: String, old: String, _ cluster: ClusterID, _ launcher: LaunchedCluster?) -> String {
+        let own = AdvisedServer(configuration.record(of: identity.node))
+        let id = identity.node.rawValue
+        var steps: [String] = []
+        if let launcher {
+            let directories = others.map { "\(launcher.path)/node-\($0.rawValue)" }.joined(separator: " ")
+            let base = UInt64(own.clientPort).map { " --port \($0 - (id - 1))" } ?? ""
+            if !others.isEmpty { steps.append("rm -r \(directories)") }
+            steps.append(
+                "conclave cluster --data \(launcher.path) --nodes \(launcher.nodes)\(base)\(own.serverOptions)"
+            )
+        } else {
+            if !others.isEmpty { steps.append("rm -r the data directories of servers \(list(others))") }
+            steps.append(
+                "conclave node --id \(id) --peers \(id)=\(own.peerAddress) --client-port \(own.clientPort) "
+                    + "--data \(path)\(own.serverOptions)"
+            )
+        }
+        for other in others {
+            let server = AdvisedServer(configuration.record(of: other))
+            if launcher == nil {
+                steps.append(
+                    "conclave node --id \(other.rawValue) --join \(own.clientAddress) --client-port "
+                        + "\(server.clientPort) --peer-port \(server.peerPort) --data EMPTY-DIR\(server.serverOptions)"
+                )
+            }
+            steps.append(
+                "conclave add \(other.rawValue) \(server.peerAddress) --port \(own.clientPort)\(own.adminOptions)"
+            )
+        }
+        return """
+            Server \(id) is the only member of the new cluster \(cluster).
+            \(losses)
+            The old data is in \(old); delete it when you are sure that you do not need it.
+
+            The other servers belong to the old cluster and are refused by the new one. Never start them with their old data: a majority
+            of them would continue the old cluster. Wipe them and add them again, one at a time:
+
+            \(steps.map { "  " + $0 }.joined(separator: "\n"))
+
+            """
+    }
+
+    private func list(_ ids: [NodeID]) -> String { ids.map { "\($0.rawValue)" }.joined(separator: ", ") }
+}
+
+private final class FailureNote: Sendable {
+    let reason = Mutex<ExitReason?>(nil)
+}

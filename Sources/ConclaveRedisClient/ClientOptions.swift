@@ -1,0 +1,27 @@
+package import ConclaveNet
+
+package struct ClientOptions: Equatable {
+    package var host: String
+    package var port: UInt16
+    package var resp3: Bool
+    package var patienceSeconds: Int
+    package var password: Secret?
+    /// The command with its arguments. Empty for a prompt, or to read commands from standard input.
+    package var command: [String]
+
+    package init(
+        host: String = "127.0.0.1",
+        port: UInt16 = 7001,
+        resp3: Bool = false,
+        patienceSeconds: Int = 60,
+        password: Secret? = nil,
+        command: [String] = []
+    ) {
+        self.host = host
+        self.port = port
+        self.resp3 = resp3
+        self.patienceSeconds = patienceSeconds
+        self.password = password
+        self.command = command
+    }
+}

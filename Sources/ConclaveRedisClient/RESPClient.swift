@@ -1,0 +1,195 @@
+import ConclaveNet
+package import ConclaveProgram
+package import KeyValue
+
+#if canImport(Glibc)
+    import Glibc
+#else
+    import Darwin
+#endif
+
+/// A blocking connection to a server, for one command at a time.
+package struct RESPClient: ~Copyable {
+    private static let chunkSizeBytes = 64 << 10
+
+    private let descriptor: Int32
+    private var patienceSeconds: Int
+    private var parser = RESPReplyParser()
+
+    init(descriptor: Int32, patienceSeconds: Int = 60) {
+        self.descriptor = descriptor
+        self.patienceSeconds = patienceSeconds
+        wait(atMost: patienceSeconds)
+    }
+
+    package mutating func wait(atMost seconds: Int) {
+        patienceSeconds = seconds
+        var patience = timeval(tv_sec: patienceSeconds, tv_usec: 0)
+        let size = socklen_t(MemoryLayout<timeval>.size)
+        setsockopt(descriptor, SOL_SOCKET, SO_RCVTIMEO, &patience, size)
+        setsockopt(descriptor, SOL_SOCKET, SO_SNDTIMEO, &patience, size)
+    }
+
+    deinit { close(descriptor) }
+
+    /// Connects, sends the password and selects the protocol version.
+    /// - Throws: `.unavailable` if no server listens there or the host is unknown, `.errorReply` if the server refuses
+    ///   the password or the version.
+    package static func open(_ options: ClientOptions) throws(CommandFailure) -> RESPClient {
+        var connection = RESPClient(
+            descriptor: try connect(host: options.host, port: options.port, patienceSeconds: options.patienceSeconds),
+            patienceSeconds: options.patienceSeconds
+        )
+        if let password = options.password,
+            case .failure(let error) = try connection.ask([Array("AUTH".utf8), password.revealed])
+        {
+            // Do not print the server's text: a program that does not know AUTH may quote the arguments.
+            let reason = error.code == "WRONGPASS" ? "refuses the password" : "has no password, or accepts no clients"
+            throw CommandFailure(code: .errorReply, message: "the server \(reason): check --password-file")
+        }
+        if options.resp3 {
+            let answer = try connection.ask(["HELLO", "3"])
+            if case .failure(let error) = answer {
+                guard error.code != "NOAUTH" else {
+                    throw CommandFailure(
+                        code: .errorReply,
+                        message: "the server needs a password: pass --password-file FILE"
+                    )
+                }
+                throw CommandFailure(code: .errorReply, message: "HELLO 3 is refused: \(error.code) \(error.message)")
+            }
+        }
+        return connection
+    }
+
+    private static func connect(host: String, port: UInt16, patienceSeconds: Int) throws(CommandFailure) -> Int32 {
+        var hints = addrinfo()
+        hints.ai_family = AF_UNSPEC
+        hints.ai_socktype = streamSocketType
+        var found: UnsafeMutablePointer<addrinfo>?
+        let result = getaddrinfo(host, String(port), &hints, &found)
+        guard result == 0, let found else {
+            throw unreachable(host, port, String(cString: gai_strerror(result)))
+        }
+        defer { freeaddrinfo(found) }
+        var fault: Int32 = 0
+        for address in sequence(first: found, next: \.pointee.ai_next) {
+            let descriptor = socket(address.pointee.ai_family, streamSocketType, 0)
+            guard descriptor >= 0 else {
+                fault = errno
+                continue
+            }
+            fault = connect(descriptor, to: address.pointee, patienceSeconds: patienceSeconds)
+            if fault == 0 { return descriptor }
+            close(descriptor)
+        }
+        throw unreachable(host, port, errorText(fault))
+    }
+
+    /// Connects within a time limit, because a server that hangs with a full backlog does not refuse the connection.
+    /// - Returns: zero or an error number.
+    private static func connect(_ descriptor: Int32, to address: addrinfo, patienceSeconds: Int) -> Int32 {
+        let flags = fcntl(descriptor, F_GETFL)
+        _ = fcntl(descriptor, F_SETFL, flags | O_NONBLOCK)
+        defer { _ = fcntl(descriptor, F_SETFL, flags) }
+        #if canImport(Glibc)
+            let result = Glibc.connect(descriptor, address.ai_addr, address.ai_addrlen)
+        #else
+            let result = Darwin.connect(descriptor, address.ai_addr, address.ai_addrlen)
+        #endif
+        if result == 0 { return 0 }
+        guard errno == EINPROGRESS else { return errno }
+        var waiting = pollfd(fd: descriptor, events: Int16(POLLOUT), revents: 0)
+        var count = poll(&waiting, 1, Int32(patienceSeconds * 1_000))
+        while count < 0 && errno == EINTR { count = poll(&waiting, 1, Int32(patienceSeconds * 1_000)) }
+        guard count > 0 else { return count == 0 ? ETIMEDOUT : errno }
+        var fault: Int32 = 0
+        var size = socklen_t(MemoryLayout<Int32>.size)
+        return getsockopt(descriptor, SOL_SOCKET, SO_ERROR, &fault, &size) == 0 ? fault : errno
+    }
+
+    private static func unreachable(_ host: String, _ port: UInt16, _ reason: String) -> CommandFailure {
+        CommandFailure(
+            code: .unavailable,
+            message: """
+                cannot connect to \(host):\(port): \(reason). Start a cluster with 'conclave cluster', or pass the port \
+                of a running server: -p PORT
+                """
+        )
+    }
+
+    /// Sends a command and waits for its reply. Push messages are skipped.
+    /// - Throws: `.unavailable` if the connection fails or the server does not reply in time, `.unknownOutcome` if the
+    ///   server may have applied the command nevertheless.
+    mutating func ask(_ words: [[UInt8]]) throws(CommandFailure) -> RESPReply {
+        var writer = RESPWriter()
+        writer.write(command: words)
+        let isSent = writer.bytes.withUnsafeBytes { writeFully($0.baseAddress, count: $0.count, to: descriptor) }
+        // The server ignores an incomplete command.
+        guard isSent else { throw lost(errno, mayBeApplied: false) }
+        while true {
+            let reply: RESPReply?
+            do throws(RESPError) {
+                reply = try parser.next()
+            } catch {
+                throw CommandFailure(code: .unavailable, message: "this is not a Conclave server: \(error.message)")
+            }
+            switch reply {
+            case .push: continue
+            case .some(let reply): return reply
+            case nil:
+                let (chunk, fault) = receive()
+                guard !chunk.isEmpty else { throw lost(fault, mayBeApplied: CommandName.mayChangeData(words)) }
+                parser.append(chunk)
+            }
+        }
+    }
+
+    package mutating func ask(_ words: [String]) throws(CommandFailure) -> RESPReply {
+        try ask(words.map { Array($0.utf8) })
+    }
+
+    /// Returns no bytes if the connection has ended. `fault` is then the `errno`, or zero after a normal close.
+    private func receive() -> (bytes: [UInt8], fault: Int32) {
+        var fault: Int32 = 0
+        let chunk = [UInt8](unsafeUninitializedCapacity: Self.chunkSizeBytes) { buffer, count in
+            var result = read(descriptor, buffer.baseAddress, buffer.count)
+            while result < 0 && errno == EINTR { result = read(descriptor, buffer.baseAddress, buffer.count) }
+            fault = result < 0 ? errno : 0
+            count = max(result, 0)
+        }
+        return (chunk, fault)
+    }
+
+    private func lost(_ fault: Int32, mayBeApplied: Bool) -> CommandFailure {
+        let reason =
+            switch fault {
+            case 0: "the server closed the connection"
+            case EAGAIN: "the server did not answer within \(patienceSeconds) s"
+            default: "the connection failed: \(errorText(fault))"
+            }
+        guard mayBeApplied else { return CommandFailure(code: .unavailable, message: reason) }
+        return CommandFailure(code: .unknownOutcome, message: "\(reason). The command may have been applied")
+    }
+}
+
+extension CommandName {
+    /// Whether an unanswered command may have changed data. True for commands that only a newer server knows.
+    fileprivate static func mayChangeData(_ words: [[UInt8]]) -> Bool {
+        guard let first = words.first, let name = CommandName(first[...]) else { return true }
+        return switch name {
+        case .raftNode: words.count > 1
+        case .raftTransferLeader, .publish, .exec: true
+        default: name.specification.isWrite
+        }
+    }
+}
+
+/// `SOCK_STREAM` is an enumeration in Glibc and a number in Darwin.
+var streamSocketType: Int32 {
+    #if canImport(Glibc)
+        Int32(SOCK_STREAM.rawValue)
+    #else
+        SOCK_STREAM
+    #endif
+}

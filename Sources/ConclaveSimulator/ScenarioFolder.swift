@@ -1,0 +1,41 @@
+import ConclaveProgram
+import ConclaveSimulation
+import Foundation
+import PlantedBugs
+
+/// The directory for the scenarios of planted bugs, one file `BUG.scenario` for each.
+struct ScenarioFolder {
+    let path: String
+
+    /// Creates the directory if needed. Throws now if it is not writable, rather than after minutes of work.
+    init(_ path: String) throws(CommandFailure) {
+        self.path = path
+        try makeDirectory(path, option: "--scenarios")
+        let probe = "\(path)/.conclave-\(getpid())"
+        let descriptor = openFile(probe, O_WRONLY | O_CREAT | O_CLOEXEC)
+        guard descriptor >= 0 else {
+            throw ioFailure("cannot write in \(path) (choose another --scenarios DIR)", errno)
+        }
+        close(descriptor)
+        unlink(probe)
+    }
+
+    func file(of trial: PlantedTrial) -> String { "\(path)/\(trial.bug.rawValue).scenario" }
+
+    /// Writes the scenario of a caught bug. Deletes an old scenario if the bug was not caught.
+    func keep(_ outcome: PlantedTrial.Outcome, of trial: PlantedTrial) throws(CommandFailure) {
+        let file = file(of: trial)
+        switch outcome {
+        case .caught(let found):
+            let text = found.scenario.fileText(
+                foundBy: "conclave sim --planted, with seed \(found.failure.seed)",
+                file: file
+            )
+            do { try Data(text.utf8).write(to: URL(fileURLWithPath: file), options: .atomic) } catch {
+                throw CommandFailure(code: .ioError, message: "cannot write \(file): \(error.localizedDescription)")
+            }
+        case .missed: unlink(file)
+        case .stopped: break
+        }
+    }
+}

@@ -1,0 +1,28 @@
+package import ConclaveSimulation
+
+package struct SimulateOptions: Equatable {
+    package var firstSeed: UInt64 = 0
+    /// The number of seeds. Nil: run until stopped.
+    package var runs: Int? = 100
+    /// The simulated time with faults in each run, in minutes.
+    package var minutes = 1.0
+    package var nodes = 3
+    package var profile = FaultProfile.all
+    package var isRepeated = false
+    /// A file with the faults of the run, instead of those of the seed.
+    package var plan: String?
+    /// A file with a scenario to run. The other options are then ignored.
+    package var scenario: String?
+    /// Plant known bugs, to check that they are caught. The other options are then ignored.
+    package var plantsBugs = false
+    package var scenarioDirectory = "conclave-planted"
+
+    package static var defaults: Self { Self() }
+
+    func replay(_ seed: UInt64) -> String {
+        let minutes = minutes == minutes.rounded() ? "\(Int(minutes))" : "\(minutes)"
+        return
+            "conclave sim --seed \(seed) --runs 1 --minutes \(minutes) --nodes \(nodes) --profile \(profile.rawValue)"
+            + (plan.map { " --plan \($0)" } ?? "")
+    }
+}

@@ -1,0 +1,50 @@
+package import ConclaveNet
+
+/// Where a server listens, and who may connect. `conclave cluster` passes these options to each of its servers.
+package struct AccessOptions: Equatable {
+    /// The address to listen on, with port 0.
+    package var host = SocketAddress.loopback(port: 0)
+    /// The address at which clients and other servers reach this server, with port 0. Never a wildcard.
+    package var advertisedHost = SocketAddress.loopback(port: 0)
+    package var passwordFile: SecretFile?
+    package var clusterSecretFile: SecretFile?
+
+    package static var defaults: Self { Self() }
+
+    package var password: Secret? { passwordFile?.secret }
+    var clusterSecret: Secret? { clusterSecretFile?.secret }
+
+    /// The address at which a program on this machine reaches `port`.
+    package func localAddress(port: UInt16) -> SocketAddress {
+        guard host.isWildcard else { return host.with(port: port) }
+        return host.family == .ipv4 ? .loopback(port: port) : .loopbackIPv6(port: port)
+    }
+
+    package var arguments: [String] {
+        var arguments: [String] = []
+        if host != AccessOptions().host || advertisedHost != host {
+            arguments += ["--host", host.host, "--advertise", advertisedHost.host]
+        }
+        if let passwordFile { arguments.append("--password-file=\(passwordFile.path)") }
+        if let clusterSecretFile { arguments.append("--cluster-secret-file=\(clusterSecretFile.path)") }
+        return arguments
+    }
+
+    /// Security weaknesses that do not prevent the server from starting.
+    package var warnings: [String] {
+        var warnings: [String] = []
+        for case let file? in [passwordFile, clusterSecretFile] {
+            if file.isReadableByAll { warnings.append("all users can read \(file.path). Run: chmod o-r \(file.path)") }
+            if file.secret.revealed.count < 16 {
+                warnings.append("\(file.path) is too short. To make a longer secret: \(SecretFile.recipe("FILE"))")
+            }
+        }
+        if password != nil, password == clusterSecret {
+            warnings.append("the password is also the cluster secret, so a client can pose as a server. Change one")
+        }
+        if password != nil, clusterSecret == nil {
+            warnings.append("the password does not protect the peer port. Pass --cluster-secret-file too")
+        }
+        return warnings
+    }
+}

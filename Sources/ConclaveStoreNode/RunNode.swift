@@ -1,0 +1,62 @@
+import Conclave
+import ConclaveProgram
+package import ConclaveRaft
+import KeyValue
+import RaftCore
+import RaftLog
+
+/// Runs one server until SIGTERM or SIGINT.
+///
+/// The contract with launchers and users:
+/// - It listens only on `options.access.host`, on `options.clientPort` and `options.peerPort`.
+/// - With `options.json`, standard output has one line per `NodeEvent` or `ReportRequest`. Human-readable text goes to
+///   standard error.
+/// - It returns after SIGTERM or SIGINT, when everything is stopped and on disk. The exit code is then 0. With
+///   `--until-stdin-closes`, the end of standard input has the same effect.
+/// - It throws `CommandFailure`: `.dataError` for corrupt data or data of another cluster, `.unavailable` for a port in
+///   use, `.ioError` for a file that cannot be read or written.
+/// - Its files are in `options.dataDirectory`, where the names `pid` and `log` belong to the launcher.
+package func runNode(_ options: NodeOptions, probe: (any ServerProbe)?) async throws {
+    for warning in options.access.warnings { StandardStreams.log("warning: \(warning)") }
+    let signals = StopSignals()
+    let (ends, end) = AsyncStream.makeStream(of: ExitReason?.self)
+    let received = signals.received
+    let watching = Task { for await _ in received { end.yield(nil) } }
+    defer { withExtendedLifetime(signals) { watching.cancel() } }
+
+    let system = ActorSystem("node-\(options.id.rawValue)", workers: options.threads)
+    let service: KeyValueService
+    do {
+        service = try startNode(options, in: system, probe: probe) { end.yield($0) }
+    } catch {
+        await system.shutdown()
+        throw failure(of: error)
+    }
+    for await reason in ends {
+        if reason == nil { await service.finish(within: .seconds(1)) }
+        await system.shutdown()
+        guard let reason else { return }
+        throw CommandFailure(code: .ioError, message: "server \(options.id.rawValue) stopped: \(reason)")
+    }
+}
+
+private func failure(of error: any Error) -> any Error {
+    switch error {
+    case let error as LogError: CommandFailure(code: error.exitCode, message: "\(error)")
+    case let error as RestoreError: CommandFailure(code: .dataError, message: "\(error)")
+    case let error as DiskError: CommandFailure(code: .ioError, message: "\(error)")
+    default: error
+    }
+}
+
+extension LogError {
+    fileprivate var exitCode: ExitCode {
+        switch self {
+        case .wrongCluster, .wrongNode, .unknownVersion, .corrupt, .noServerToRepairFrom, .missing, .lost, .gap,
+            .snapshotDamaged:
+            .dataError
+        case .alreadyInUse: .unavailable
+        case .diskFull, .io, .failed: .ioError
+        }
+    }
+}

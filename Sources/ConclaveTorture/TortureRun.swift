@@ -1,0 +1,205 @@
+import ConclaveCheck
+import ConclaveFaultProxy
+import ConclaveLauncher
+import ConclaveLinearizability
+import ConclaveProgram
+import ConclaveRedisClient
+import ConclaveStoreNode
+import ConclaveText
+import Foundation
+import KeyValue
+import RaftCore
+import RaftLog
+
+/// Follows a `TorturePlan` on a real cluster. All its methods block, and run on one thread.
+final class TortureRun {
+    private static let pollSeconds = 0.02
+    /// The run ends if servers exit unexpectedly more than this many times.
+    private static let maximumExits = 3
+
+    let directory: String
+    let proxy: FaultProxy
+    let archive: HistoryArchive
+    private(set) var cluster: ClusterPlan
+    var members: [TortureServer]
+    /// The lines that were printed while the run lasted.
+    private(set) var timeline = ""
+    private(set) var findings: [Finding] = []
+
+    private let options: TortureOptions
+    private let interrupts: Interrupts
+    /// Nil until the cluster works.
+    private var clients: TortureClients?
+    private var leader: (id: NodeID, term: Term)?
+    private var exits = 0
+
+    struct Interrupts {
+        /// The first interrupt skips the remaining faults.
+        let first = StopFlag()
+        /// The second interrupt also aborts the final checks.
+        let second = StopFlag()
+    }
+
+    init(_ options: TortureOptions, directory: String, proxy: FaultProxy, interrupts: Interrupts) throws {
+        self.options = options
+        self.directory = directory
+        self.proxy = proxy
+        self.interrupts = interrupts
+        archive = try HistoryArchive(path: "\(directory)/history.jsonl")
+        members = try (1...options.nodes).map { try TortureServer(number: $0, in: directory) }
+        let id = ClusterID(high: .random(in: .min ... .max), low: .random(in: .min ... .max))
+        cluster = ClusterPlan(ClusterOptions.defaults, clusterID: id)
+        cluster.servers = members.map(\.plan)
+        cluster.peerProxy = proxy.address
+        // Snapshots are frequent, so that faults hit them too.
+        cluster.resources.snapshotEntries = 5000
+    }
+
+    var availability: Availability { clients?.availability ?? Availability() }
+
+    /// The members, starting with the leader of the highest term.
+    var ranking: [TortureServer] {
+        members.filter { $0.id == leader?.id } + members.filter { $0.id != leader?.id }
+    }
+
+    /// Fills `findings`. No server is running afterwards.
+    func run(seed: UInt64) {
+        defer { crash(members) }
+        guard attempt({ try awaitHealth() }) else { return }
+        let clients = TortureClients(
+            count: options.clients,
+            servers: members.map(\.address),
+            seed: seed,
+            archive: archive
+        )
+        self.clients = clients
+        note("\(members.names) are running; \(ranking[0].name) leads")
+        let isHealthy = attempt { try follow(TorturePlan(options, seed: seed), clients) }
+        clients.finish()
+        if isHealthy {
+            attempt { findings.append(try readAllKeys(at: clients.microseconds + 1)) }
+            attempt { findings.append(try compareStates()) }
+        }
+        findings.insert(archive.judgement.finding, at: 0)
+        findings.append(availability.finding(allowedGap: options.allowedGap))
+        if let finding = clients.unexpectedReply { findings.append(finding) }
+    }
+
+    /// Turns an error into a finding, so that the history is still judged. Returns false after an error.
+    @discardableResult
+    private func attempt(_ step: () throws -> Void) -> Bool {
+        do {
+            try step()
+            return true
+        } catch is ViolationFound {
+            return false
+        } catch {
+            let finding = error as? Finding ?? Finding(.undecided, (error as? CommandFailure)?.message ?? "\(error)")
+            if !findings.contains(finding) { findings.append(finding) }
+            return false
+        }
+    }
+
+    /// Ends the run. The archive has the details.
+    private struct ViolationFound: Error {}
+
+    private func follow(_ plan: TorturePlan, _ clients: TortureClients) throws {
+        func wait(until time: Duration) throws {
+            while clients.now < time, !interrupts.first.isUp { try poll() }
+        }
+        for fault in plan.faults {
+            try wait(until: fault.start)
+            if interrupts.first.isUp { break }
+            clients.faultBegan(fault.kind)
+            try inject(fault) { try wait(until: clients.now + fault.duration) }
+            clients.use(members.map(\.address))
+            clients.faultEnded()
+            // The next fault must not hide an outage, or damage a second copy of an entry.
+            try awaitHealth()
+            let healthy = clients.now
+            try require("a client's write to succeed") { availability.lastWrite > healthy }
+            clients.recovered()
+        }
+        // Stops just before a new second begins, which would be nearly empty in the plot.
+        try wait(until: .seconds(options.seconds) - .milliseconds(100))
+        note(interrupts.first.isUp ? "interrupted; final checks" : "final checks")
+    }
+
+    /// Starts the servers that are down. Waits until each answers a write and a read, and reports no error.
+    private func awaitHealth() throws {
+        for server in members { try server.start(in: cluster) }
+        for server in members {
+            try require("\(server.name) to be healthy (see \(server.logFile))") {
+                server.ask(["RAFT.INFO"])?.field("errors") == .array([]) && server.ask(["INCR", "probes"]) != nil
+                    && server.ask(["GET", "probes"]) != nil
+            }
+        }
+    }
+
+    // MARK: Watching the servers
+
+    /// Waits for a condition that must come true in a cluster without faults.
+    func require(_ what: String, _ condition: () throws -> Bool) throws {
+        let patience = max(options.allowedGap, .seconds(30))
+        let start = ContinuousClock.now
+        try watch()
+        while try !condition() {
+            guard ContinuousClock.now - start < patience else {
+                throw Finding(.unavailable, "waited \(patience.hundredthsText) for \(what)")
+            }
+            try poll()
+        }
+    }
+
+    func crash(_ servers: [TortureServer]) {
+        for server in servers {
+            if let exit = server.crash() { report(exit, of: server) }
+        }
+    }
+
+    /// Adds a line to the timeline.
+    func note(_ text: String, kind: TortureKind? = nil) {
+        guard let time = clients?.now.hundredthsText else { return }
+        let line = "\(padded("", to: 9 - time.count))\(time)  \(padded(kind?.rawValue ?? "", to: 12))\(text)\n"
+        timeline += line
+        StandardStreams.writeOutput(line)
+    }
+
+    private func poll() throws {
+        Thread.sleep(forTimeInterval: Self.pollSeconds)
+        try watch()
+    }
+
+    /// Handles the servers' events and exits. Throws if the run must end.
+    private func watch() throws {
+        if interrupts.second.isUp { throw Finding(.undecided, "interrupted before the final checks were done") }
+        if let failure = archive.failure { throw failure }
+        if archive.judgement.violation != nil { throw ViolationFound() }
+        for server in members {
+            for event in server.takeEvents() { handle(event, of: server) }
+            guard let exit = server.takeExit() else { continue }
+            report(exit, of: server)
+            guard exits <= Self.maximumExits, !exit.isPermanent else {
+                throw Finding(.undecided, "the run ended early because \(server.name) keeps exiting")
+            }
+            try server.start(in: cluster)
+        }
+    }
+
+    private func report(_ exit: ChildExit, of server: TortureServer) {
+        exits += 1
+        note("unexpected: \(server.name) \(exit.description)")
+        findings.append(Finding(.serverFailed, "\(server.name) \(exit.description); see \(server.logFile)"))
+    }
+
+    private func handle(_ event: NodeEvent, of server: TortureServer) {
+        switch event {
+        case .role(let id, .leader, let term, _) where leader.map({ $0.term < term }) ?? true:
+            leader = (id, term)
+            note("\(server.name) leads term \(term.rawValue)")
+        case .quarantined(_, let entries): note("\(server.name) finds entry \(entries.lowerBound.rawValue) damaged")
+        case .repaired: note("\(server.name) has repaired its log")
+        default: break
+        }
+    }
+}

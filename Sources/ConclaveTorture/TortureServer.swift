@@ -1,0 +1,104 @@
+import ConclaveAdmin
+import ConclaveLauncher
+import ConclaveNet
+import ConclaveProgram
+import ConclaveStoreNode
+import Foundation
+import KeyValue
+import RaftCore
+
+/// One server of a torture run. Unlike in `conclave cluster`, it is restarted only on request.
+final class TortureServer {
+    let plan: ServerPlan
+    /// These sockets reserve the ports while the server is down.
+    private let reservations: [Socket]
+    private var process: ChildProcess?
+    private var lines = LineBuffer(longestLineBytes: 4096)
+
+    /// - Parameter joins: the client port of a member, unless this server is a founder.
+    init(number: Int, in directory: String, joins: UInt16? = nil) throws {
+        let (client, peer) = (try Socket.reservePort(), try Socket.reservePort())
+        reservations = [client.socket, peer.socket]
+        plan = ServerPlan(
+            id: NodeID(UInt64(number)),
+            clientPort: client.port,
+            peerPort: peer.port,
+            directory: "\(directory)/\(ServerSurvey.directoryName(of: number))",
+            joins: joins
+        )
+        try makeDirectory(plan.directory, option: "--output")
+    }
+
+    deinit { crash() }
+
+    var id: NodeID { plan.id }
+    var name: String { "server \(id.rawValue)" }
+    var address: SocketAddress { .loopback(port: plan.clientPort) }
+    /// Outside the data directory, so that the log survives when the data is deleted.
+    var logFile: String { "\(plan.directory).log" }
+
+    /// Does nothing if the server is running.
+    func start(in cluster: ClusterPlan) throws(CommandFailure) {
+        guard process == nil else { return }
+        // The clients' sockets would otherwise stay open in the child.
+        sealInheritedDescriptors()
+        let child = try ChildProcess.start(
+            ProgramFile.running ?? ProgramFile().path,
+            arguments: cluster.arguments(for: plan),
+            logFile: logFile,
+            ignoresHangup: false
+        )
+        _ = fcntl(child.output, F_SETFL, O_NONBLOCK)
+        process = child
+    }
+
+    func pause() { if let process { kill(process.pid, SIGSTOP) } }
+    func resume() { if let process { kill(process.pid, SIGCONT) } }
+
+    /// Kills the process, even a paused one, and waits for it.
+    /// - Returns: how it ended, if it had already ended by itself.
+    @discardableResult
+    func crash() -> ChildExit? {
+        if let process { kill(process.pid, SIGKILL) }
+        let exit = reap(options: 0)
+        return exit == .signal(SIGKILL) ? nil : exit
+    }
+
+    /// How the process ended, if it has ended since the last call.
+    func takeExit() -> ChildExit? { reap(options: WNOHANG) }
+
+    /// What the server has reported since the last call.
+    func takeEvents() -> [NodeEvent] {
+        guard let process else { return [] }
+        var chunk = [UInt8](repeating: 0, count: 16 << 10)
+        let count = read(process.output, &chunk, chunk.count)
+        return lines.append(chunk.prefix(max(count, 0))).compactMap { NodeEvent(jsonLine: $0) }
+    }
+
+    /// Nil after an error or a timeout.
+    @discardableResult
+    func ask(_ words: [String]) -> RESPReply? { Inquiry.ask(address, words, patienceSeconds: 3).reply }
+
+    func deleteData() { try? FileManager.default.removeItem(atPath: plan.directory) }
+
+    private func reap(options: Int32) -> ChildExit? {
+        guard let child = process else { return nil }
+        var status: Int32 = 0
+        var result: pid_t
+        repeat { result = waitpid(child.pid, &status, options) } while result < 0 && errno == EINTR
+        guard result != 0 else { return nil }
+        close(child.output)
+        close(child.lifeline)
+        process = nil
+        return ChildExit(waitStatus: status)
+    }
+}
+
+extension [TortureServer] {
+    var ids: [NodeID] { map(\.id) }
+
+    /// For example `servers 2, 5`.
+    var names: String {
+        (count == 1 ? "server " : "servers ") + ids.sorted().map { "\($0.rawValue)" }.joined(separator: ", ")
+    }
+}
