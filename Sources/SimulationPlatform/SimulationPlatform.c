@@ -73,7 +73,13 @@ static void on_crash(int signal, siginfo_t *info, void *context) {
         __atomic_store_n(&is_installed[i], 0, __ATOMIC_RELAXED);
         sigaction(signal, &previous[i], NULL);
     }
+#if defined(__APPLE__)
+    // Darwin's code does not tell a sent signal from a fault.
+    (void)info;
+    raise(signal);
+#else
     if (info->si_code <= 0) raise(signal);
+#endif
 }
 
 // Called for each simulation, because a handler is removed after its first signal.
