@@ -11,7 +11,7 @@ struct Size: Sendable {
     /// The number of conversations that are open at the same time in `Conversations`.
     var conversations: Int
 
-    static let full = Size(numbers: 100_000_000, transfers: 1_000_000, conversations: 10_000)
+    static let full = Size(numbers: 100_000_000, transfers: 1_000_000, conversations: min(10_000, threadLimit))
     /// For tests: shows that everything works, and measures nothing.
     static let small = Size(numbers: 100_000, transfers: 10_000, conversations: 50)
 }

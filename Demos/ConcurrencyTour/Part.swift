@@ -80,7 +80,14 @@ struct Part: Sendable {
     /// This program. In tests it is next to the test bundle. SwiftPM names it after its target if the package has no
     /// product for it.
     private static func program() throws -> URL {
-        let testBundle = Bundle.allBundles.map(\.bundleURL).first { $0.pathExtension == "xctest" }
+        #if os(macOS)
+            // A helper program loads the tests, so only a class leads to their bundle.
+            final class Marker {}
+            let bundle = Bundle(for: Marker.self).bundleURL
+            let testBundle = bundle.pathExtension == "xctest" ? bundle : nil
+        #else
+            let testBundle: URL? = nil
+        #endif
         guard let own = testBundle ?? Bundle.main.executableURL else {
             throw PartError(description: "the folder of this program is unknown")
         }

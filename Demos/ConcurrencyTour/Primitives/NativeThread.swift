@@ -5,8 +5,22 @@ import Foundation
 /// The number of cores.
 let processorCount = ProcessInfo.processInfo.activeProcessorCount
 
+/// How many threads the tour may run at the same time.
+let threadLimit: Int = {
+    #if canImport(Darwin)
+        // macOS allows a process only a few thousand threads. Half are left for Dispatch and for threads that end.
+        var limit: Int32 = 0
+        var size = MemoryLayout<Int32>.size
+        return sysctlbyname("kern.num_taskthreads", &limit, &size, nil, 0) == 0 ? Int(limit) / 2 : 1_000
+    #else
+        return .max
+    #endif
+}()
+
 /// A thread of the operating system.
-struct NativeThread {
+struct NativeThread: @unchecked Sendable {
+    // SAFETY: on macOS `thread` is a pointer, but only the system follows it. Any thread may join.
+
     private final class Body: Sendable {
         let run: @Sendable () -> Void
         init(_ run: @escaping @Sendable () -> Void) { self.run = run }
@@ -26,7 +40,8 @@ struct NativeThread {
             let attributes = memory.baseAddress!
             pthread_attr_init(attributes)
             defer { pthread_attr_destroy(attributes) }
-            pthread_attr_setstacksize(attributes, stackSizeBytes)
+            // A size below the minimum, which is 128 kB on Linux on arm64, would be ignored.
+            pthread_attr_setstacksize(attributes, max(stackSizeBytes, sysconf(Int32(_SC_THREAD_STACK_MIN))))
             return pthread_create(&thread, attributes, Self.main, body.toOpaque())
         }
         guard error == 0 else {

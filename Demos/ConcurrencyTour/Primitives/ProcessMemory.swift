@@ -34,9 +34,11 @@ func raiseFileLimit() -> Int {
         let files = RLIMIT_NOFILE
     #endif
     guard getrlimit(files, &limit) == 0 else { return 256 }
-    limit.rlim_cur = limit.rlim_max
     #if canImport(Darwin)
-        limit.rlim_cur = min(limit.rlim_max, rlim_t(OPEN_MAX))  // the system refuses more
+        // macOS may refuse more than `OPEN_MAX`.
+        limit.rlim_cur = max(limit.rlim_cur, min(limit.rlim_max, rlim_t(OPEN_MAX)))
+    #else
+        limit.rlim_cur = limit.rlim_max
     #endif
     _ = setrlimit(files, &limit)
     guard getrlimit(files, &limit) == 0 else { return 256 }
