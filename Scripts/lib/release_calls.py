@@ -10,6 +10,7 @@ import pathlib
 import re
 import socket
 import subprocess
+import sys
 from collections.abc import Iterator, Sequence
 
 from cluster import ToolMissing, check, free_base_port
@@ -96,13 +97,17 @@ def perform(
         if not os.access(program, os.X_OK):
             return subprocess.CompletedProcess(line, 127, "", f"there is no {program}; 'swift build' must make it")
         port = free_base_port(9) if "{port}" in line else 0
-        command = [program, *(word.format(file=secret, closed=closed.getsockname()[1], port=port) for word in words)]
+        command = [program, *(word.format(file=secret, closed=closed_port, port=port) for word in words)]
         return subprocess.run(
             command, cwd=folder, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=PATIENCE, check=False
         )
 
     with socket.socket() as closed, concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
         closed.bind(("127.0.0.1", 0))
+        closed_port = closed.getsockname()[1]
+        if sys.platform == "darwin":
+            # There, a port that is bound but does not listen ignores connections instead of refusing them.
+            closed.close()
         # Calls that need a free port run one at a time.
         results = {line: call(line) for line in calls if "{port}" in line}
         others = [line for line in calls if line not in results]

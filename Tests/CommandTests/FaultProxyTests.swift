@@ -73,7 +73,12 @@ struct FaultProxyTests {
 
     @Test("a connection closes if its route is garbage, remote or dead")
     func badRoutes() async throws {
-        let unused = try Socket.reservePort()
+        #if os(Linux)
+            let unused = try Socket.reservePort()
+        #else
+            // On macOS, a port that is bound but does not listen ignores connections instead of refusing them.
+            let unused = try #require(Socket.listen(on: .loopback(port: 0)).localAddress)
+        #endif
         try await Self.withProxy { proxy, _ in
             var random = TestRandom.seeded("badRoutes")
             let lines = ["LINK 1 2 10.0.0.1:80\n", "LINK 1 2 127.0.0.1:\(unused.port)\n", "GET / HTTP/1.1\r\n"]

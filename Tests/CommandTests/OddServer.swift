@@ -12,13 +12,15 @@ import Synchronization
 final class OddServer: Sendable {
     private let socket: Socket
     private let commands = Mutex<[String]>([])
+    /// The connection that `stop` makes.
+    private let farewell = Mutex<Socket?>(nil)
 
     /// - Parameter reply: the reply to each command except HELLO. Nil closes the connection.
     init(answering reply: String?) throws {
         socket = try Socket.listen(on: .loopback(port: 0))
         _ = fcntl(socket.descriptor, F_SETFL, 0)
         DispatchQueue(label: "odd server").async { [self] in
-            while case .accepted(let client) = socket.accept() {
+            while case .accepted(let client) = socket.accept(), farewell.withLock({ $0 == nil }) {
                 _ = fcntl(client.descriptor, F_SETFL, 0)
                 serve(client, reply)
             }
@@ -30,7 +32,11 @@ final class OddServer: Sendable {
     /// The received commands as raw bytes.
     var heard: [String] { commands.withLock { $0 } }
 
-    func stop() { socket.shutdown() }
+    /// Ends `accept` with a connection, because on macOS `shutdown` has no effect on a listener.
+    func stop() {
+        farewell.withLock { $0 = socket.localAddress.flatMap { try? Socket.connect(to: $0) } }
+        socket.shutdown()
+    }
 
     private func serve(_ client: Socket, _ reply: String?) {
         while let command = read(client) {

@@ -19,6 +19,10 @@ final class RawClient: Sendable {
     init(_ address: String) throws {
         let port = try SocketAddress(address).port
         descriptor = socket(AF_INET, streamSocketType, 0)
+        #if canImport(Darwin)
+            var isOn: Int32 = 1
+            setsockopt(descriptor, SOL_SOCKET, SO_NOSIGPIPE, &isOn, socklen_t(MemoryLayout<Int32>.size))
+        #endif
         var place = sockaddr_in()
         place.sin_family = sa_family_t(AF_INET)
         place.sin_port = port.bigEndian

@@ -165,7 +165,12 @@ extension Loopback {
                         #expect(error.isExhaustion)
                         return waiting
                     }
-                    #expect(Self.echo([3], RawClient(connecting: waiting)) == [3])
+                    #if os(Linux)
+                        #expect(Self.echo([3], RawClient(connecting: waiting)) == [3])
+                    #else
+                        // macOS closes a connection for which `accept` finds no descriptor.
+                        #expect(RawClient(connecting: waiting).untilClosed() == [])
+                    #endif
                     let later = try RawClient(to: server.address)
                     #expect(Self.echo([2], later) == [2])
                     await server.stop()

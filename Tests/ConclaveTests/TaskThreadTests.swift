@@ -37,7 +37,9 @@ import Testing
         #expect(try await Self.prove(actor))
         #expect(try await !Self.onMainActor(actor))
         #expect(try await !Native().isInline(actor))
-        #expect(try await Task.immediate { try await !Self.isInline(actor) }.value)
+        if #available(macOS 26, *) {
+            #expect(try await Task.immediate { try await !Self.isInline(actor) }.value)
+        }
         await system.shutdown()
     }
 
@@ -79,11 +81,14 @@ import Testing
     @Test("with trap isolation, an instrument or the option off, no task lends its thread")
     func forbidden() async throws {
         struct Nothing: Instrument {}
-        let systems = [
+        var systems = [
             ActorSystem("own threads", borrowsTaskThreads: false),
             ActorSystem("instrument", instrument: Nothing()),
-            ActorSystem("traps", trapIsolation: .upTo(1)),
         ]
+        // Other platforms isolate no traps.
+        #if os(Linux)
+            systems.append(ActorSystem("traps", trapIsolation: .upTo(1)))
+        #endif
         for system in systems {
             let actor = try system.spawn { Puppet() }
             #expect(try await !Self.prove(actor), "\(system.name)")

@@ -6,6 +6,15 @@
     import Synchronization
     import Testing
 
+    // Swift traps with an illegal instruction on x86-64, and with a breakpoint on arm64.
+    #if arch(x86_64)
+        private let trapSignal = SIGILL
+        private let trapped = "failed(trapped(SIGILL))"
+    #else
+        private let trapSignal = SIGTRAP
+        private let trapped = "failed(trapped(SIGTRAP))"
+    #endif
+
     /// Each test runs in a separate process, because some end it.
     @Suite(.timeLimit(.minutes(3))) struct TrapTests {
         @Test("an index out of range fails its actor alone")
@@ -46,7 +55,7 @@
         @Test("traps up to the limit are survived, and the next one ends the process")
         func limit() async {
             await #expect(processExitsWith: .success) { try await trap(times: 32, limit: 32) }
-            await #expect(processExitsWith: .signal(SIGILL)) { try await trap(times: 4, limit: 3) }
+            await #expect(processExitsWith: .signal(trapSignal)) { try await trap(times: 4, limit: 3) }
         }
 
         @Test("a task survives the trap of the actor that it asks")
@@ -69,13 +78,13 @@
 
         @Test("a trap while the library holds one of its locks ends the process")
         func locked() async {
-            await #expect(processExitsWith: .signal(SIGILL)) { try await trapInSection("overflow") }
+            await #expect(processExitsWith: .signal(trapSignal)) { try await trapInSection("overflow") }
             await #expect(processExitsWith: .signal(SIGSEGV)) { try await trapInSection("stack overflow") }
         }
 
         @Test("without trap isolation a trap ends the process")
         func off() async {
-            await #expect(processExitsWith: .signal(SIGILL)) {
+            await #expect(processExitsWith: .signal(trapSignal)) {
                 let system = ActorSystem("off")
                 try system.spawn { Trapper() }.send(.trap("overflow"))
                 _ = await Journal<Int>().first(1)
@@ -84,11 +93,11 @@
 
         @Test("a trap outside an actor ends the process")
         func outside() async {
-            await #expect(processExitsWith: .signal(SIGILL)) {
+            await #expect(processExitsWith: .signal(trapSignal)) {
                 let system = ActorSystem("outside", trapIsolation: .upTo(8))
                 await Task(executorPreference: system.taskExecutor) { trap("overflow") }.value
             }
-            await #expect(processExitsWith: .signal(SIGILL)) {
+            await #expect(processExitsWith: .signal(trapSignal)) {
                 let system = ActorSystem("outside", trapIsolation: .upTo(8))
                 try system.spawn { Puppet(starting: { _ in trap("overflow") }) }
             }
@@ -122,18 +131,18 @@
                 func next(_ number: Int) async -> String { await events.first(number).last ?? "" }
 
                 try system.spawn("stopping") { Puppet(stopping: { _, _ in trap("overflow") }) }.stop()
-                #expect(await next(1) == "/stopping failed(trapped(SIGILL))")
+                #expect(await next(1) == "/stopping \(trapped)")
 
                 try system.spawn("batch") { Puppet(batchEnding: { _ in trap("overflow") }) }.act { _ in }
-                #expect(await next(2) == "/batch failed(trapped(SIGILL))")
+                #expect(await next(2) == "/batch \(trapped)")
 
                 try system.spawn("blocking") { Puppet() }.act { try $0.blocking { trap("overflow") } }
-                #expect(await next(3) == "/blocking failed(trapped(SIGILL))")
+                #expect(await next(3) == "/blocking \(trapped)")
 
                 try system.spawn("own", options: SpawnOptions(runsOn: .ownThread)) { Puppet() }.act { _ in
                     trap("overflow")
                 }
-                #expect(await next(4) == "/own failed(trapped(SIGILL))")
+                #expect(await next(4) == "/own \(trapped)")
 
                 // The handler that traps is starting this child, below another parent and below its own.
                 try system.spawn("parent") { Puppet() }.act { context in
@@ -141,7 +150,7 @@
                 }
                 #expect(
                     Set(await events.first(6)[4...]) == [
-                        "/parent failed(trapped(SIGILL))", "/parent/child failed(trapped(SIGILL))",
+                        "/parent \(trapped)", "/parent/child \(trapped)",
                     ]
                 )
                 try system.spawn("spawner") { Puppet() }.act { context in
@@ -149,7 +158,7 @@
                 }
                 #expect(
                     Set(await events.first(8)[6...]) == [
-                        "/spawner failed(trapped(SIGILL))", "/other failed(trapped(SIGILL))",
+                        "/spawner \(trapped)", "/other \(trapped)",
                     ]
                 )
 
@@ -167,7 +176,7 @@
 
                 let asynchronous = try system.spawn("async") { AsyncTrapper() }
                 asynchronous.send(.trap)
-                while !events.entries.contains("/async failed(trapped(SIGILL))") { await Task.yield() }
+                while !events.entries.contains("/async \(trapped)") { await Task.yield() }
                 await system.shutdown()
                 #expect(system.threadCount == 0)
             }
@@ -193,11 +202,11 @@
             }
             let names = ["/worker", "/worker/child", "/own", "/own/child"]
             // Required, because otherwise the shutdown would wait forever.
-            try #require(Set(await ends.first(4)) == Set(names.map { "\($0) failed(trapped(SIGILL))" }))
+            try #require(Set(await ends.first(4)) == Set(names.map { "\($0) \(trapped)" }))
             await system.shutdown()
             #expect(system.threadCount == 0)
         }
-        await #expect(processExitsWith: .signal(SIGILL)) {
+        await #expect(processExitsWith: .signal(trapSignal)) {
             let system = ActorSystem("passing", trapIsolation: .upTo(8))
             await Task(executorPreference: system.taskExecutor) {
                 _ = try? system.spawn { Puppet(starting: { $0.stop() }, stopping: { _, _ in trap("overflow") }) }
@@ -238,7 +247,7 @@
             }
             keeper.stop()
             let names = ["begins", "ends", "sender", "holder", "keeper"]
-            #expect(Set(await ends.first(5)) == Set(names.map { "/\($0) failed(trapped(SIGILL))" }))
+            #expect(Set(await ends.first(5)) == Set(names.map { "/\($0) \(trapped)" }))
             // The other actors continue, including the one that only received a message.
             try await system.spawn("other") { Puppet() }.settle()
             target.stop()
@@ -270,7 +279,7 @@
 
     @Test("a trap in the destructor of a message that no actor received ends the process")
     func outsideOfHandlers() async {
-        await #expect(processExitsWith: .signal(SIGILL)) {
+        await #expect(processExitsWith: .signal(trapSignal)) {
             let system = ActorSystem("letters", trapIsolation: .upTo(8))
             let actor = try system.spawn { Puppet() }
             actor.act { context in
@@ -279,7 +288,7 @@
             }
             _ = await Journal<Int>().first(1)
         }
-        await #expect(processExitsWith: .signal(SIGILL)) {
+        await #expect(processExitsWith: .signal(trapSignal)) {
             let system = ActorSystem("last", trapIsolation: .upTo(8), instrument: TrappingInstrument())
             try system.spawn("last") { Puppet() }.act { $0.stop() }
             _ = await Journal<Int>().first(1)
@@ -362,7 +371,7 @@
         for _ in others { wait(on: gate) }
         for other in others { try await other.settle() }
         let error = try #require(await failures.first(1).first as? ActorTrap)
-        if case .trapped(let signal) = error { #expect([SIGILL, SIGTRAP, SIGSEGV].contains(signal.number)) }
+        if case .trapped(let signal) = error { #expect([trapSignal, SIGSEGV].contains(signal.number)) }
         await system.shutdown()
         #expect(system.threadCount == 0)
     }

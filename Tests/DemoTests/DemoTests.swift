@@ -119,8 +119,13 @@ private struct Run {
 
     /// The programs lie beside the test bundle.
     private static func program(_ name: String) -> URL? {
-        let bundle = Bundle.allBundles.map(\.bundleURL).first { $0.pathExtension == "xctest" }
-        let tests = bundle ?? URL(fileURLWithPath: CommandLine.arguments[0])
+        #if os(macOS)
+            // A helper program loads the tests, so only a class leads to their bundle.
+            final class Marker {}
+            let tests = Bundle(for: Marker.self).bundleURL
+        #else
+            let tests = URL(fileURLWithPath: CommandLine.arguments[0])
+        #endif
         let program = tests.deletingLastPathComponent().appending(path: name)
         return FileManager.default.isExecutableFile(atPath: program.path) ? program : nil
     }

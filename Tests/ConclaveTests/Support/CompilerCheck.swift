@@ -23,8 +23,9 @@ struct CompilerCheck {
     /// The folder that contains the test bundle.
     private static var buildFolder: URL {
         #if os(macOS)
-            let bundle = Bundle.allBundles.first { $0.bundlePath.hasSuffix(".xctest") }
-            return (bundle ?? .main).bundleURL.deletingLastPathComponent()
+            // A helper program loads the tests, so only a class leads to their bundle.
+            final class Marker {}
+            return Bundle(for: Marker.self).bundleURL.deletingLastPathComponent()
         #else
             return URL(filePath: CommandLine.arguments[0]).resolvingSymlinksInPath().deletingLastPathComponent()
         #endif
