@@ -1,0 +1,39 @@
+"""Finds what a release offered to Swift programs and this checkout does not."""
+
+import re
+from collections.abc import Iterator
+from pathlib import Path
+
+
+def exports(root: Path, module: str) -> list[str]:
+    """The lines by which a module offers other modules, or some of their types."""
+    texts = (file.read_text() for file in (root / "Sources" / module).rglob("*.swift"))
+    return [line for text in texts for line in text.splitlines() if line.startswith("@_exported ")]
+
+
+def products(root: Path) -> list[str]:
+    """One line for each executable product, and for each module of a library product."""
+    found = re.findall(r'\.(library|executable)\(\s*name: "(.+?)",\s*targets: \[(.*?)\]',
+                       (root / "Package.swift").read_text(), re.DOTALL)
+    lines = [f"executable {name}" for kind, name, _ in found if kind == "executable"]
+    lines += [f"library {name}: {module}" for kind, name, targets in found if kind == "library"
+              for module in re.findall(r'"(\w+)"', targets)]
+    return sorted(lines)
+
+
+def offered(lists: dict[str, list[str]], name: str) -> set[str]:
+    """A list, with the lists of all modules that it exports whole."""
+    lines = set(lists.get(name, []))
+    for line in lists.get(name, []):
+        if whole := re.fullmatch(r"@_exported public import (\w+)", line):
+            lines |= offered(lists, whole[1])
+    return lines
+
+
+def losses(root: Path, lists: dict[str, list[str]]) -> Iterator[str]:
+    """Each line of a release's lists that is not offered under the same name now."""
+    for file in sorted(root.glob("Tests/Releases/*/API/*.txt")):
+        present = offered(lists, file.stem)
+        for line in file.read_text().splitlines():
+            if line not in present:
+                yield f"{file.relative_to(root)}: gone: {line}"

@@ -1,0 +1,56 @@
+"""Scripts/imports finds each kind of broken rule."""
+
+import subprocess
+import tempfile
+import unittest
+from pathlib import Path
+
+SCRIPT = Path(__file__).resolve().parents[2] / "Scripts" / "imports"
+MAP = """
+| folder | what is there | may import | start reading at |
+|---|---|---|---|
+| `Conclave` | actors | `libc` | |
+| `Net` | sockets | `Conclave` | |
+| `Core` | values | | |
+| `Demos` | programs | `Net` | |
+"""
+CLEAN = {
+    "CONTRIBUTING.md": MAP,
+    "Sources/Conclave/Support/Ring.swift": 'struct Ring {}  // Agent\nlet text = "Agent"',
+    "Sources/Conclave/Runtime/Cell/Cell.swift": "internal import Glibc\nclass Cell { var ring: Ring }",
+    "Sources/Conclave/Patterns/Agent.swift": "public struct Agent { let cell: Cell }",
+    "Sources/Net/Socket.swift": "import Conclave",
+    "Sources/Core/Core.swift": "// import Net",
+    "Demos/Echo/Echo.swift": "import Conclave\nimport Darwin",
+}
+
+
+def check(changes):
+    with tempfile.TemporaryDirectory() as root:
+        for name, text in (CLEAN | changes).items():
+            file = Path(root, name)
+            file.parent.mkdir(parents=True, exist_ok=True)
+            file.write_text(text)
+        result = subprocess.run([SCRIPT, "--root", root], capture_output=True, text=True, check=False)
+    return result.returncode, result.stderr
+
+
+class ImportTests(unittest.TestCase):
+    def test_a_tree_that_follows_the_map_passes(self):
+        self.assertEqual(check({}), (0, ""))
+
+    def test_each_broken_rule_is_named(self):
+        for name, text, message in [
+            ("Sources/Core/Core.swift", "#if os(Linux)\n    internal import Glibc", "Core may not import Glibc"),
+            ("Sources/Conclave/A.swift", "@_exported public import struct Net.Socket", "Conclave may not import Net"),
+            ("Demos/Echo/Echo.swift", "import Core", "Demos may not import Core"),
+            ("Sources/New/New.swift", "", "New is in the map or is a folder, but not both"),
+            ("Sources/Conclave/Support/Lock.swift", "struct Lock { let cell: Cell }", "uses Cell"),
+            ("Sources/Conclave/Runtime/Worker.swift", 'let text = "\\(Agent.self)"', "uses Agent"),
+            ("Sources/Conclave/Other/Other.swift", "", "Other is not a floor"),
+            ("CONTRIBUTING.md", MAP.replace("`libc`", "`libc`, `Net`"), "lets Net import itself"),
+        ]:
+            with self.subTest(message):
+                code, output = check({name: text})
+                self.assertEqual(code, 1)
+                self.assertIn(message, output)

@@ -1,0 +1,30 @@
+"""Scripts/api finds declarations of a release that are gone."""
+
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "Scripts" / "lib"))
+import release_api
+
+RUN = "World: func run()"
+
+
+def losses(lists):
+    with tempfile.TemporaryDirectory() as root:
+        folder = Path(root, "Tests/Releases/1/API")
+        folder.mkdir(parents=True)
+        (folder / "Old.txt").write_text(RUN + "\n")
+        return list(release_api.losses(Path(root), lists))
+
+
+class ReleaseAPITests(unittest.TestCase):
+    def test_additions_and_exported_moves_are_no_loss(self):
+        self.assertEqual(losses({"Old": [RUN, "World: func stop()"]}), [])
+        self.assertEqual(losses({"Old": ["@_exported public import New"], "New": [RUN]}), [])
+
+    def test_a_change_a_move_and_a_removed_module_are_losses(self):
+        for lists in [{"Old": [RUN + " throws"]}, {"Old": [], "New": [RUN]}, {"New": [RUN]}]:
+            with self.subTest(lists):
+                self.assertEqual(losses(lists), [f"Tests/Releases/1/API/Old.txt: gone: {RUN}"])
