@@ -7,6 +7,8 @@
 
     @Suite("Timers and the watchdog of a system with sockets", .timeLimit(.minutes(2)))
     struct AlarmTests {
+        private static let hangLimit = Duration.seconds(45)
+
         private func system(watchdog: Duration) throws -> ActorSystem {
             let system = ActorSystem("alarms", workers: 1, watchdog: watchdog)
             _ = try #require(try system.poller(EpollPoller.init))
@@ -38,7 +40,10 @@
             #expect(timers != nil && watchdog != nil)
             await system.shutdown()
             // A thread that is leaving the system may still hold them.
-            while timers != nil || watchdog != nil, !Task.isCancelled { await Task.yield() }
+            let end = ContinuousClock.now + Self.hangLimit
+            while timers != nil || watchdog != nil, ContinuousClock.now < end { await Task.yield() }
+            #expect(timers == nil, "the stopped system still holds the alarm of its timers")
+            #expect(watchdog == nil, "the stopped system still holds the alarm of its watchdog")
             withExtendedLifetime(system) {}
         }
 
@@ -47,13 +52,15 @@
             let system = try system(watchdog: .seconds(1000))
             // The fallback fires a timer if the worker gets no processor for a millisecond.
             var isOnWorker = false
-            while !isOnWorker, !Task.isCancelled {
+            let end = ContinuousClock.now + Self.hangLimit
+            while !isOnWorker, ContinuousClock.now < end {
                 isOnWorker = await withCheckedContinuation { result in
                     add(to: system, at: system.timers.deadline(after: .milliseconds(1))) {
                         result.resume(returning: ThreadState.current.pointee.worker != nil)
                     }
                 }
             }
+            #expect(isOnWorker, "the fallback fired every timer, although the worker was idle")
             await system.shutdown()
         }
 
