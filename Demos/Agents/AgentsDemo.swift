@@ -72,10 +72,14 @@ struct AgentsDemo {
         let slow = (0..<20).map { _ in Agent(0, in: system) }
         let clock = ContinuousClock()
         let start = clock.now
+        let starting = DispatchGroup()
+        for _ in slow { starting.enter() }
         for agent in slow {
             agent.sendBlocking { state in
+                starting.leave()
+                // Counts only if all 20 actions are running at once.
+                if starting.wait(timeout: .now() + 45) == .success { state += 1 }
                 Thread.sleep(forTimeInterval: 0.1)
-                state += 1
             }
         }
         let quick = try await Agent(1, in: system).get()
@@ -83,7 +87,10 @@ struct AgentsDemo {
         for agent in slow { await agent.settled() }
         let time = clock.now - start
         print("   another agent answered after \(quickTime.text), all were done after \(time.text)")
-        demo.expect(quick == 1 && slow.allSatisfy { $0.snapshot == 1 }, "every action ran")
-        demo.expect(time < .seconds(1.5), "they waited side by side, not one after the other (which takes 2 s)")
+        demo.expect(quick == 1, "the other agent answered")
+        demo.expect(
+            slow.allSatisfy { $0.snapshot == 1 },
+            "they waited side by side, not one after the other (which takes 2 s)"
+        )
     }
 }

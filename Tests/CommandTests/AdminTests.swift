@@ -189,6 +189,26 @@ struct AdminTests {
         #expect(outcome.code == .success && good.heard.count == 1, "\(outcome)")
     }
 
+    @Test("a verb connects to all servers before it waits for one", arguments: ["status", "snapshot"])
+    func askedTogether(verb: String) async throws {
+        let cluster = try AdminCluster(1)
+        _ = await cluster.leader()
+        let silent = try (0..<4).map { _ in try Socket.listen(on: .loopback(port: 0)) }
+        let endpoints = try silent.map { "\(try #require($0.localAddress))" } + [cluster.clientAddress(NodeID(1))]
+        async let running = cluster.conclave(verb, endpoints: endpoints)
+        // The connections close when all four are open. One at a time, three would time out before that.
+        try await onOwnThread {
+            for socket in silent {
+                var descriptor = pollfd(fd: socket.descriptor, events: Int16(POLLIN), revents: 0)
+                #expect(poll(&descriptor, 1, 45_000) == 1)
+            }
+            for socket in silent { _ = socket.accept() }
+        }
+        let outcome = await running
+        #expect(outcome.lines.count == 6 && !outcome.lines.contains { $0.contains("answer within") }, "\(outcome)")
+        await cluster.shutdown()
+    }
+
     @Test("servers that hang share one timeout, and the others are shown")
     func hangingServers() async throws {
         let cluster = try AdminCluster(1)
@@ -208,7 +228,7 @@ struct AdminTests {
             #expect(outcome.code == .errorReply && outcome.lines.count == 6, "\(verb): \(outcome)")
             #expect(outcome.lines.dropFirst().prefix(4).allSatisfy { $0.contains("answer within 3 s") }, "\(outcome)")
             // One at a time, they would take 12 s.
-            #expect(time < .seconds(9), "\(verb) took \(time)")
+            if TestSettings.measures { #expect(time < .seconds(9), "\(verb) took \(time)") }
         }
         #expect(await members.code == .success)
         #expect(await members.lines.count == 2)

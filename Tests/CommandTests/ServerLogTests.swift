@@ -57,6 +57,8 @@ struct ServerLogTests {
 
     @Test("a disk that hangs is logged with the time and the number of the server")
     func hangingDisk() async throws {
+        // The log rounds times to milliseconds.
+        let start = Date.now - 0.001
         let result = await #expect(processExitsWith: .success, observing: [\.standardErrorContent]) {
             try await ServerLogTests.hangDisk(of: NodeID(7))
         }
@@ -65,6 +67,6 @@ struct ServerLogTests {
         let (time, message) = (line.prefix { $0 != " " }, line.drop { $0 != " " })
         #expect(message.hasPrefix(" the disk of server 7 has not finished a write"), "\(line)")
         let date = try Date(String(time), strategy: Date.ISO8601FormatStyle(includingFractionalSeconds: true))
-        #expect((0..<60).contains(Date.now.timeIntervalSince(date)), "\(line)")
+        #expect(start <= date && date <= Date.now + 0.001, "\(line)")
     }
 }

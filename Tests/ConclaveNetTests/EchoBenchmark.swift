@@ -103,7 +103,11 @@ private func processorMicroseconds() -> Double {
 extension Loopback {
     @Suite("Echo benchmark")
     struct EchoBenchmark {
-        @Test("64 connections of 256 bytes", .enabled(if: TestSettings.measures), arguments: [1, 16])
+        @Test(
+            "64 connections of 256 bytes",
+            .enabled(if: TestSettings.measures, "CONCLAVE_MEASURE=1 runs it"),
+            arguments: [1, 16]
+        )
         func echo(depth: Int) async throws {
             let requests = depth == 1 ? 200_000 : 1_600_000
             for round in 1...3 {

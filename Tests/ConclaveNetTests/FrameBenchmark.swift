@@ -9,7 +9,11 @@ import Testing
 
 @Suite("Frame benchmark", .serialized)
 struct FrameBenchmark {
-    @Test("frames in place and copied", .enabled(if: TestSettings.measures), arguments: [300, 4_000, 1_000_000])
+    @Test(
+        "frames in place and copied",
+        .enabled(if: TestSettings.measures, "CONCLAVE_MEASURE=1 runs it"),
+        arguments: [300, 4_000, 1_000_000]
+    )
     func frames(size: Int) throws {
         let total = 2_000_000_000
         let perRead = max(1, 64 * 1024 / size)

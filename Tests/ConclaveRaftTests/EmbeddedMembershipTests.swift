@@ -144,7 +144,14 @@ import Testing
         }
         // No node runs there.
         try await client.add(NodeID(9), port: way == .tcp ? try RaftPort().number : nil, as: .learner)
-        #expect(await reason { try await client.promote(NodeID(9), timeout: .milliseconds(300)) } == .notCaughtUp)
+        let early = await reason {
+            // The outcome is unknown if the timeout ends while an attempt has no answer yet.
+            while !Task.isCancelled {
+                do { return try await client.promote(NodeID(9), timeout: .milliseconds(300)) } catch is OutcomeUnknown {
+                }
+            }
+        }
+        #expect(early == .notCaughtUp)
         #expect(await reason { try await client.transferLeadership(to: NodeID(9)) } == .notVoter)
         await cluster.shutdown()
     }

@@ -87,7 +87,14 @@ private final class Embedded {
             return append.entries.isEmpty
         }
         let onLeader = try RaftClient([try #require(cluster.nodes[leader])], in: system)
-        await #expect(throws: OutcomeUnknown.self) { try await client.submit([1], timeout: .seconds(1)) }
+        await #expect(throws: OutcomeUnknown.self) {
+            // A command that times out before it is proposed is not done. That is correct, but not the case to test.
+            while true {
+                do { return try await client.submit([1], timeout: .seconds(1)) } catch is NotDone {
+                    try Task.checkCancellation()
+                }
+            }
+        }
         for id in cluster.ids where id != leader { await cluster.stop(id) }
         while cluster.nodes[leader]?.status.leader != nil { await Task.yield() }
         await #expect(throws: NotDone.self) { try await onLeader.query(1, timeout: .milliseconds(100)) }

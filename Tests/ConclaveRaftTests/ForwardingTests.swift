@@ -1,5 +1,6 @@
 import RaftCore
 import Synchronization
+import TestSupport
 import Testing
 
 @testable import ConclaveRaft
@@ -23,19 +24,19 @@ struct ForwardingTests {
 
     @Test("a follower's client fails at once, with no effect, if the leader is overloaded")
     func overloaded() async throws {
-        let cluster = try TestCluster(3) { $0.uncommittedEntries = 0 }
+        // The request's timeout is longer than the test may take, so only the leader's refusal can end it.
+        let cluster = try TestCluster(3, requestTimeout: .seconds(3_600)) { $0.uncommittedEntries = 0 }
         let leader = await cluster.leader()
         let follower = try #require(cluster.ids.first { $0 != leader })
         let start = ContinuousClock.now
         #expect(await cluster.insist { await cluster.propose(1, on: follower) } == .failure(.overloaded))
-        // The client's own timeout is 20 s.
-        #expect(ContinuousClock.now - start < .seconds(10))
+        if TestSettings.measures { #expect(ContinuousClock.now - start < .seconds(10)) }
         await cluster.shutdown()
     }
 
     @Test("a command that an old leader refuses is applied once by the new leader")
     func triedAgain() async throws {
-        let cluster = try TestCluster(3)
+        let cluster = try TestCluster(3, requestTimeout: .seconds(3_600))
         let leader = await cluster.leader()
         let follower = try #require(cluster.ids.first { $0 != leader })
         let passed = Seen<ForwardedProposal>()
@@ -49,7 +50,7 @@ struct ForwardingTests {
         }
         let start = ContinuousClock.now
         #expect(await cluster.insist { await cluster.propose(1, on: follower) } == .success(1))
-        #expect(ContinuousClock.now - start < .seconds(10))
+        if TestSettings.measures { #expect(ContinuousClock.now - start < .seconds(10)) }
         #expect(passed.all.count == 2)
         await cluster.shutdown()
     }

@@ -20,8 +20,9 @@ struct FoundingTests {
     func twoWiped() async throws {
         let cluster = try TestCluster(3, electsOften: true)
         _ = await cluster.leader()
-        guard case .success = await cluster.insist({ await cluster.propose([9], on: cluster.ids[0]) }) else { return }
-        for id in cluster.ids { #expect(await cluster.insist { await cluster.read(9, on: id) } == .success(1)) }
+        // An election can leave the outcome unknown, so the command may be applied more than once.
+        while case .failure = await cluster.propose([9], on: cluster.ids[0]) { try Task.checkCancellation() }
+        for id in cluster.ids { #expect(try await cluster.insist { await cluster.read(9, on: id) }.get() >= 1) }
         for id in cluster.ids { await cluster.stop(id) }
         let wiped = Array(cluster.ids[..<2])
         for id in wiped {
@@ -66,6 +67,7 @@ struct FoundingTests {
     func lateFounder() async throws {
         let cluster = try TestCluster(3, starting: 2, electsOften: true)
         await waitInVain(Array(cluster.ids[..<2]), cluster)
+        #expect(cluster.board.facts.roles.values.allSatisfy { $0 != .leader })
         try cluster.start(cluster.ids[2])
         _ = await cluster.leader()
         await cluster.shutdown()

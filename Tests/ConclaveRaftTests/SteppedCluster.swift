@@ -62,6 +62,17 @@ final class TestClock: TimeSource {
     /// Lets the clock jump after this number of reads.
     func jump(by duration: Duration, afterLooks looks: Int) { state.withLock { $0.jump = (looks, duration) } }
 
+    /// Waits until a timer is set, and advances to its deadline.
+    func advanceToAlarm() async throws {
+        while true {
+            if let wait = state.withLock({ state in state.alarm.map { max($0.deadline, state.now) - state.now } }) {
+                return advance(by: .nanoseconds(wait))
+            }
+            try Task.checkCancellation()
+            await Task.yield()
+        }
+    }
+
     func advance(by duration: Duration) {
         let handler = state.withLock { state -> (@Sendable () -> Void)? in
             state.now += duration.nanoseconds

@@ -84,7 +84,7 @@ import Testing
         }
     }
 
-    @Test("a history of 10,000 operations is checked in seconds")
+    @Test("a history of 10,000 operations is decided within a limit of steps")
     func largeHistory() {
         // If answers may be lost, each client writes its own values, so that an old value shows which client wrote it.
         for (unknownPerMille, values) in [(0, 5), (5, 100_000)] {
@@ -96,8 +96,9 @@ import Testing
                 unknownPerMille: unknownPerMille
             )
             var history = generator.history(operations: 10_000, &random)
+            let checker = LinearizabilityChecker(RegisterModel(), limits: .init(steps: 10_000_000))
             let start = ContinuousClock.now
-            #expect(LinearizabilityChecker(RegisterModel()).check(history).isPass)
+            #expect(checker.check(history).isPass)
             let valid = ContinuousClock.now - start
             // Near the end, a value that no client wrote.
             let reads = history.operations.indices.filter {
@@ -109,13 +110,12 @@ import Testing
             }
             history.operations[read].outcome = .answered(.value("phantom"), at: time)
             let second = ContinuousClock.now
-            let verdict = LinearizabilityChecker(RegisterModel()).check(history)
+            let verdict = checker.check(history)
             let broken = ContinuousClock.now - second
             print("10,000 operations, \(unknownPerMille) per mille unknown: \(valid), with a phantom \(broken)")
-            #expect(!verdict.isPass)
+            if case .violation = verdict {} else { Issue.record("the phantom is not found: \(verdict)") }
             // The documented limit is 10 s for a release build on an idle machine.
-            #expect(valid < .seconds(60))
-            #expect(broken < .seconds(60))
+            if TestSettings.measures { #expect(valid < .seconds(60) && broken < .seconds(60)) }
         }
     }
 }

@@ -9,7 +9,7 @@ import Testing
         let account = try system.spawn("alice") { Account() }
         account.send(.deposit(10))
         account.send(.deposit(5))
-        let total = try await account.ask(timeout: .seconds(1)) { .balance($0) }
+        let total = try await account.ask(timeout: .seconds(45)) { .balance($0) }
         #expect(total == 15)
         await system.shutdown()
     }

@@ -1,5 +1,6 @@
 import Conclave
 import Dispatch
+import TestSupport
 import Testing
 
 @Suite(.timeLimit(.minutes(1))) struct AgentTests {
@@ -163,12 +164,29 @@ import Testing
                 )
             }
             // While the action is still running.
-            #expect(arrived.wait(timeout: .now() + 5) == .success)
+            #expect(arrived.wait(timeout: .now() + 45) == .success)
             throw Planned()
         }
         if isBlocking { agent.sendBlocking(action) } else { agent.send(action) }
         await agent.settled()
         #expect(try await other.get() == ["started", "stopping"])
+        await system.shutdown()
+    }
+
+    @Test(
+        "20 blocking actions of 0.1 s take less than 1.5 s together",
+        .enabled(if: TestSettings.measures, "CONCLAVE_MEASURE=1 runs it")
+    )
+    func sideBySide() async {
+        let system = ActorSystem("side by side")
+        let agents = (0..<20).map { _ in Agent(0, in: system) }
+        let time = await ContinuousClock().measure {
+            for agent in agents {
+                agent.sendBlocking { _ in _ = DispatchSemaphore(value: 0).wait(timeout: .now() + 0.1) }
+            }
+            for agent in agents { await agent.settled() }
+        }
+        #expect(time < .seconds(1.5))
         await system.shutdown()
     }
 

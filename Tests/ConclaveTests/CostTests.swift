@@ -1,16 +1,20 @@
+import TestSupport
 import Testing
 
 @testable import Conclave
 
 /// The cost of an operation on one actor must not grow with the number of related actors.
 @Suite(.serialized, .timeLimit(.minutes(3))) struct CostTests {
-    /// Measures `work` for some objects and for eight times as many. Quadratic work takes 64 times as long, linear work
-    /// 8 times. The best of several ratios counts, because other tests run at the same time.
+    /// Runs `work`, which checks its results, for eight times `count` objects.
+    ///
+    /// With `CONCLAVE_MEASURE=1`, compares its time with that for `count` objects. Quadratic work takes 64 times as
+    /// long, linear work 8 times. The best of several ratios counts, because other programs may use the machine.
     private func expectLinear(
         _ count: Int = 1_000,
         _ location: SourceLocation = #_sourceLocation,
         _ work: (Int) async throws -> Void
     ) async throws {
+        guard TestSettings.measures else { return try await work(8 * count) }
         var ratios: [Double] = []
         while ratios.count < 5 {
             let few = try await ContinuousClock().measure { try await work(count) }
@@ -77,11 +81,14 @@ import Testing
         try await expectLinear { count in
             let world = SteppedWorld()
             let target = try world.system.spawn { Puppet() }
-            let watchers = try (0..<count).map { _ in try world.system.spawn { Puppet() } }
+            let ends = Counter()
+            let watchers = try (0..<count).map { _ in try world.system.spawn { Puppet(stopping: { _, _ in ends.up() }) }
+            }
             for watcher in watchers { watcher.act { $0.monitor(target) { _ in .note("") } } }
             world.settle()
             for watcher in watchers { watcher.stop() }
             world.settle()
+            #expect(ends.value == count)
             await world.shutdown()
         }
     }

@@ -1,5 +1,7 @@
-import Conclave
+import TestSupport
 import Testing
+
+@testable import Conclave
 
 #if canImport(Glibc)
     import Glibc
@@ -70,8 +72,23 @@ import Testing
         await system.shutdown()
     }
 
+    @Test("an idle system has no worker thread, timer or watchdog check")
+    func nothingScheduled() async throws {
+        let system = ActorSystem("idle")
+        let scheduler = try #require(system.scheduler as? DispatchScheduler)
+        let actors = try (0..<1000).map { _ in try system.spawn { Puppet() } }
+        for actor in actors { try await actor.settle() }
+        try await waitUntil { system.threadCount == 0 && !scheduler.lock.withLock { scheduler.watch.isOn } }
+        #expect(system.awakeCount == 0 && system.liveTimerCount == 0)
+        for actor in actors { #expect(try await actor.ask { .count($0) } == 2) }
+        await system.shutdown()
+    }
+
     // In a separate process, so that other tests do not add CPU time.
-    @Test("an idle system has no worker thread and uses no CPU")
+    @Test(
+        "an idle system has no worker thread and uses no CPU",
+        .enabled(if: TestSettings.measures, "CONCLAVE_MEASURE=1 runs it")
+    )
     func idle() async {
         await #expect(processExitsWith: .success) {
             let system = ActorSystem("idle")

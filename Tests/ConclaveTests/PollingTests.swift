@@ -103,8 +103,8 @@ private func currentThread() -> UInt { UInt(bitPattern: pthread_self().hashValue
 
     @Test("a handler that computes for long does not keep events from a free worker")
     func longHandler() async throws {
-        // The watchdog looks every 400 ms, and replaces the worker after 2 s.
-        let system = ActorSystem("long", workers: 2, watchdog: .seconds(2))
+        // The watchdog looks every 2 s, and replaces the worker after five looks.
+        let system = ActorSystem("long", workers: 2, watchdog: .seconds(10))
         let events = PlannedEvents.make(for: system)
         let busy = try system.spawn { Puppet() }
         let replaced = Counter()
@@ -185,7 +185,7 @@ private func currentThread() -> UInt { UInt(bitPattern: pthread_self().hashValue
             if !hasLooked.isSet { return true }
             let gate = DispatchSemaphore(value: 0)
             events.add { gate.signal() }
-            ends.note(gate.wait(timeout: .now() + 5) == .success)
+            ends.note(gate.wait(timeout: .now() + 45) == .success)
             return false
         }
         events.add {

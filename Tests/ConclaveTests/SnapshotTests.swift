@@ -107,13 +107,15 @@ import Testing
         let current = try #require(parentThen.current)
         #expect(ObjectIdentifier(current.type) == ObjectIdentifier(Puppet.Message.self))
         #expect(current.age >= .milliseconds(20))
-        #expect(first["/parent/child"]?.state == .receiving)
+        #expect(first["/parent/child"] != nil)
         // The second snapshot sees the same handler.
         let second = await system.snapshot(patience: .milliseconds(20))
         #expect(try #require(second["/parent"]?.current).age >= current.age + .milliseconds(20))
+        // The child answers when it gets the other worker.
+        try await waitUntil { await system.snapshot()["/parent/child"]?.state == .receiving }
         release.signal()
         try await parent.settle()
-        #expect(await system.snapshot()["/parent"]?.state == .receiving)
+        #expect(await system.snapshot(patience: .seconds(45))["/parent"]?.state == .receiving)
         await system.shutdown()
     }
 
@@ -148,13 +150,13 @@ import Testing
         #expect(first.description == "/slow  starting, mailbox not counted")
         release.signal()
         let actor = try #require(await spawned.first(1).first)
-        #expect(await system.snapshot()["/slow"]?.state == .receiving)
+        #expect(await system.snapshot(patience: .seconds(45))["/slow"]?.state == .receiving)
         actor.act { _ in throw Planned() }
         #expect(await inside.first(2).count == 2)
         #expect(await system.snapshot(patience: .milliseconds(20))["/slow"]?.state == .starting)
         release.signal()
         try await actor.settle()
-        #expect(await system.snapshot()["/slow"]?.state == .receiving)
+        #expect(await system.snapshot(patience: .seconds(45))["/slow"]?.state == .receiving)
         await system.shutdown()
     }
 
@@ -173,7 +175,7 @@ import Testing
         #expect(system.openInquiryCount <= 2)
         release.signal()
         try await actor.settle()
-        _ = await system.snapshot()
+        _ = await system.snapshot(patience: .seconds(45))
         #expect(system.openInquiryCount == 0)
         await system.shutdown()
     }

@@ -1,4 +1,5 @@
 import Foundation
+import TestSupport
 import Testing
 
 @testable import Conclave
@@ -21,7 +22,10 @@ import Testing
         return time.tv_sec * 1_000_000_000 + time.tv_nsec
     }
 
-    @Test("a thread that waits long for a lock sleeps")
+    @Test(
+        "a thread that waits long for a lock uses little CPU time",
+        .enabled(if: TestSettings.measures, "CONCLAVE_MEASURE=1 runs it")
+    )
     func longSection() async {
         let shared = Shared()
         let isHeld = DispatchSemaphore(value: 0)
@@ -42,6 +46,32 @@ import Testing
     }
 
     #if os(Linux)
+        @Test("a thread that waits long for a lock sleeps")
+        func sleeps() async throws {
+            let shared = Shared()
+            let (mayUnlock, steps, waiter) = (DispatchSemaphore(value: 0), Journal<String>(), Journal<String>())
+            Thread {
+                shared.lock.lock()
+                steps.note("held")
+                mayUnlock.wait()
+                shared.lock.unlock()
+            }.start()
+            #expect(await steps.first(1) == ["held"])
+            Thread {
+                waiter.note((try? FileManager.default.destinationOfSymbolicLink(atPath: "/proc/thread-self")) ?? "")
+                shared.lock.lock()
+                shared.lock.unlock()
+                steps.note("taken")
+            }.start()
+            do {
+                defer { mayUnlock.signal() }
+                // The state of a thread that spins or yields is R.
+                let file = "/proc/\(try #require(await waiter.first(1).first))/stat"
+                try await waitUntil { try String(contentsOfFile: file, encoding: .utf8).contains(") S ") }
+            }
+            #expect(await steps.first(2) == ["held", "taken"])
+        }
+
         /// Gives the calling thread a real-time priority. Returns false if the machine does not permit it.
         private static func becomeRealTime() -> Bool {
             var parameters = sched_param()
@@ -84,8 +114,7 @@ import Testing
                                 #expect(Self.becomeRealTime())
                                 for _ in 0..<30 {
                                     usleep(1000)
-                                    shared.lock.lock()
-                                    shared.lock.unlock()
+                                    #expect(shared.lock.withLock { shared.count } % 1000 == 0)
                                 }
                             }
                         }
@@ -95,7 +124,7 @@ import Testing
             isOver.withLock { $0 = true }
             await onOwnThread { hasEnded.wait() }
             // Threads that only yield keep the processors until the kernel removes them, after 0.95 s each time.
-            #expect(taken < .seconds(8))
+            if TestSettings.measures { #expect(taken < .seconds(8)) }
         }
     #endif
 }

@@ -56,7 +56,9 @@ import Testing
                 group.addTask {
                     var random = TestRandom(seed: seed)
                     var sent = [Int](repeating: 0, count: actors.count)
-                    while ContinuousClock.now < end {
+                    // On a busy machine, the first ask on a task's thread may come after the end.
+                    var lacksInline: Bool { inline.value == 0 && ActorSystem.processorCount > 1 }
+                    while ContinuousClock.now < (lacksInline ? end + .seconds(45) : end) {
                         let place = Int.random(in: 0..<actors.count, using: &random)
                         let actor = actors[place]
                         switch Int.random(in: 0..<100, using: &random) {

@@ -5,7 +5,8 @@ import Testing
 @testable import Conclave
 
 /// Asks of tasks on Swift's global executor, which lend their thread to an actor that has proven quick.
-@Suite(.timeLimit(.minutes(2)), .enabled(if: ActorSystem.processorCount > 1)) struct TaskThreadTests {
+@Suite(.timeLimit(.minutes(2)), .enabled(if: ActorSystem.processorCount > 1, "this machine has one processor"))
+struct TaskThreadTests {
     /// Whether the actor answers on the thread of the calling task.
     private nonisolated(nonsending) static func isInline(_ actor: ActorRef<Puppet.Message>) async throws -> Bool {
         try await actor.ask { reply in .act { _ in reply(withUnsafeCurrentTask { $0 != nil }) } }

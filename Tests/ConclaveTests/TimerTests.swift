@@ -169,8 +169,9 @@ import Testing
         let journal = Journal<String>()
         let actor = try system.spawn { Puppet(journal) }
         actor.act { context in
-            context.after(.milliseconds(30), send: .note("30"))
+            // In this order, a pause between the calls cannot swap the deadlines.
             context.after(.milliseconds(10), send: .note("10"))
+            context.after(.milliseconds(30), send: .note("30"))
             context.every(.milliseconds(100)) { .note("100") }
         }
         #expect(await journal.first(4) == ["10", "30", "100", "100"])

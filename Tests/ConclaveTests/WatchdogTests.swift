@@ -1,8 +1,10 @@
-import Conclave
 import Dispatch
 import Foundation
 import Synchronization
+import TestSupport
 import Testing
+
+@testable import Conclave
 
 @Suite(.timeLimit(.minutes(2))) struct WatchdogTests {
     /// The events about blocked workers, in order.
@@ -72,7 +74,33 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("2 × cores blocked handlers do not delay other actors, and each is reported")
+    @Test("other actors run while 2 × cores handlers block, and each is reported")
+    func manyBlocked() async throws {
+        let system = ActorSystem("many")
+        let events = blockedWorkers(of: system)
+        let gate = DispatchSemaphore(value: 0)
+        let blocked = try (0..<2 * ActorSystem.processorCount).map { try system.spawn("blocked-\($0)") { Puppet() } }
+        let other = try system.spawn { Puppet() }
+        for actor in blocked { actor.act { _ in gate.wait() } }
+        #expect(Set(await events.first(blocked.count).compactMap(\.actor)) == Set(blocked.map(\.path)))
+        #expect(try await other.ask(timeout: .seconds(45)) { .count($0) } == 1)
+        for _ in blocked { gate.signal() }
+        await system.shutdown()
+        #expect(system.threadCount == 0)
+    }
+
+    @Test("by default, the five checks that find a stuck worker span 100 ms")
+    func defaultPeriod() async throws {
+        let system = ActorSystem("default")
+        let scheduler = try #require(system.scheduler as? DispatchScheduler)
+        #expect(scheduler.watchPeriod == 20_000_000 && StallDetector.checksPerPatience == 5)
+        await system.shutdown()
+    }
+
+    @Test(
+        "2 × cores blocked handlers do not delay other actors, and each is reported",
+        .enabled(if: TestSettings.measures, "CONCLAVE_MEASURE=1 runs it")
+    )
     func wave() async throws {
         // Others wait for at most 150 ms, plus the time that the machine is late. `Witness` may miss some of that, so
         // there are several attempts. A watchdog that is too slow fails in each.

@@ -23,7 +23,7 @@ struct TransactionTests {
         #expect(try lostIncrements(memory, count: 50_000) == 0)
     }
 
-    @Test("without validation, updates are lost", .enabled(if: processorCount > 1))
+    @Test("without validation, updates are lost", .enabled(if: processorCount > 1, "this machine has one processor"))
     func noValidation() throws {
         let memory = TransactionalMemory(validates: false)
         let end = ContinuousClock.now + .seconds(60)

@@ -1,4 +1,5 @@
 import KeyValue
+import TestSupport
 import Testing
 
 #if canImport(Glibc)
@@ -34,8 +35,19 @@ struct FlushTests {
         return now() - start
     }
 
+    @Test("FLUSHALL leaves only the next write, while another thread frees the pairs")
+    func nextWrite() throws {
+        var machine = try Self.fullMachine()
+        try Self.apply([.deleteAll], to: &machine)
+        try Self.apply([.set(key: "a", value: "1", .init())], to: &machine)
+        #expect(machine.answer([.count]) == [.integer(1)])
+    }
+
     /// Other writes wait for the thread that applies it.
-    @Test("FLUSHALL and the next write take a small part of the time to free the pairs")
+    @Test(
+        "FLUSHALL and the next write take a small part of the time to free the pairs",
+        .enabled(if: TestSettings.measures, "CONCLAVE_MEASURE=1 runs it")
+    )
     func delay() throws {
         var released: KeyValueMachine? = try Self.fullMachine()
         let freeing = Self.processorTime { released = nil }

@@ -14,7 +14,7 @@ private final class IdleDisk: ForwardingDisk, @unchecked Sendable {
 @Suite(
     "Log measurements",
     .serialized,
-    .enabled(if: TestSettings.measures)
+    .enabled(if: TestSettings.measures, "CONCLAVE_MEASURE=1 runs it")
 )
 struct LogMeasurements {
     private let directory = TemporaryDirectory()

@@ -22,12 +22,12 @@ package func openDescriptors() throws -> Int {
     #endif
 }
 
-/// Whether at most `count` descriptors are open, now or within ten seconds.
+/// Whether at most `count` descriptors are open, now or within 45 seconds.
 ///
 /// There is no event to wait for: a socket closes after its client has seen the end, and Dispatch closes what it keeps
 /// for a cancelled source on its own thread. A leaked descriptor stays open.
 package func descriptorsReturn(to count: Int) throws -> Bool {
-    let deadline = ContinuousClock.now + .seconds(10)
+    let deadline = ContinuousClock.now + .seconds(45)
     while try openDescriptors() > count {
         if ContinuousClock.now > deadline { return false }
         sched_yield()

@@ -13,7 +13,7 @@ package import ConclaveNet
 package func blockUntilReady(
     _ socket: Socket,
     for readiness: Readiness,
-    timeout: Duration = .seconds(10)
+    timeout: Duration = .seconds(45)
 ) -> Bool {
     let events = Int16(readiness.contains(.readable) ? POLLIN : 0) | Int16(readiness.contains(.writable) ? POLLOUT : 0)
     var descriptor = pollfd(fd: socket.descriptor, events: events, revents: 0)

@@ -16,7 +16,7 @@ package enum TestSettings {
     /// `CONCLAVE_STRESS_SECONDS`: how long each stress test runs.
     static let stressSeconds = text("CONCLAVE_STRESS_SECONDS").flatMap { Double($0) }
 
-    /// `CONCLAVE_MEASURE=1`: tests that only print measurements run too.
+    /// `CONCLAVE_MEASURE=1`: measurements run too, and tests check their limits on real time and CPU time.
     package static let measures = text("CONCLAVE_MEASURE") != nil
 
     /// `CONCLAVE_REWRITE=1`: tests that compare output with a file write the file instead.

@@ -13,11 +13,9 @@ extension Loopback {
         private static let keepalive = framesWithChecksums([[]])
 
         /// A server 1 with a link to a socket of the test, which acts as peer 2.
-        private static func linked(_ patience: Duration) async throws -> (CarryingServer, Socket) {
+        private static func linked(_ clock: TestClock) async throws -> (CarryingServer, Socket) {
             let listener = try Socket.listen(on: .loopback(port: 0))
-            let a = try CarryingServer(1, peers: [NodeID(2): try #require(listener.localAddress)]) {
-                $0.patience = patience
-            }
+            let a = try CarryingServer(1, peers: [NodeID(2): try #require(listener.localAddress)], clock: clock)
             blockUntilReady(listener, for: .readable)
             guard case .accepted(let accepted) = listener.accept() else { throw SocketError(.accept, code: 0) }
             blockUntilReady(accepted, for: .readable)
@@ -27,9 +25,30 @@ extension Loopback {
             return (a, accepted)
         }
 
+        /// Waits until the other end of a connection, which is in this process, has read all that was sent to it.
+        private static func waitUntilRead(_ socket: Socket) async throws {
+            let port = try #require(socket.remoteAddress).port
+            let other = (0..<Int32(4096)).first { descriptor in
+                var (address, size) = (sockaddr_in(), socklen_t(MemoryLayout<sockaddr_in>.size))
+                // SAFETY: `size` says how many bytes fit.
+                let result = withUnsafeMutablePointer(to: &address) {
+                    $0.withMemoryRebound(to: sockaddr.self, capacity: 1) { getsockname(descriptor, $0, &size) }
+                }
+                return result == 0 && address.sin_family == AF_INET && address.sin_port == port.bigEndian
+            }
+            var descriptor = pollfd(fd: try #require(other), events: Int16(POLLIN), revents: 0)
+            while poll(&descriptor, 1, 0) != 0 {
+                try Task.checkCancellation()
+                await Task.yield()
+            }
+        }
+
         @Test("a link closes when its peer is silent on an open connection")
         func silentPeer() async throws {
-            let (a, accepted) = try await Self.linked(.seconds(1))
+            let clock = TestClock()
+            let (a, accepted) = try await Self.linked(clock)
+            let time = Task { while true { try await clock.advanceToAlarm() } }
+            defer { time.cancel() }
             let failure = await a.events.first { if case .linkFailed(_, let failure, _) = $0 { failure } else { nil } }
             guard case .silent = failure else {
                 Issue.record("unexpected: \(failure)")
@@ -42,12 +61,15 @@ extension Loopback {
 
         @Test("a link stays open while its peer answers keepalive frames")
         func answeringPeer() async throws {
-            let (a, accepted) = try await Self.linked(.seconds(2))
+            let clock = TestClock()
+            let (a, accepted) = try await Self.linked(clock)
             // More often than the link would wait for an answer.
             for _ in 0..<6 {
+                try await clock.advanceToAlarm()
                 #expect(blockUntilReady(accepted, for: .readable))
                 #expect(receive(Self.keepalive.count, on: accepted).1 == Self.keepalive)
                 #expect(send(Self.keepalive, on: accepted) == .bytes(Self.keepalive.count))
+                try await Self.waitUntilRead(accepted)
             }
             a.send([7], to: 2)
             var received: [UInt8] = []

@@ -59,10 +59,13 @@ final class CarryingServer: Sendable {
         _ node: UInt64,
         on address: SocketAddress = .loopback(port: 0),
         peers: [NodeID: SocketAddress],
+        clock: TestClock? = nil,
         _ configure: (inout TCPTransport.Configuration) -> Void = { _ in }
     ) throws {
         self.node = NodeID(node)
-        system = ActorSystem("server-\(node)", workers: 2)
+        system =
+            clock.map { ActorSystem("server-\(node)", scheduler: DispatchScheduler(workerCount: 2), time: $0) }
+            ?? ActorSystem("server-\(node)", workers: 2)
         let socketEvents = try system.socketEvents(.urgent)
         let handshake = Handshake(cluster: HandshakeTests.cluster, node: NodeID(node), incarnation: node)
         var configuration = TCPTransport.Configuration(handshake: handshake, peers: peers)

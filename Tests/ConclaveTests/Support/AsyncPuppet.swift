@@ -55,7 +55,7 @@ private final class Life: Sendable {
 
 extension ActorRef<AsyncPuppet.Message> {
     func act(_ act: @escaping AsyncPuppet.Act) { send(.act(act)) }
-    func settle() async throws { _ = try await ask { .count($0) } }
+    func settle() async throws { _ = try await ask(timeout: .seconds(45)) { .count($0) } }
 }
 
 /// Lets tasks wait until it is opened. Waiting ignores cancellation.

@@ -32,7 +32,7 @@ final class Journal<Entry: Sendable>: Sendable {
     }
 
     /// Waits until there are `count` entries. Returns fewer after `seconds`, so that the test fails.
-    func first(_ count: Int, within seconds: Double = 10) async -> [Entry] {
+    func first(_ count: Int, within seconds: Double = 45) async -> [Entry] {
         await withCheckedContinuation { continuation in
             let id: Int? = state.withLock { state in
                 if state.entries.count >= count { return nil }

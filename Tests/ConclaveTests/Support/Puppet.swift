@@ -78,7 +78,7 @@ extension ActorRef<Puppet.Message> {
     func act(_ act: @escaping Puppet.Act) { send(.act(act)) }
 
     /// Waits until everything this sender sent has been received.
-    func settle() async throws { _ = try await ask { .count($0) } }
+    func settle() async throws { _ = try await ask(timeout: .seconds(45)) { .count($0) } }
 }
 
 /// The result of an ask as text.
