@@ -1,8 +1,3 @@
-#if canImport(FoundationEssentials)
-    import FoundationEssentials
-#else
-    import Foundation
-#endif
 #if canImport(Glibc)
     import Glibc
 #else
@@ -11,9 +6,9 @@
 
 /// Creates a directory and any missing parents. `option` names the flag in error messages.
 package func makeDirectory(_ path: String, option: String = "--data") throws(CommandFailure) {
-    var isDirectory = false
-    if FileManager.default.fileExists(atPath: path, isDirectory: &isDirectory) {
-        guard isDirectory else {
+    var status = stat()
+    if stat(path, &status) == 0 {
+        guard status.st_mode & S_IFMT == S_IFDIR else {
             throw CommandFailure(
                 code: .ioError,
                 message: "\(path) is a file, not a directory; pass another \(option) DIR"

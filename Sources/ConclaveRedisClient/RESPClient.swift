@@ -19,6 +19,11 @@ package struct RESPClient: ~Copyable {
     init(descriptor: Int32, patienceSeconds: Int = 60) {
         self.descriptor = descriptor
         self.patienceSeconds = patienceSeconds
+        #if canImport(Darwin)
+            // Here SIGPIPE goes to the process, and so would end a program that does not ignore it.
+            var isOn: Int32 = 1
+            setsockopt(descriptor, SOL_SOCKET, SO_NOSIGPIPE, &isOn, socklen_t(MemoryLayout<Int32>.size))
+        #endif
         wait(atMost: patienceSeconds)
     }
 

@@ -27,13 +27,13 @@ package enum OpenFiles {
         let needed = rlim_t(wanted + reserved)
         if limit.rlim_cur < needed {
             var raised = limit
-            #if canImport(Darwin)
-                // macOS caps the soft limit at `OPEN_MAX`, whatever the hard limit is.
-                raised.rlim_cur = min(needed, limit.rlim_max, rlim_t(OPEN_MAX))
-            #else
-                raised.rlim_cur = min(needed, limit.rlim_max)
-            #endif
+            raised.rlim_cur = min(needed, limit.rlim_max)
             if setrlimit(resource, &raised) == 0 { limit = raised }
+            #if canImport(Darwin)
+                // macOS may refuse more than `OPEN_MAX`, whatever the hard limit is.
+                raised.rlim_cur = min(raised.rlim_cur, rlim_t(OPEN_MAX))
+                if raised.rlim_cur > limit.rlim_cur, setrlimit(resource, &raised) == 0 { limit = raised }
+            #endif
         }
         let room = Int(clamping: limit.rlim_cur) - reserved
         guard room > 0 else {

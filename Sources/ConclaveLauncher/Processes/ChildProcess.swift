@@ -127,7 +127,8 @@ package func sealInheritedDescriptors() {
     guard let folder = opendir("/dev/fd") else { return }
     defer { closedir(folder) }
     while let entry = readdir(folder) {
-        let name = withUnsafeBytes(of: entry.pointee.d_name) { bytes in
+        // In place, because an entry may be shorter than its type: a copy would read beyond the buffer.
+        let name = withUnsafeBytes(of: &entry.pointee.d_name) { bytes in
             String(decoding: bytes.prefix { $0 != 0 }, as: UTF8.self)
         }
         guard let descriptor = Int32(name), descriptor > STDERR_FILENO else { continue }

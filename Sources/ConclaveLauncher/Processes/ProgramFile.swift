@@ -2,6 +2,7 @@
     import Glibc
 #else
     import Darwin
+    import MachO
 #endif
 
 /// The launcher's executable path. Restarted servers run whatever is there now, which allows rolling upgrades.
@@ -60,12 +61,12 @@ package struct ProgramFile {
             var buffer = [CChar](repeating: 0, count: 4096)
             let length = readlink("/proc/self/exe", &buffer, buffer.count)
             guard length > 0 else { return nil }
-            return String(decoding: buffer[..<length].map(UInt8.init(bitPattern:)), as: UTF8.self)
+            return String(decoding: buffer[..<length].map(UInt8.init(truncatingIfNeeded:)), as: UTF8.self)
         #else
             var size = UInt32(4096)
             var buffer = [CChar](repeating: 0, count: Int(size))
             guard _NSGetExecutablePath(&buffer, &size) == 0 else { return nil }
-            return String(decoding: buffer.prefix { $0 != 0 }.map(UInt8.init(bitPattern:)), as: UTF8.self)
+            return String(decoding: buffer.prefix { $0 != 0 }.map(UInt8.init(truncatingIfNeeded:)), as: UTF8.self)
         #endif
     }
 }

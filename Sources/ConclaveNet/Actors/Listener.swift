@@ -124,7 +124,7 @@ extension Listener where Accepted: ConnectionBehavior {
     /// Makes the behaviour of a listener.
     ///
     /// ```swift
-    /// let socket = try Socket.listen(on: .loopback(port: 7000))
+    /// let socket = try Socket.listen(on: .loopback(port: 7400))
     /// try system.spawn("listener", options: .permanent) { Listener(on: socket) { Echo(connection: $0) } }
     /// ```
     ///

@@ -52,7 +52,8 @@ extension Socket {
     package enum Acceptance: Sendable {
         case accepted(Socket)
         case wouldBlock
-        /// With `SocketError.isExhaustion` the connection stays queued, and a later attempt may succeed.
+        /// With `SocketError.isExhaustion`, a later attempt may succeed. Linux keeps the connection queued, and macOS
+        /// closes it.
         case failed(SocketError)
     }
 

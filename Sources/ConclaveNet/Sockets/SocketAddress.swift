@@ -113,7 +113,7 @@ extension SocketAddress: CustomStringConvertible {
             var address = ipv6
             inet_ntop(AF_INET6, &address, &text, socklen_t(text.count))
         }
-        return String(decoding: text.prefix { $0 != 0 }.map(UInt8.init(bitPattern:)), as: UTF8.self)
+        return String(decoding: text.prefix { $0 != 0 }.map(UInt8.init(truncatingIfNeeded:)), as: UTF8.self)
     }
 
     /// The text that `init(_:loopbackOnly:)` reads.

@@ -58,7 +58,7 @@ extension SocketError: CustomStringConvertible {
     private var advice: String? {
         switch code {
         case EADDRINUSE:
-            "another program uses this port: stop it (`ss -ltnp` names it) or choose another port"
+            "another program uses this port: stop it (`lsof -i :\(address?.port ?? 0)` names it) or choose another port"
         case EADDRNOTAVAIL:
             "this machine has no such address: use 127.0.0.1 or the address of one of its interfaces"
         case EACCES:

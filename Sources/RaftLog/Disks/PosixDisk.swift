@@ -2,14 +2,14 @@
     import Darwin
 #elseif canImport(Glibc)
     import Glibc
-#elseif canImport(Musl)
-    import Musl
 #endif
 
 /// A directory of the operating system. Any thread may call it, because its only state is the directory's descriptor.
 package final class PosixDisk: Disk {
     /// Locked with `flock` while a process uses the directory. Contains the id of that process.
     static let lockName = "LOCK"
+    /// macOS refuses a longer read or write, where Linux transfers a part.
+    private static let transferLimitBytes = Int(Int32.max)
 
     package let location: String
     let directory: Int32
@@ -85,7 +85,8 @@ package final class PosixDisk: Disk {
     ) throws(DiskError) -> Int {
         var done = 0
         while done < buffer.count {
-            let count = pread(file.number, buffer.baseAddress! + done, buffer.count - done, off_t(offset + done))
+            let wanted = min(buffer.count - done, Self.transferLimitBytes)
+            let count = pread(file.number, buffer.baseAddress! + done, wanted, off_t(offset + done))
             if count == 0 { break }
             if count > 0 { done += count } else if errno != EINTR { throw failure(.read, file.name, errno) }
         }
@@ -95,7 +96,8 @@ package final class PosixDisk: Disk {
     package func write(_ file: DiskFile, at offset: Int, _ bytes: UnsafeRawBufferPointer) throws(DiskError) {
         var done = 0
         while done < bytes.count {
-            let count = pwrite(file.number, bytes.baseAddress! + done, bytes.count - done, off_t(offset + done))
+            let wanted = min(bytes.count - done, Self.transferLimitBytes)
+            let count = pwrite(file.number, bytes.baseAddress! + done, wanted, off_t(offset + done))
             if count >= 0 { done += count } else if errno != EINTR { throw failure(.write, file.name, errno) }
         }
     }
