@@ -30,13 +30,12 @@ let package = Package(
 
         // The shared random number generator. The same seed gives the same numbers everywhere.
         .target(name: "SeededRandom"),
-        // Escaping and formatting of text.
+        // Escaping and formatting of text, and the format of scenario files.
         .target(name: "ConclaveText"),
 
         .target(name: "Conclave", dependencies: ["ConclavePlatform", "SeededRandom"]),
         .target(name: "ConclaveNet", dependencies: ["Conclave", "ConclavePlatform"]),
         .target(name: "RaftCore", dependencies: ["SeededRandom"]),
-        .target(name: "RaftScenario", dependencies: ["RaftCore"]),
         .target(name: "RaftLog", dependencies: ["ConclavePlatform", "RaftCore"]),
         .target(name: "ConclaveRaft", dependencies: ["Conclave", "ConclaveNet", "RaftCore", "RaftLog"]),
         // C helpers that print a notice if the process crashes, and detect tasks that escape a simulation.
@@ -47,11 +46,11 @@ let package = Package(
             name: "ConclaveSimulation",
             dependencies: [
                 "Conclave", "ConclaveActorSimulation", "ConclaveLinearizability", "ConclaveNet", "ConclaveRaft",
-                "RaftCore", "RaftLog", "RaftScenario",
+                "ConclaveText", "PlantedBugs", "RaftCore", "RaftLog",
             ]
         ),
         // Known bugs that `conclave sim --planted` and the tests inject.
-        .target(name: "PlantedBugs", dependencies: ["RaftCore", "RaftScenario"]),
+        .target(name: "PlantedBugs", dependencies: ["RaftCore"]),
         .target(name: "KeyValue", dependencies: ["Conclave", "ConclaveNet", "ConclaveRaft", "RaftCore"]),
         // The HTML, CSS and JavaScript of the live page, embedded by the C compiler.
         .target(name: "PageAssets", exclude: ["Web"]),
@@ -157,11 +156,17 @@ let package = Package(
         .executableTarget(name: "Trapping", dependencies: ["Conclave"], path: "Tests/Programs/Trapping"),
         .executableTarget(
             name: "PlantedConclave",
-            dependencies: ["ConclaveCommand", "ConclaveRaft", "PlantedBugs", "RaftCore", "RaftScenario"],
+            dependencies: ["ConclaveCommand", "ConclaveRaft", "PlantedBugs", "RaftCore"],
             path: "Tests/Programs/PlantedConclave"
         ),
         // Test size settings, and random numbers whose seed is printed.
         .target(name: "TestSupport", dependencies: ["SeededRandom"], path: "Tests/TestSupport"),
+        // Scripted scenarios for the Raft core.
+        .target(
+            name: "RaftScenario",
+            dependencies: ["ConclaveText", "PlantedBugs", "RaftCore"],
+            path: "Tests/RaftScenario"
+        ),
         .target(name: "SocketTestSupport", dependencies: ["ConclaveNet"], path: "Tests/SocketTestSupport"),
         .testTarget(name: "ConclaveTests", dependencies: ["Conclave", "TestSupport", "Trapping"]),
         .testTarget(
@@ -170,7 +175,7 @@ let package = Package(
         ),
         .testTarget(
             name: "RaftCoreTests",
-            dependencies: ["PlantedBugs", "RaftCore", "RaftScenario", "TestSupport"],
+            dependencies: ["ConclaveText", "PlantedBugs", "RaftCore", "RaftScenario", "TestSupport"],
             exclude: ["Scenarios"]
         ),
         .testTarget(name: "RaftLogTests", dependencies: ["RaftLog", "TestSupport"], exclude: ["Formats"]),
@@ -179,7 +184,7 @@ let package = Package(
             name: "ConclaveSimulationTests",
             dependencies: [
                 "Conclave", "ConclaveActorSimulation", "ConclaveLinearizability", "ConclaveNet", "ConclaveRaft",
-                "ConclaveSimulation", "PlantedBugs", "RaftCore", "RaftLog", "RaftScenario", "TestSupport",
+                "ConclaveSimulation", "PlantedBugs", "RaftCore", "RaftLog", "TestSupport",
             ]
         ),
         .testTarget(name: "KeyValueTests", dependencies: ["KeyValue", "TestSupport"]),
@@ -213,4 +218,14 @@ for target in package.targets where !["ConclavePlatform", "PageAssets", "Simulat
             .enableUpcomingFeature("InternalImportsByDefault"),
             .enableUpcomingFeature("MemberImportVisibility"),
         ]
+}
+
+// These modules of the command only wait for people, files and servers. The optimizer would triple their build time.
+// No library product contains them.
+let unoptimized = [
+    "ConclaveAdmin", "ConclaveCommand", "ConclaveLauncher", "ConclaveRecovery", "ConclaveRedisClient",
+    "ConclaveSimulator", "ConclaveTorture",
+]
+for target in package.targets where unoptimized.contains(target.name) {
+    target.swiftSettings?.append(.unsafeFlags(["-Onone"], .when(configuration: .release)))
 }

@@ -1,5 +1,4 @@
 internal import RaftCore
-package import RaftScenario
 
 /// Bugs that real Raft implementations had. Tests plant them through `FaultInjection` to prove that the checkers find
 /// them.

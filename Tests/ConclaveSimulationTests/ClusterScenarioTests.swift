@@ -1,7 +1,6 @@
 import ConclaveSimulation
 import PlantedBugs
 import RaftCore
-import RaftScenario
 import TestSupport
 import Testing
 

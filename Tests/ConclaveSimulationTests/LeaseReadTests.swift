@@ -3,7 +3,7 @@
 import Conclave
 import ConclaveNet
 import ConclaveRaft
-import RaftScenario
+import PlantedBugs
 import Synchronization
 import TestSupport
 import Testing

@@ -1,5 +1,5 @@
 import ConclaveRaft
-import RaftScenario
+import PlantedBugs
 import Synchronization
 import Testing
 

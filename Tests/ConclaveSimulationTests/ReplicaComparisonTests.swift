@@ -1,7 +1,7 @@
 import ConclaveRaft
 import ConclaveSimulation
+import PlantedBugs
 import RaftCore
-import RaftScenario
 import Testing
 
 /// State machines that are not deterministic, each for another reason.

@@ -55,7 +55,12 @@ let randomHistories = _isDebugAssertConfiguration() ? 4000 : 100_000
     }
 
     private func subsets() -> [Set<NodeID>] {
-        (0..<128).map { bits in Set((0..<7).filter { bits >> $0 & 1 == 1 }.map { NodeID(UInt64($0 + 1)) }) }
+        // Without these types, the compiler needs ten seconds for the expression.
+        let places: Range<UInt64> = 0..<7
+        return (0..<128).map { (bits: UInt64) in
+            let members: [UInt64] = places.filter { (place: UInt64) in bits & (1 << place) != 0 }
+            return Set(members.map { NodeID($0 + 1) })
+        }
     }
 
     @Test("only the exact bytes of a configuration are decoded")

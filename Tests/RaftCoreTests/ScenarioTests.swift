@@ -1,3 +1,4 @@
+import ConclaveText
 import Foundation
 import PlantedBugs
 import RaftScenario

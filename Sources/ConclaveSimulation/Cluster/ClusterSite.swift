@@ -2,9 +2,9 @@ internal import Conclave
 internal import ConclaveActorSimulation
 internal import ConclaveNet
 internal import ConclaveRaft
+internal import PlantedBugs
 internal import RaftCore
 internal import RaftLog
-internal import RaftScenario
 internal import Synchronization
 
 /// What the servers of one simulated cluster share: the simulation, the network and the checkers.

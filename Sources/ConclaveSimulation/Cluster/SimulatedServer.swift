@@ -2,9 +2,9 @@ internal import Conclave
 internal import ConclaveActorSimulation
 internal import ConclaveNet
 internal import ConclaveRaft
+internal import PlantedBugs
 internal import RaftCore
 internal import RaftLog
-internal import RaftScenario
 internal import Synchronization
 
 /// A real Raft server with its machine and disk, and a launcher that restarts it.
@@ -108,7 +108,7 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
         configure(&configuration, incarnation)
         let tell = configuration.onEvent
         configuration.onEvent = { [weak simulation = site.simulation, id] event in
-            simulation?.note("\(id) \(ScenarioPrinter.text(event))")
+            simulation?.note("\(id) \(event.traceText)")
             tell(event)
         }
         return configuration

@@ -2,8 +2,8 @@ internal import Conclave
 internal import ConclaveLinearizability
 internal import ConclaveNet
 internal import ConclaveRaft
+internal import PlantedBugs
 internal import RaftCore
-internal import RaftScenario
 internal import Synchronization
 
 /// Runs all checkers of a simulated cluster after each step of a server, unless nothing that they look at has changed.

@@ -2,7 +2,6 @@ import ConclaveCommand
 import ConclaveRaft
 import PlantedBugs
 import RaftCore
-import RaftScenario
 
 /// The command `conclave`, but its leaders commit with one server fewer than a majority. `Scripts/torture` uses it to
 /// show that `conclave torture` finds a bug.

@@ -1,9 +1,9 @@
 // The text output of scenarios.
 
-package import RaftCore
+import RaftCore
 
-/// Short texts for messages, events and servers.
-package enum ScenarioPrinter {
+/// Short texts for messages and servers.
+enum ScenarioPrinter {
     static func line(_ message: RaftMessage) -> String {
         "\(message.from) -> \(message.to)  \(message.term)  \(text(message.kind))"
     }
@@ -46,35 +46,10 @@ package enum ScenarioPrinter {
         }.joined(separator: " ")
     }
 
-    /// A server's event, without the server's name.
-    package static func text(_ event: RaftEvent) -> String {
-        switch event {
-        case .roleChanged(let role, let term): "is \(text(role)) in \(term)"
-        case .leaderChanged(let leader, let term):
-            leader.map { "follows \($0) in \(term)" } ?? "knows no leader in \(term)"
-        case .configurationChanged(let configuration, let index): "goes by \(configuration) of \(index)"
-        case .transferAborted(let target): "gives up handing over to \(target)"
-        case .diskStalled: "has a stalled disk and hands over"
-        case .lossFound(let lost): "has lost what it acknowledged, \(lost.lowerBound) to \(lost.upperBound)"
-        case .quarantineOver: "has back what it lost"
-        case .foundersAwaited: "has no data, and awaits the other founders"
-        case .snapshotDamaged(let index, _): "finds its snapshot at \(index) damaged"
-        }
-    }
-
-    static func text(_ role: RaftRole) -> String {
-        switch role {
-        case .follower: "follower"
-        case .preCandidate: "pre-candidate"
-        case .candidate: "candidate"
-        case .leader: "leader"
-        }
-    }
-
     /// A server's line in the output of `status`.
     static func status(_ server: Server) -> String {
         guard let core = server.core else { return "\(server.id) down" }
-        var line = "\(core.id) \(text(core.role)) \(core.term) commit \(core.commitIndex) last \(core.lastIndex)"
+        var line = "\(core.id) \(core.role.traceText) \(core.term) commit \(core.commitIndex) last \(core.lastIndex)"
         if core.logStart.index > .zero { line += " log behind \(text(core.logStart))" }
         if core.isQuarantined { line += " quarantined" }
         return line + " \(core.configuration)"

@@ -1,5 +1,6 @@
 // Runs the commands of a scenario. Tests/RaftCoreTests/Scenarios/README.md lists them.
 
+import PlantedBugs
 import RaftCore
 
 /// A world that is controlled by commands.
@@ -104,7 +105,7 @@ struct ScenarioRunner {
     // MARK: Output
 
     private func news(_ world: inout World) -> [String] {
-        var lines = world.announcements.map { "\($0.id) \(ScenarioPrinter.text($0.event))" }
+        var lines = world.announcements.map { "\($0.id) \($0.event.traceText)" }
         for outcome in world.readOutcomes {
             let result = outcome.index.map { "may be answered at \($0)" } ?? "failed"
             lines.append("\(outcome.id) read \(outcome.read) \(result)")
@@ -299,7 +300,7 @@ struct ScenarioRunner {
             switch what {
             case "commit": (found, wanted) = ("\(core.commitIndex)", "\(LogIndex(UInt64(try words.takeNumber())))")
             case "last": (found, wanted) = ("\(core.lastIndex)", "\(LogIndex(UInt64(try words.takeNumber())))")
-            default: (found, wanted) = (ScenarioPrinter.text(core.role), what)
+            default: (found, wanted) = (core.role.traceText, what)
             }
         }
         if found != wanted { throw words.failure("found \(found)") }

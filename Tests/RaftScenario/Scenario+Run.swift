@@ -1,0 +1,25 @@
+package import ConclaveText
+package import PlantedBugs
+
+extension Scenario {
+    /// Runs all commands. Returns the scenario with their actual output.
+    ///
+    /// - Throws: `ScenarioError` for an invalid command and for an `expect` that does not hold.
+    package func run(faultInjection: FaultInjection = FaultInjection()) throws(ScenarioError) -> Scenario {
+        var runner = ScenarioRunner(faultInjection: faultInjection)
+        var result = self
+        for (place, part) in parts.enumerated() {
+            guard case .command(let command, _) = part else { continue }
+            result.parts[place] = .command(command, output: try runner.run(command))
+        }
+        return result
+    }
+}
+
+/// Why a scenario was stopped.
+package struct ScenarioError: Error, CustomStringConvertible {
+    /// The command that failed.
+    package let command: String
+    package let reason: String
+    package var description: String { "> \(command): \(reason)" }
+}
