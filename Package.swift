@@ -41,7 +41,8 @@ let package = Package(
         // C helpers that print a notice if the process crashes, and detect tasks that escape a simulation.
         .target(name: "SimulationPlatform"),
         .target(name: "ConclaveActorSimulation", dependencies: ["Conclave", "SeededRandom", "SimulationPlatform"]),
-        .target(name: "ConclaveLinearizability", dependencies: ["ConclaveText"]),
+        // It does not import Conclave. The dependency only lets Conclave build first, because most modules wait for that.
+        .target(name: "ConclaveLinearizability", dependencies: ["Conclave", "ConclaveText"]),
         .target(
             name: "ConclaveSimulation",
             dependencies: [
@@ -224,7 +225,7 @@ for target in package.targets where !["ConclavePlatform", "PageAssets", "Simulat
 // No library product contains them.
 let unoptimized = [
     "ConclaveAdmin", "ConclaveCommand", "ConclaveLauncher", "ConclaveRecovery", "ConclaveRedisClient",
-    "ConclaveSimulator", "ConclaveTorture",
+    "ConclaveSimulator", "ConclaveStoreNode", "ConclaveTorture",
 ]
 for target in package.targets where unoptimized.contains(target.name) {
     target.swiftSettings?.append(.unsafeFlags(["-Onone"], .when(configuration: .release)))

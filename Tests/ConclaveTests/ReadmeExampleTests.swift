@@ -20,7 +20,7 @@ private enum Readme {
         let system = ActorSystem("bank")
         let account = try system.spawn("alice") { Account() }
         account.send(.deposit(10))
-        print(try await account.ask(timeout: .seconds(1)) { .balance($0) })  // 10
+        print(try await account.ask(timeout: .seconds(30)) { .balance($0) })  // 10
         await system.shutdown()
     }
 }

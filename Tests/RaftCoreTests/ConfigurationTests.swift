@@ -54,14 +54,7 @@ let randomHistories = _isDebugAssertConfiguration() ? 4000 : 100_000
         half.filter(ids.contains).count * 2 > half.count
     }
 
-    private func subsets() -> [Set<NodeID>] {
-        // Without these types, the compiler needs ten seconds for the expression.
-        let places: Range<UInt64> = 0..<7
-        return (0..<128).map { (bits: UInt64) in
-            let members: [UInt64] = places.filter { (place: UInt64) in bits & (1 << place) != 0 }
-            return Set(members.map { NodeID($0 + 1) })
-        }
-    }
+    private func subsets() -> [Set<NodeID>] { (0..<128).map { Set(NodeID.all(inBits: $0)) } }
 
     @Test("only the exact bytes of a configuration are decoded")
     func bytes() {

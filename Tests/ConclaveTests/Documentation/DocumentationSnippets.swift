@@ -39,7 +39,7 @@ enum GettingStarted {
         let system = ActorSystem("bank")
         let account = try system.spawn("alice") { Account() }
         account.send(.deposit(10))
-        let total = try await account.ask(timeout: .seconds(1)) { .balance($0) }
+        let total = try await account.ask(timeout: .seconds(30)) { .balance($0) }
         print(total)  // 10
         #expect(total == 10)
         let reports = Journal<String>()

@@ -32,9 +32,7 @@ func wrongSeeds(
 struct Membership: Equatable, Sendable {
     static let servers = 9
     /// The servers in each set of bits.
-    private static let lists: [[NodeID]] = (0..<1 << servers).map { set in
-        (0..<servers).filter { set >> $0 & 1 == 1 }.map { NodeID(UInt64($0 + 1)) }
-    }
+    private static let lists: [[NodeID]] = (0..<1 << servers).map(NodeID.all(inBits:))
 
     var voters = 0
     var outgoing = 0
@@ -137,5 +135,14 @@ struct Membership: Equatable, Sendable {
             after.learnersNext = newLearners & voters
         }
         return after
+    }
+}
+
+extension NodeID {
+    /// Bit 0 is server 1. As one expression with `filter` and `map`, this takes the compiler more than ten seconds.
+    static func all(inBits bits: Int) -> [NodeID] {
+        var ids: [NodeID] = []
+        for place in 0..<Int.bitWidth where bits & (1 << place) != 0 { ids.append(NodeID(UInt64(place + 1))) }
+        return ids
     }
 }

@@ -1,0 +1,13 @@
+# shellcheck shell=bash
+# Options of `swift build` for a debug build from scratch. They compile each module in one process, which takes a third
+# less time. In return, a change to one file rebuilds its whole module.
+
+whole_modules=(-debug-info-format none)
+for flag in -wmo -disable-batch-mode -num-threads 2 -no-emit-module-separately-wmo -index-ignore-system-modules; do
+    whole_modules+=(-Xswiftc "$flag")
+done
+
+# Runs a build. Leaves out the remark that the compiler makes about these options for each module.
+without_remarks() {
+    "$@" 2>&1 | { grep --line-buffered -v '^remark: Incremental compilation has been disabled' || true; }
+}
