@@ -41,7 +41,7 @@ let package = Package(
         // C helpers that print a notice if the process crashes, and detect tasks that escape a simulation.
         .target(name: "SimulationPlatform"),
         .target(name: "ConclaveActorSimulation", dependencies: ["Conclave", "SeededRandom", "SimulationPlatform"]),
-        // It does not import Conclave. The dependency only lets Conclave build first, because most modules wait for that.
+        // Conclave is not imported. The dependency makes it build first, because most modules wait for it.
         .target(name: "ConclaveLinearizability", dependencies: ["Conclave", "ConclaveText"]),
         .target(
             name: "ConclaveSimulation",
@@ -168,7 +168,7 @@ let package = Package(
             dependencies: ["ConclaveText", "PlantedBugs", "RaftCore"],
             path: "Tests/RaftScenario"
         ),
-        .target(name: "SocketTestSupport", dependencies: ["ConclaveNet"], path: "Tests/SocketTestSupport"),
+        .target(name: "SocketTestSupport", dependencies: ["Conclave", "ConclaveNet"], path: "Tests/SocketTestSupport"),
         .testTarget(name: "ConclaveTests", dependencies: ["Conclave", "TestSupport", "Trapping"]),
         .testTarget(
             name: "ConclaveNetTests",
@@ -195,7 +195,7 @@ let package = Package(
                 "ClusterPage", "Conclave", "ConclaveAdmin", "ConclaveCheck", "ConclaveCommand", "ConclaveFaultProxy",
                 "ConclaveLauncher", "ConclaveNet", "ConclaveProgram", "ConclaveRaft", "ConclaveRecovery",
                 "ConclaveRedisClient", "ConclaveSimulation", "ConclaveSimulator", "ConclaveStoreNode", "ConclaveText",
-                "ConclaveTorture", "KeyValue", "PlantedBugs", "RaftCore", "RaftLog", "TestSupport",
+                "ConclaveTorture", "KeyValue", "PlantedBugs", "RaftCore", "RaftLog", "SocketTestSupport", "TestSupport",
             ]
         ),
         .testTarget(name: "ClusterPageTests", dependencies: ["ClusterPage", "TestSupport"]),
@@ -221,7 +221,7 @@ for target in package.targets where !["ConclavePlatform", "PageAssets", "Simulat
         ]
 }
 
-// These modules of the command only wait for people, files and servers. The optimizer would triple their build time.
+// These modules of the command are not on a hot path. The optimizer would triple their build time.
 // No library product contains them.
 let unoptimized = [
     "ConclaveAdmin", "ConclaveCommand", "ConclaveLauncher", "ConclaveRecovery", "ConclaveRedisClient",

@@ -5,6 +5,7 @@ import Dispatch
 import KeyValue
 import RaftCore
 import RaftLog
+import SocketTestSupport
 import Synchronization
 
 @testable import ConclaveAdmin
@@ -101,7 +102,7 @@ final class AdminCluster: Sendable {
         let handshake = Handshake(cluster: cluster.number, node: id, incarnation: incarnation)
         var transport = TCPTransport.Configuration(handshake: handshake, peers: [:])
         transport.acceptsStrangers = true
-        let system = ActorSystem("\(id)", workers: 2)
+        let system = ActorSystem.pauseless("\(id)")
         let store = StoreBoard()
         let server = try RaftServer(
             configuration,

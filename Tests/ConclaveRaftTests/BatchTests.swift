@@ -1,5 +1,6 @@
 import Conclave
 import RaftCore
+import SocketTestSupport
 import Testing
 
 @testable import ConclaveRaft
@@ -44,7 +45,7 @@ private struct DraftingMachine: StateMachine {
 @Suite("Batches of commands", .timeLimit(.minutes(1))) struct BatchTests {
     @Test("batchEnded runs before queries and snapshots, and less than once per command")
     func batches() async throws {
-        let system = ActorSystem("batches")
+        let system = ActorSystem.pauseless("batches")
         var options = RaftNodeOptions(cluster: "batches", id: NodeID(1), members: [NodeID(1)])
         options.isNewCluster = true
         options.snapshotAfterEntries = 50

@@ -1,5 +1,6 @@
 import Conclave
 import RaftCore
+import SocketTestSupport
 import Testing
 
 @testable import ConclaveRaft
@@ -17,7 +18,7 @@ import Testing
         private var storages: [NodeID: RaftStorage] = [:]
         private var systems: [NodeID: ActorSystem] = [:]
         private(set) var nodes: [NodeID: RaftNode<CountingMachine>] = [:]
-        private let clientSystem = ActorSystem("client")
+        private let clientSystem = ActorSystem.pauseless("client")
 
         init(_ way: Way) throws {
             self.way = way
@@ -34,7 +35,7 @@ import Testing
         func wipe(_ id: NodeID) { storages[id] = .memory() }
 
         func start(_ id: NodeID, joins: Bool = false) throws {
-            let system = ActorSystem("member-\(id)", workers: 2)
+            let system = ActorSystem.pauseless("member-\(id)")
             var options =
                 joins
                 ? RaftNodeOptions(joining: "members", id: id)

@@ -1,5 +1,6 @@
 import Conclave
 import RaftCore
+import SocketTestSupport
 import Synchronization
 import Testing
 
@@ -16,7 +17,7 @@ private final class Embedded {
     init() throws { for id in ids { try start(id) } }
 
     func start(_ id: NodeID) throws {
-        let system = ActorSystem("embedded-\(id)", workers: 2)
+        let system = ActorSystem.pauseless("embedded-\(id)")
         var options = RaftNodeOptions(cluster: "embedded", id: id, members: Set(ids))
         options.heartbeat = .milliseconds(25)
         options.electionTimeout = .milliseconds(750)
@@ -49,7 +50,7 @@ private final class Embedded {
     @Test("commands of a client are applied exactly once while leaders fail and restart")
     func exactlyOnce() async throws {
         let cluster = try Embedded()
-        let system = ActorSystem("client")
+        let system = ActorSystem.pauseless("client")
         let client = try cluster.client(in: system)
         let rounds = 6
         for round in 0..<rounds {
@@ -77,7 +78,7 @@ private final class Embedded {
     @Test("without a quorum, a command is not done if never proposed, else unknown")
     func split() async throws {
         let cluster = try Embedded()
-        let system = ActorSystem("client")
+        let system = ActorSystem.pauseless("client")
         let client = try cluster.client(in: system)
         _ = try await client.submit([1], timeout: .seconds(20))
         let leader = try #require(cluster.leader)
@@ -107,7 +108,7 @@ private final class Embedded {
     @Test("a cancelled task stops waiting at once")
     func cancellation() async throws {
         let cluster = try Embedded()
-        let system = ActorSystem("client")
+        let system = ActorSystem.pauseless("client")
         let client = try cluster.client(in: system)
         _ = try await client.submit([1], timeout: .seconds(20))
         for id in cluster.ids.dropFirst() { await cluster.stop(id) }
@@ -125,7 +126,7 @@ private final class Embedded {
     @Test("when a client is stopped, all its callers get an error")
     func stoppedClient() async throws {
         let cluster = try Embedded()
-        let system = ActorSystem("client")
+        let system = ActorSystem.pauseless("client")
         let client = try cluster.client(in: system)
         for id in cluster.ids.dropFirst() { await cluster.stop(id) }
         while cluster.nodes[cluster.ids[0]]?.status.leader != nil { await Task.yield() }
@@ -154,14 +155,14 @@ private final class Embedded {
                 in: system
             )
         }
-        var systems = ids.map { ActorSystem("tcp-\($0)", workers: 2) }
+        var systems = ids.map { ActorSystem.pauseless("tcp-\($0)") }
         let nodes = try zip(ids, systems).map { try start($0, in: $1) }
         let client = try RaftClient(nodes, in: systems[1])
         #expect(try await client.submit([5], timeout: .seconds(20)) == 1)
         await systems[0].shutdown()
         #expect(try await nodes[0].terminated().isNormal)
         #expect(try await client.submit([5], timeout: .seconds(20)) == 2)
-        systems[0] = ActorSystem("tcp-again", workers: 2)
+        systems[0] = ActorSystem.pauseless("tcp-again")
         let again = try RaftClient([try start(ids[0], in: systems[0])], in: systems[0])
         #expect(try await again.query(5, timeout: .seconds(20)) == 2)
         for system in systems { await system.shutdown() }
@@ -179,7 +180,7 @@ private final class Embedded {
                 in: system
             )
         }
-        let (system, other) = (ActorSystem("first"), ActorSystem("second"))
+        let (system, other) = (ActorSystem.pauseless("first"), ActorSystem.pauseless("second"))
         try start("a", NodeID(1), in: system)
         #expect { try start("a", NodeID(1), in: other) } throws: { "\($0)".contains("in use") }
         await system.shutdown()

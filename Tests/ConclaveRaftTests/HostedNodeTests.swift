@@ -1,6 +1,7 @@
 import ConclaveRaft
 import Foundation
 import RaftCore
+import SocketTestSupport
 import Synchronization
 import Testing
 
@@ -42,7 +43,7 @@ import Testing
 
     @Test("a command that cannot be decoded is not submitted")
     func unreadable() async throws {
-        let system = ActorSystem("unreadable")
+        let system = ActorSystem.pauseless("unreadable")
         let client = try RaftClient([start(in: system)], in: system)
         await #expect(throws: Unreadable.self) { try await client.submit(.broken(Unreadable())) }
         await #expect(throws: NotDone(.unreadable)) { try await client.submit([0xFF]) }
@@ -52,7 +53,7 @@ import Testing
 
     @Test("a cancelled task stops waiting for a node's end")
     func cancelled() async throws {
-        let system = ActorSystem("cancelled")
+        let system = ActorSystem.pauseless("cancelled")
         let node = try start(in: system)
         let (cancelled, patient) = (Task { try await node.terminated() }, Task { try await node.terminated() })
         cancelled.cancel()
@@ -74,7 +75,7 @@ import Testing
         let (errors, logged) = AsyncStream.makeStream(of: String.self)
         var systems: [ActorSystem] = []
         for (id, port) in ports {
-            let system = ActorSystem("\(id)")
+            let system = ActorSystem.pauseless("\(id)")
             systems.append(system)
             system.onLog { if $0.level == .error { logged.yield("\($0)") } }
             let options = RaftNodeOptions(cluster: "sum", id: id, members: Set(ports.keys))
@@ -91,7 +92,7 @@ import Testing
         let directory = FileManager.default.temporaryDirectory.appending(path: "sum-\(UUID())")
         defer { try? FileManager.default.removeItem(at: directory) }
         let lines = Mutex<[LogLine]>([])
-        let (first, second) = (ActorSystem("first"), ActorSystem("second"))
+        let (first, second) = (ActorSystem.pauseless("first"), ActorSystem.pauseless("second"))
         for system in [first, second] { system.onLog { line in lines.withLock { $0.append(line) } } }
         let client = try RaftClient([start(in: first, .directory(directory.path))], in: first)
         _ = try await client.submit(.add(1), timeout: .seconds(30))

@@ -1,6 +1,7 @@
 import Conclave
 import ConclaveNet
 import RaftCore
+import SocketTestSupport
 import Synchronization
 import Testing
 
@@ -17,7 +18,7 @@ extension TCPCluster {
 
     /// Sends a message to `target` as if from `id`. Returns when the target has closed the connection.
     func deceive(_ target: NodeID, _ message: WireMessage, as id: NodeID) async throws {
-        let system = ActorSystem("impostor", workers: 1)
+        let system = ActorSystem.pauseless("impostor", workers: 1)
         let events = try system.socketEvents(.urgent)
         let address = try SocketAddress(self.address(of: target))
         let configuration = TCPTransport.Configuration(handshake: handshake(of: id), peers: [target: address])

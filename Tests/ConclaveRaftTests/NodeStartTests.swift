@@ -1,6 +1,7 @@
 import Conclave
 import Foundation
 import RaftCore
+import SocketTestSupport
 import Testing
 
 @testable import ConclaveRaft
@@ -42,7 +43,7 @@ private struct ForgetfulMachine: StateMachine {
                 in: system
             )
         }
-        let (first, second) = (ActorSystem("first"), ActorSystem("second"))
+        let (first, second) = (ActorSystem.pauseless("first"), ActorSystem.pauseless("second"))
         let error = #expect(throws: RaftNodeError.self) { try start(isNew: false, in: first) }
         #expect(error?.reason == .storage && error?.cause is UnconfirmedFounder)
         #expect(try await RaftClient([try start(isNew: true, in: first)], in: first).submit([1]) == 1)
@@ -63,7 +64,7 @@ private struct ForgetfulMachine: StateMachine {
 
         @Test("a node in an occupied system fails, and leaves its storage and port free")
         func nothingIsLeft() async throws {
-            let (system, storage, port) = (ActorSystem("start"), RaftStorage.memory(), try RaftPort())
+            let (system, storage, port) = (ActorSystem.pauseless("start"), RaftStorage.memory(), try RaftPort())
             _ = try RaftNode(
                 options(one, of: [one]),
                 machine: CountingMachine(),
@@ -85,7 +86,7 @@ private struct ForgetfulMachine: StateMachine {
                 #expect(error?.reason == .system && error?.cause is SpawnError)
             }
             #expect(watcherCount < before + 5)
-            let other = ActorSystem("other")
+            let other = ActorSystem.pauseless("other")
             let node = try RaftNode(
                 options(one, of: [one]),
                 machine: CountingMachine(),
@@ -101,7 +102,7 @@ private struct ForgetfulMachine: StateMachine {
 
     @Test("a machine that cannot read its snapshot fails the start with its own error")
     func machine() async throws {
-        let (storage, network, first) = (RaftStorage.memory(), RaftNetwork(), ActorSystem("first"))
+        let (storage, network, first) = (RaftStorage.memory(), RaftNetwork(), ActorSystem.pauseless("first"))
         var options = options(one, of: [one])
         options.snapshotAfterEntries = 5
         func start(in system: ActorSystem) throws -> RaftNode<CountingMachine> {
@@ -119,7 +120,7 @@ private struct ForgetfulMachine: StateMachine {
         while node.status.snapshotIndex == .zero { await Task.yield() }
         await first.shutdown()
 
-        let second = ActorSystem("second")
+        let second = ActorSystem.pauseless("second")
         let error = #expect(throws: RaftNodeError.self) {
             try RaftNode(
                 options,
@@ -145,7 +146,7 @@ private struct ForgetfulMachine: StateMachine {
                 machine: CountingMachine(),
                 storage: .memory(),
                 transport: .inMemory(RaftNetwork()),
-                in: ActorSystem("start")
+                in: ActorSystem.pauseless("start")
             )
         }
         let said = String(decoding: result.standardErrorContent, as: UTF8.self)
@@ -159,7 +160,7 @@ private struct ForgetfulMachine: StateMachine {
     func leases(drift: Int?, otherDrift: Int?, otherHeartbeat: Int) async throws {
         let ids = [one, NodeID(2)]
         let ports = try Dictionary(uniqueKeysWithValues: ids.map { ($0, try RaftPort()) })
-        let systems = ids.map { ActorSystem("lease-\($0)", workers: 2) }
+        let systems = ids.map { ActorSystem.pauseless("lease-\($0)") }
         let nodes = try zip(ids, systems).map { id, system in
             var options = options(id, of: Set(ids))
             options.leaseReadDriftPercent = id == one ? drift : otherDrift

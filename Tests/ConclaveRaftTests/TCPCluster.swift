@@ -2,6 +2,7 @@ import Conclave
 import ConclaveNet
 import RaftCore
 import RaftLog
+import SocketTestSupport
 import Synchronization
 
 @testable import ConclaveRaft
@@ -123,7 +124,7 @@ final class TCPCluster: Sendable {
             default: break
             }
         }
-        let system = ActorSystem("\(id)", workers: 2)
+        let system = ActorSystem.pauseless("\(id)")
         let events = try system.socketEvents(.urgent)
         let transport = try TCPTransport(listeningOn: address, transportOptions, events: events)
         let server = try RaftServer(

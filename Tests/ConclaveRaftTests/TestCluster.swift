@@ -2,6 +2,7 @@ import Conclave
 import ConclaveNet
 import RaftCore
 import RaftLog
+import SocketTestSupport
 import Synchronization
 import Testing
 
@@ -252,7 +253,7 @@ final class TestCluster: Sendable {
             if let clock = clocks[id] {
                 ActorSystem("\(id)", scheduler: DispatchScheduler(workerCount: 2), time: clock)
             } else {
-                ActorSystem("\(id)", workers: 2)
+                ActorSystem.pauseless("\(id)")
             }
         let server = try RaftServer(
             configuration,

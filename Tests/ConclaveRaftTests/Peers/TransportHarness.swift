@@ -65,7 +65,7 @@ final class CarryingServer: Sendable {
         self.node = NodeID(node)
         system =
             clock.map { ActorSystem("server-\(node)", scheduler: DispatchScheduler(workerCount: 2), time: $0) }
-            ?? ActorSystem("server-\(node)", workers: 2)
+            ?? ActorSystem.pauseless("server-\(node)")
         let socketEvents = try system.socketEvents(.urgent)
         let handshake = Handshake(cluster: HandshakeTests.cluster, node: NodeID(node), incarnation: node)
         var configuration = TCPTransport.Configuration(handshake: handshake, peers: peers)
