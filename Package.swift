@@ -41,8 +41,9 @@ let package = Package(
         // C helpers that print a notice if the process crashes, and detect tasks that escape a simulation.
         .target(name: "SimulationPlatform"),
         .target(name: "ConclaveActorSimulation", dependencies: ["Conclave", "SeededRandom", "SimulationPlatform"]),
-        // Conclave is not imported. The dependency makes it build first, because most modules wait for it.
-        .target(name: "ConclaveLinearizability", dependencies: ["Conclave", "ConclaveText"]),
+        // It does not import ConclaveNet. Without the dependency it would start first and delay the longest chain of
+        // the build: Conclave, ConclaveNet, ConclaveRaft, KeyValue.
+        .target(name: "ConclaveLinearizability", dependencies: ["ConclaveNet", "ConclaveText"]),
         .target(
             name: "ConclaveSimulation",
             dependencies: [
@@ -224,7 +225,7 @@ for target in package.targets where !["ConclavePlatform", "PageAssets", "Simulat
 // These modules of the command are not on a hot path. The optimizer would triple their build time.
 // No library product contains them.
 let unoptimized = [
-    "ConclaveAdmin", "ConclaveCommand", "ConclaveLauncher", "ConclaveRecovery", "ConclaveRedisClient",
+    "ClusterPage", "ConclaveAdmin", "ConclaveCommand", "ConclaveLauncher", "ConclaveRecovery", "ConclaveRedisClient",
     "ConclaveSimulator", "ConclaveStoreNode", "ConclaveTorture",
 ]
 for target in package.targets where unoptimized.contains(target.name) {
