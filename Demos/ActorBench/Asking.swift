@@ -9,7 +9,8 @@ extension Benchmark {
         title: "questions from a plain task to an actor, each after the answer to the last",
         operations: 1_000_000,
         contenders: [
-            .conclave(fraction: 4) { try await conclaveAsk($0) },
+            .conclave(fraction: 10) { try await conclaveAsk($0, borrows: false) },
+            Contender(name: "borrowing", fraction: 4) { try await conclaveAsk($0, borrows: true) },
             .swiftActor { await actorAsk($0) },
             .asyncStream(fraction: 4) { await streamAsk($0) },
             .dispatchQueue(fraction: 8) { await queueAsk($0) },
@@ -21,7 +22,8 @@ extension Benchmark {
         title: "the same from a task that prefers the executor of the actor's system",
         operations: 1_000_000,
         contenders: [
-            .conclave { try await conclaveAskFromExecutor($0) },
+            .conclave { try await conclaveAskFromExecutor($0, borrows: false) },
+            Contender(name: "borrowing", fraction: 1) { try await conclaveAskFromExecutor($0, borrows: true) },
             .swiftActor { await actorAsk($0) },
         ],
         remark: "the others have no executor to lend; swift-actor runs as in ask-task"
@@ -70,9 +72,16 @@ private struct Server: Behavior {
     }
 }
 
-private func conclaveAsk(_ count: Int) async throws -> Double {
+/// - Parameter borrows: whether the server may run on the thread of the asking task.
+private func spawnServer(in system: ActorSystem, borrows: Bool) throws -> ActorRef<Server.Message> {
+    var options = SpawnOptions()
+    options.borrowsTaskThreads = borrows
+    return try system.spawn(options: options) { Server() }
+}
+
+private func conclaveAsk(_ count: Int, borrows: Bool) async throws -> Double {
     try await withSystem { system in
-        let server = try system.spawn { Server() }
+        let server = try spawnServer(in: system, borrows: borrows)
         return try await askInTurn(count) { try await ask(server, count) }
     }
 }
@@ -86,9 +95,9 @@ private func ask(_ server: ActorRef<Server.Message>, _ count: Int) async throws 
     return value
 }
 
-private func conclaveAskFromExecutor(_ count: Int) async throws -> Double {
+private func conclaveAskFromExecutor(_ count: Int, borrows: Bool) async throws -> Double {
     try await withSystem { system in
-        let server = try system.spawn { Server() }
+        let server = try spawnServer(in: system, borrows: borrows)
         return try await withTaskExecutorPreference(system.taskExecutor) {
             try await askInTurn(count) { try await ask(server, count) }
         }

@@ -21,10 +21,8 @@ public final class ActorSystem: @unchecked Sendable {
     package let scheduler: any Scheduler
     /// See `Scheduler`.
     let onOutsider: (@Sendable () -> Void)?
-    /// The maximum number of threads of Swift's global executor that may run actors at a time, in the whole process.
-    ///
-    /// One of the executor's threads always stays free for tasks, because a handler may be waiting for a task.
-    let taskThreads: Int
+    /// The default for `SpawnOptions.borrowsTaskThreads`.
+    let borrowsTaskThreads: Bool
     /// Called for each message. Never copied, because all threads would contend for its reference count.
     let instrument: UnsafePointer<any Instrument>?
     let inquiries = Inquiries()
@@ -57,8 +55,31 @@ public final class ActorSystem: @unchecked Sendable {
     ///   - trapIsolation: whether an actor that traps fails alone; see `TrapIsolation` for the cost.
     ///   - instrument: called for each actor and each message.
     ///   - failureOutput: where failures are printed.
-    ///   - borrowsTaskThreads: whether an idle actor may handle an ask on the thread of the asking task, as Swift's
-    ///     actors do. <doc:FromSwiftActors> has the rules and the reason for the default.
+    public convenience init(
+        _ name: String,
+        workers: Int = ActorSystem.processorCount,
+        restartIntensity: RestartIntensity = .default,
+        watchdog: Duration? = .milliseconds(100),
+        trapIsolation: TrapIsolation = .off,
+        instrument: (any Instrument)? = nil,
+        failureOutput: FailureOutput = .standardError
+    ) {
+        self.init(
+            name,
+            workers: workers,
+            restartIntensity: restartIntensity,
+            watchdog: watchdog,
+            trapIsolation: trapIsolation,
+            instrument: instrument,
+            failureOutput: failureOutput,
+            borrowsTaskThreads: false
+        )
+    }
+
+    /// Makes a system, and sets the default of `SpawnOptions.borrowsTaskThreads` for all its actors.
+    ///
+    /// Pass `borrowsTaskThreads: true` only if all handlers are short. A call without this argument resolves to the
+    /// other initialiser, whose actors borrow no threads. That initialiser also describes the other parameters.
     public convenience init(
         _ name: String,
         workers: Int = ActorSystem.processorCount,
@@ -104,7 +125,7 @@ public final class ActorSystem: @unchecked Sendable {
         generator = Guarded(SplitMix64(seed: seed))
         self.scheduler = scheduler
         onOutsider = scheduler.onOutsider
-        taskThreads = borrowsTaskThreads && scheduler.allowsTaskThreads ? Self.processorCount - 1 : 0
+        self.borrowsTaskThreads = borrowsTaskThreads
         self.instrument = instrument.map { instrument in
             let memory = UnsafeMutablePointer<any Instrument>.allocate(capacity: 1)
             memory.initialize(to: instrument)

@@ -1,9 +1,8 @@
 extension ActorRef {
     /// Sends a request and waits for the reply.
     ///
-    /// The task may lend its thread to an idle actor that has answered quickly before: see <doc:FromSwiftActors>. Until
-    /// the handler returns, the task notices neither timeout nor cancellation, and the handler sees the task's
-    /// task-local values, priority and `Task.isCancelled`.
+    /// The timeout and a cancellation end the ask even while the handler runs, and the handler sees nothing of the
+    /// calling task. An actor can give up both for speed: see `SpawnOptions.borrowsTaskThreads`.
     ///
     /// - Parameters:
     ///   - timeout: how long to wait.

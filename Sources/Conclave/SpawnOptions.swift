@@ -65,6 +65,13 @@ public struct SpawnOptions: Sendable {
     public var onStop: OnStop
     /// Where its handlers run.
     public var runsOn: ActorThreads
+    /// Declares that its handlers are short, and may run on the thread of a task that asks it.
+    ///
+    /// Until such a handler returns, the task notices neither timeout nor cancellation. The handler sees the task's
+    /// task-local values, priority and `Task.isCancelled`. <doc:FromSwiftActors> has the rules.
+    ///
+    /// If nil, the system's setting applies. That is false unless the system was made with `borrowsTaskThreads: true`.
+    public var borrowsTaskThreads: Bool?
     /// How often its own children may be restarted.
     public var intensity: RestartIntensity
     /// How many messages may wait for it, and what happens to messages beyond that.

@@ -32,7 +32,8 @@ import Testing
             let expected =
                 switch bench {
                 case "parallel-sum": ["conclave", "swift-actor", "dispatch-queue"]
-                case "ask-executor": ["conclave", "swift-actor"]
+                case "ask-task": implementations + ["borrowing"]
+                case "ask-executor": ["conclave", "borrowing", "swift-actor"]
                 case "ask-actor", "ask-thread": ["conclave"]
                 case "instrument": ["conclave", "empty", "waiting-times"]
                 case "agent-send": implementations + ["with-argument"]

@@ -2,7 +2,7 @@ import Conclave
 import TestSupport
 import Testing
 
-/// Asks of tasks on the system's executor, which lend their thread to the actor.
+/// Asks of tasks on the system's executor, which lend their thread to an actor with `borrowsTaskThreads`.
 @Suite(.timeLimit(.minutes(2))) struct LentThreadTests {
     private static func onExecutor<Result: Sendable>(
         of system: ActorSystem,
@@ -11,9 +11,51 @@ import Testing
         try await Task(executorPreference: system.taskExecutor) { try await body() }.value
     }
 
+    @Test("an actor's own option overrides the setting of its system", arguments: [false, true], [nil, false, true])
+    func option(ofSystem: Bool, ofActor: Bool?) async throws {
+        // The only worker runs the task, so the actor is idle.
+        let system = ActorSystem("option", workers: 1, watchdog: nil, borrowsTaskThreads: ofSystem)
+        var options = SpawnOptions()
+        options.borrowsTaskThreads = ofActor
+        let server = try system.spawn(options: options) { Puppet() }
+        let isInline = try await Self.onExecutor(of: system) {
+            try await server.ask { reply in .act { _ in reply(withUnsafeCurrentTask { $0 != nil }) } }
+        }
+        let expected = ofActor ?? ofSystem
+        #expect(isInline == expected)
+        await system.shutdown()
+    }
+
+    @Test("a task on a worker runs only its own request")
+    func oneMessage() async throws {
+        let system = ActorSystem("one", workers: 1, watchdog: nil, borrowsTaskThreads: true)
+        let places = Journal<String>()
+        let server = try system.spawn { Puppet(stopping: { _, _ in places.note(Place.name) }) }
+        try await Self.onExecutor(of: system) {
+            try await Place.$name.withValue("asker") {
+                try await server.ask { (reply: Reply<Void>) in
+                    .act { context in
+                        places.note(Place.name)
+                        context.myself.act { context in
+                            places.note(Place.name)
+                            context.stop()
+                        }
+                        reply()
+                    }
+                }
+            }
+        }
+        #expect(await places.first(3) == ["asker", "nowhere", "nowhere"])
+        await system.shutdown()
+    }
+
     @Test("every failure of an ask reaches a task that lends its thread")
     func failures() async throws {
-        let system = ActorSystem("lent", restartIntensity: RestartIntensity(10, per: .seconds(5)))
+        let system = ActorSystem(
+            "lent",
+            restartIntensity: RestartIntensity(10, per: .seconds(5)),
+            borrowsTaskThreads: true
+        )
         let temporary = try system.spawn { Puppet() }
         let permanent = try system.spawn(options: .permanent) { Puppet() }
         let ended = try system.spawn { Puppet() }
@@ -43,7 +85,7 @@ import Testing
 
     @Test("a later reply wakes a task whose lent thread brought no reply")
     func later() async throws {
-        let system = ActorSystem("later")
+        let system = ActorSystem("later", borrowsTaskThreads: true)
         let server = try system.spawn { Puppet() }
         let helper = try system.spawn { Puppet() }
         let sum = try await Self.onExecutor(of: system) {
@@ -60,7 +102,7 @@ import Testing
 
     @Test("a task that asks in a loop lets others on its worker run")
     func turns() async throws {
-        let system = ActorSystem("turns", workers: 1)
+        let system = ActorSystem("turns", workers: 1, borrowsTaskThreads: true)
         let server = try system.spawn { Puppet() }
         let journal = Journal<String>()
         let other = try system.spawn { Puppet(journal) }
@@ -76,7 +118,7 @@ import Testing
 
     @Test("a task that asks slow actors in a loop holds its worker no longer than a batch")
     func slowTurns() async throws {
-        let system = ActorSystem("slow turns", workers: 1)
+        let system = ActorSystem("slow turns", workers: 1, borrowsTaskThreads: true)
         let server = try system.spawn { Puppet() }
         let journal = Journal<String>()
         let other = try system.spawn { Puppet(journal) }
@@ -105,7 +147,7 @@ import Testing
         arguments: [true, false]
     )
     func asynchronous(suspends: Bool) async throws {
-        let system = ActorSystem("asynchronous")
+        let system = ActorSystem("asynchronous", borrowsTaskThreads: true)
         let server = try system.spawn { Asynchronous(suspends: suspends) }
         let task = Task(executorPreference: system.taskExecutor) {
             try await Place.$name.withValue("asker") {
@@ -125,7 +167,7 @@ import Testing
 
     @Test("an actor on a lent thread can ask, spawn and stop")
     func handlers() async throws {
-        let system = ActorSystem("handlers")
+        let system = ActorSystem("handlers", borrowsTaskThreads: true)
         let journal = Journal<String>()
         let server = try system.spawn { Puppet() }
         let answer = try await Self.onExecutor(of: system) {
@@ -161,7 +203,11 @@ import Testing
 
     @Test("tasks that lend their threads under random faults get one result for each ask")
     func stress() async throws {
-        let system = ActorSystem("stress", restartIntensity: RestartIntensity(1_000_000, per: .seconds(1)))
+        let system = ActorSystem(
+            "stress",
+            restartIntensity: RestartIntensity(1_000_000, per: .seconds(1)),
+            borrowsTaskThreads: true
+        )
         let servers = try (0..<4).map { _ in try system.spawn(options: .permanent) { Puppet() } }
         let results = Counter()
         let rounds = 300

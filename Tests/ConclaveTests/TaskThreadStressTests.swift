@@ -44,7 +44,11 @@ import Testing
     func order() async throws {
         var random = TestRandom.seeded()
         let end = ContinuousClock.now + stressDuration(testSize(quick: 0.3, full: 1))
-        let system = ActorSystem("stress", restartIntensity: RestartIntensity(.max, per: .nanoseconds(1)))
+        let system = ActorSystem(
+            "stress",
+            restartIntensity: RestartIntensity(.max, per: .nanoseconds(1)),
+            borrowsTaskThreads: true
+        )
         let (overlaps, inline, wrong, asks) = (Counter(), Counter(), Counter(), Counter())
         let actors = try (0..<4).map { _ in
             let totals = Totals()

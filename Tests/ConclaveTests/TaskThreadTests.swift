@@ -4,7 +4,7 @@ import Testing
 
 @testable import Conclave
 
-/// Asks of tasks on Swift's global executor, which lend their thread to an actor that has proven quick.
+/// Asks of tasks on Swift's global executor, which lend their thread to an actor with `borrowsTaskThreads`.
 @Suite(.timeLimit(.minutes(2)), .enabled(if: ActorSystem.processorCount > 1, "this machine has one processor"))
 struct TaskThreadTests {
     /// Whether the actor answers on the thread of the calling task.
@@ -12,20 +12,22 @@ struct TaskThreadTests {
         try await actor.ask { reply in .act { _ in reply(withUnsafeCurrentTask { $0 != nil }) } }
     }
 
-    /// Gives the actor the record of one that always answers quickly, then asks until it answers on the calling task's
-    /// thread. Returns false if it does not in 200 attempts: other tests may use the threads.
-    private nonisolated(nonsending) static func prove(_ actor: ActorRef<Puppet.Message>) async throws -> Bool {
-        for _ in 0..<200 { actor.cell.noteTrial(0) }
+    /// Asks until the actor answers on the calling task's thread. Returns false if it does not in 200 attempts. One
+    /// attempt is not enough: the actor may not be idle yet, and other tests may use the threads.
+    private nonisolated(nonsending) static func borrows(_ actor: ActorRef<Puppet.Message>) async throws -> Bool {
         for _ in 0..<200 where try await isInline(actor) { return true }
         return false
     }
 
-    @Test("an actor that has answered quickly runs on the thread of a task that asks it")
+    @Test("an actor that declares short handlers runs on the thread of a task that asks it")
     func inline() async throws {
         let system = ActorSystem("inline")
-        let actor = try system.spawn { Puppet() }
-        for _ in 0..<AskRecord.trial { #expect(try await !Self.isInline(actor)) }
-        #expect(try await Self.prove(actor))
+        var options = SpawnOptions()
+        options.borrowsTaskThreads = true
+        let actor = try system.spawn(options: options) { Puppet() }
+        let other = try system.spawn { Puppet() }
+        #expect(try await !Self.borrows(other))
+        #expect(try await Self.borrows(actor))
         await system.shutdown()
         #expect(system.threadCount == 0)
         #expect(system.liveTimerCount == 0)
@@ -33,9 +35,9 @@ struct TaskThreadTests {
 
     @Test("no actor runs on the main thread, a Swift actor's or that of an immediate task")
     func elsewhere() async throws {
-        let system = ActorSystem("elsewhere")
+        let system = ActorSystem("elsewhere", borrowsTaskThreads: true)
         let actor = try system.spawn { Puppet() }
-        #expect(try await Self.prove(actor))
+        #expect(try await Self.borrows(actor))
         #expect(try await !Self.onMainActor(actor))
         #expect(try await !Native().isInline(actor))
         if #available(macOS 26, *) {
@@ -56,9 +58,9 @@ struct TaskThreadTests {
 
     @Test("no actor runs on the thread of a background task")
     func background() async throws {
-        let system = ActorSystem("background")
+        let system = ActorSystem("background", borrowsTaskThreads: true)
         let actor = try system.spawn { Puppet() }
-        #expect(try await Self.prove(actor))
+        #expect(try await Self.borrows(actor))
         let places = Journal<Bool>()
         // Awaiting the task's value would raise its priority.
         for _ in 0..<20 {
@@ -70,9 +72,9 @@ struct TaskThreadTests {
 
     @Test("a task that asks in a loop is suspended after the time of a batch")
     func loop() async throws {
-        let system = ActorSystem("loop")
+        let system = ActorSystem("loop", borrowsTaskThreads: true)
         let actor = try system.spawn { Puppet() }
-        #expect(try await Self.prove(actor))
+        #expect(try await Self.borrows(actor))
         var asks = 0
         while asks < 100_000, try await Self.isInline(actor) { asks += 1 }
         #expect(asks < 100_000)
@@ -84,57 +86,59 @@ struct TaskThreadTests {
         struct Nothing: Instrument {}
         var systems = [
             ActorSystem("own threads", borrowsTaskThreads: false),
-            ActorSystem("instrument", instrument: Nothing()),
+            ActorSystem("instrument", instrument: Nothing(), borrowsTaskThreads: true),
         ]
         // Other platforms isolate no traps.
         #if os(Linux)
-            systems.append(ActorSystem("traps", trapIsolation: .upTo(1)))
+            systems.append(ActorSystem("traps", trapIsolation: .upTo(1), borrowsTaskThreads: true))
         #endif
         for system in systems {
             let actor = try system.spawn { Puppet() }
-            #expect(try await !Self.prove(actor), "\(system.name)")
+            #expect(try await !Self.borrows(actor), "\(system.name)")
             await system.shutdown()
         }
     }
 
     @Test("an actor that declares that it blocks never runs on a task's thread again")
     func declared() async throws {
-        let system = ActorSystem("declared")
+        let system = ActorSystem("declared", borrowsTaskThreads: true)
         let own = try system.spawn(options: SpawnOptions(runsOn: .ownThread)) { Puppet() }
-        #expect(try await !Self.prove(own))
+        #expect(try await !Self.borrows(own))
         let actor = try system.spawn { Puppet() }
-        #expect(try await Self.prove(actor))
+        #expect(try await Self.borrows(actor))
         actor.act { try $0.blocking {} }
-        #expect(try await !Self.prove(actor))
+        #expect(try await !Self.borrows(actor))
         await system.shutdown()
     }
 
-    @Test("a child that a group restart starts again keeps its record")
-    func groupRestart() async throws {
-        let system = ActorSystem("group")
+    @Test("a child that a group restart starts again keeps its declaration", arguments: [false, true])
+    func groupRestart(blocks: Bool) async throws {
+        let system = ActorSystem("group", borrowsTaskThreads: blocks)
         let (starts, siblings) = (Journal<ActorRef<Puppet.Message>>(), Journal<ActorRef<Puppet.Message>>())
         try system.spawn("group") {
             Supervisor(strategy: .oneForAll) { context in
                 siblings.note(try context.spawn(options: .permanent) { Puppet() })
-                try context.spawn(options: .transient) { Puppet(starting: { starts.note($0.myself) }) }
+                var options = SpawnOptions.transient
+                options.borrowsTaskThreads = true
+                try context.spawn(options: options) { Puppet(starting: { starts.note($0.myself) }) }
             }
         }
         let first = starts.entries[0]
-        first.act { try $0.blocking {} }
+        if blocks { first.act { try $0.blocking {} } }
         first.act { $0.stop() }
         _ = try await first.terminated()
         siblings.entries[0].act { _ in throw Planned() }
         let second = await starts.first(2)[1]
         #expect(second != first)
-        #expect(try await !Self.prove(second))
+        let borrows = try await Self.borrows(second)
+        #expect(borrows != blocks)
         await system.shutdown()
     }
 
     @Test("a failed agent that is restarted runs the held actions on its workers")
     func agent() async throws {
-        let system = ActorSystem("agent", failureOutput: .none)
+        let system = ActorSystem("agent", failureOutput: .none, borrowsTaskThreads: true)
         let agent = Agent(0, in: system)
-        for _ in 0..<200 { agent.ref?.cell.noteTrial(0) }
         let places = Journal<Bool>()
         for round in 1...20 {
             agent.send { _ in throw Planned() }
@@ -147,53 +151,19 @@ struct TaskThreadTests {
         await system.shutdown()
     }
 
-    @Test("an actor that is slow on a task's thread does not run there again")
-    func slow() async throws {
-        let system = ActorSystem("slow")
-        let actor = try system.spawn { Puppet() }
-        for _ in 0..<AskRecord.trial { actor.cell.noteTrial(0) }
-        var isInline = false
-        while !isInline {  // other tests may use the threads
-            isInline = try await actor.ask { reply in
-                .act { _ in
-                    let end = MonotonicClock.now + 2 * AskRecord.limit
-                    while MonotonicClock.now < end {}
-                    reply(withUnsafeCurrentTask { $0 != nil })
-                }
-            }
-        }
-        #expect(try await !Self.prove(actor))
-        await system.shutdown()
-    }
-
-    @Test("an actor that blocks a worker does not run on a task's thread again")
-    func blockedWorker() async throws {
-        let system = ActorSystem("blocked worker", watchdog: .milliseconds(20))
-        let events = Journal<BlockedWorker>()
-        system.onEvent { if case .workerBlocked(let worker) = $0 { events.note(worker) } }
-        let actor = try system.spawn("culprit") { Puppet() }
-        #expect(try await Self.prove(actor))
-        let gate = DispatchSemaphore(value: 0)
-        actor.act { _ in gate.wait() }
-        #expect(await events.first(1).map(\.actor) == ["/culprit"])
-        gate.signal()
-        #expect(try await !Self.prove(actor))
-        await system.shutdown()
-    }
-
     @Test("a handler that blocks a task's thread is reported, and others continue")
     func blocked() async throws {
-        let system = ActorSystem("blocked", watchdog: .milliseconds(20))
+        let system = ActorSystem("blocked", watchdog: .milliseconds(20), borrowsTaskThreads: true)
         let events = Journal<BlockedWorker>()
         system.onEvent { if case .workerBlocked(let worker) = $0 { events.note(worker) } }
         let (actor, other) = (try system.spawn("culprit") { Puppet() }, try system.spawn { Puppet() })
         let gate = DispatchSemaphore(value: 0)
-        #expect(try await Self.prove(actor))
-        #expect(try await Self.prove(other))
+        #expect(try await Self.borrows(actor))
+        #expect(try await Self.borrows(other))
         let blocked = Task {
             // A worker takes an ask whenever this thread has used up its time slice.
             var wasInline = false
-            while !wasInline, try await Self.prove(actor) {
+            while !wasInline, try await Self.borrows(actor) {
                 wasInline = try await actor.ask { reply in
                     .act { _ in
                         guard withUnsafeCurrentTask(body: { $0 != nil }) else { return reply(false) }
@@ -212,15 +182,14 @@ struct TaskThreadTests {
         try await other.settle()
         gate.signal()
         #expect(try await blocked.value)
-        #expect(try await !Self.prove(actor))
         await system.shutdown()
     }
 
     @Test("one message is handled for each loan, and the workers handle the rest")
     func oneMessage() async throws {
-        let system = ActorSystem("one")
+        let system = ActorSystem("one", borrowsTaskThreads: true)
         let actor = try system.spawn { Puppet() }
-        #expect(try await Self.prove(actor))
+        #expect(try await Self.borrows(actor))
         let places = Journal<Bool>()
         try await actor.ask { reply in
             .act { context in
@@ -234,10 +203,14 @@ struct TaskThreadTests {
 
     @Test("every failure of an ask reaches a task that lends its thread")
     func failures() async throws {
-        let system = ActorSystem("failures", restartIntensity: RestartIntensity(10, per: .seconds(5)))
+        let system = ActorSystem(
+            "failures",
+            restartIntensity: RestartIntensity(10, per: .seconds(5)),
+            borrowsTaskThreads: true
+        )
         let temporary = try system.spawn { Puppet() }
         let permanent = try system.spawn(options: .permanent) { Puppet() }
-        for actor in [temporary, permanent] { #expect(try await Self.prove(actor)) }
+        for actor in [temporary, permanent] { #expect(try await Self.borrows(actor)) }
         #expect(await askFailure { try await permanent.ask { .drop($0) } } == "unanswered")
         #expect(await askFailure { try await permanent.ask { .fail($0) } } == "restarted(failed(Planned()))")
         #expect(await askFailure { try await permanent.ask(timeout: .milliseconds(1)) { .keep($0) } } == "timeout")
@@ -249,9 +222,9 @@ struct TaskThreadTests {
 
     @Test("a killed actor is taken away from a task's thread that its handler keeps")
     func killed() async throws {
-        let system = ActorSystem("killed", watchdog: nil)
+        let system = ActorSystem("killed", watchdog: nil, borrowsTaskThreads: true)
         let actor = try system.spawn(options: .permanent) { Puppet() }
-        #expect(try await Self.prove(actor))
+        #expect(try await Self.borrows(actor))
         let gate = DispatchSemaphore(value: 0)
         let begun = Journal<Int>()
         let journal = Journal<String>()
@@ -270,49 +243,14 @@ struct TaskThreadTests {
         }
         _ = await begun.first(1)
         actor.kill()
-        // The new incarnation, which may hang as well, runs on the workers.
-        #expect(try await !Self.prove(actor))
+        // The new incarnation answers while the old handler still hangs.
+        try await actor.settle()
         gate.signal()
         #expect(await asker.value != "answered: 1")
         // The thread delivers messages again.
         try await witness.settle()
         #expect(journal.entries == [])
         await system.shutdown()
-    }
-}
-
-@Suite struct AskRecordTests {
-    private func record(quick count: Int) -> AskRecord {
-        var record = AskRecord.new
-        for _ in 0..<count { record.noteQuickAnswer() }
-        return record
-    }
-
-    @Test("an actor is trusted after its trial")
-    func trial() {
-        let trial = Int(AskRecord.trial)
-        #expect(record(quick: trial - 1).isOnTrial)
-        #expect(!record(quick: trial - 1).isTrusted)
-        #expect(!record(quick: trial).isOnTrial)
-        #expect(record(quick: trial).isTrusted)
-    }
-
-    @Test("a slow loan ends the trust for good, unless many quick ones came before")
-    func slow() {
-        var early = record(quick: 20)
-        early.noteSlowLoan(AskRecord.limit + 1)
-        #expect(early == .refused)
-        for _ in 0..<1000 { early.noteQuickAnswer() }
-        #expect(early == .refused && !early.isOnTrial && !early.isTrusted)
-        var late = record(quick: 1000)
-        #expect(late.isBest)
-        late.noteSlowLoan(AskRecord.longestPreemption)
-        #expect(late.isTrusted)
-        late.noteSlowLoan(AskRecord.limit + 1)
-        #expect(late == .refused)
-        var hanging = record(quick: 1000)
-        hanging.noteSlowLoan(AskRecord.longestPreemption + 1)
-        #expect(hanging == .refused)
     }
 }
 

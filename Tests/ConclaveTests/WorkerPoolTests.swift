@@ -329,7 +329,7 @@ private func text(_ result: Result<Int, any Error>) -> String {
 
     @Test("a closure that does not await makes synchronous workers")
     func synchronousClosure() async throws {
-        let system = ActorSystem("pool", borrowsTaskThreads: false)
+        let system = ActorSystem("pool")
         let pool = try WorkerPool(workers: 1, in: system) { (_: Int) in withUnsafeCurrentTask { $0 == nil } }
         #expect(try await pool.submit(1))
         await system.shutdown()

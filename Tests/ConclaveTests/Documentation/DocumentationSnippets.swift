@@ -418,6 +418,10 @@ enum FromSwiftActors {
         let account = try system.spawn { Account() }
         let ledger = Ledger(account)
         try await ledger.look()
+        var options = SpawnOptions()
+        options.borrowsTaskThreads = true
+        let quick = try system.spawn(options: options) { Account() }
+        _ = try await quick.ask { .balance($0) }
         try await withTaskExecutorPreference(system.taskExecutor) {
             _ = try await account.ask { .balance($0) }
         }

@@ -46,8 +46,6 @@ final class AwaitedAsk: AskPromise, @unchecked Sendable {
     @usableFromInline
     nonisolated(nonsending) func wait(_ timeout: Duration, _ send: (AwaitedAsk) -> Void) async {
         ThreadState.endLoanSeries()
-        let trialStart = asked.isOnTrial ? MonotonicClock.now : 0
-        defer { if trialStart > 0, isConcluded, value != nil { asked.noteTrial(MonotonicClock.now &- trialStart) } }
         request = asked.makeWaitingRequest()
         startTimer(timeout)
         await withTaskCancellationHandler {

@@ -1,4 +1,13 @@
+// Runs an idle actor on the thread of a task that asks it, if the actor has declared that its handlers are short.
+
 internal import Synchronization
+
+extension ActorSystem {
+    /// Whether an actor with these options may run on the thread of a task.
+    func lendsTaskThreads(to options: SpawnOptions) -> Bool {
+        (options.borrowsTaskThreads ?? borrowsTaskThreads) && options.runsOn == .workers && scheduler.allowsTaskThreads
+    }
+}
 
 extension ThreadState {
     /// The maximum number of consecutive loans by one task. Without a limit, the task might never suspend.
@@ -23,12 +32,12 @@ extension UnsafeMutablePointer where Pointee == ThreadState {
 extension ActorCell {
     /// Whether the calling task may run this actor here, on one of its workers or on Swift's global executor.
     ///
-    /// False if the worker's next-slot is in use, because no other worker takes from it. False with trap isolation,
-    /// because a trap would lose the task along with its thread.
+    /// False if the worker's next-slot is in use, because no other worker takes from it.
     @usableFromInline @inline(never)
     var canBorrowThread: Bool {
+        // Relaxed: no other data depends on the flags, and the mailbox decides who runs the actor.
+        guard borrowsTaskThreads.load(ordering: .relaxed), isPlain.load(ordering: .relaxed) else { return false }
         let thread = ThreadState.current
-        guard isPlain.load(ordering: .relaxed) else { return false }
         guard let worker = thread.pointee.worker else { return canBorrowTaskThread(thread) }
         return thread.pointee.lendingsLeft > 0
             && worker.pointee.schedulerID == header.pointee.workersID.load(ordering: .relaxed)
@@ -47,14 +56,53 @@ extension ActorCell {
             drainTerminated(sender: nil)
             return
         }
-        guard thread.pointee.worker != nil else { return runOnTaskThread(thread) }
+        guard let worker = thread.pointee.worker else { return runOnTaskThread(thread) }
         let left = thread.pointee.lendingsLeft
         thread.pointee.lendingsLeft = 0
         let memory = header
-        if RunnableCell(memory).runBatch(), let worker = thread.pointee.worker {
-            worker.queue(bits: UInt(bitPattern: memory))
-        }
+        // Not the next-slot: the task may keep this worker, and no other worker takes from there.
+        if RunnableCell(memory).runMessage(thread) { worker.queue(bits: UInt(bitPattern: memory)) }
         thread.enterJob()
         thread.noteLending(left)
+    }
+
+    /// Stops this actor from borrowing threads, because it has declared that it blocks. Relaxed: see `canBorrowThread`.
+    func refuseTaskThreads() { borrowsTaskThreads.store(false, ordering: .relaxed) }
+}
+
+extension RunnableCell {
+    /// Runs one message as a part of the asking task. Leaves everything else to the actor's workers: more messages,
+    /// system mail, and the clean-up if the handler failed, stopped the actor or was abandoned.
+    ///
+    /// - Returns: true if the caller keeps the scheduling right and must reschedule the actor.
+    func runMessage(_ thread: ThreadPointer) -> Bool {
+        thread.pointee.current = header
+        thread.pointee.messagesToFirstCheck = 1
+        thread.pointee.yieldsAtCheck = true
+        thread.enter(header)
+        // The watchdog checks workers anyway.
+        if thread.pointee.worker == nil {
+            header.pointee.cell.owningSystem._withUnsafeGuaranteedRef { $0.scheduler.watchLoan() }
+        }
+        let end = header.pointee.runtime.runBatch(self)
+        thread.pointee.yieldsAtCheck = false
+        thread.pointee.messagesToFirstCheck = BatchLimit.firstClockCheck
+        thread.pointee.current = nil
+        if end == .idle { return false }
+        thread.leave()
+        // Any abandoned code has returned by now.
+        thread.restoreDelivery()
+        return end == .needsAttention || !header.becomeIdleIfEmpty(thread)
+    }
+}
+
+extension UnsafeMutablePointer where Pointee == CellHeader {
+    /// Makes the actor idle if no message waits. Returns false if the caller keeps the scheduling right.
+    fileprivate func becomeIdleIfEmpty(_ thread: ThreadPointer) -> Bool {
+        let last = pointee.head.unsafelyUnwrapped
+        guard last.pointee.kind == .hollow, pointee.systemLane.load(ordering: .relaxed) == 0, becomeIdle(after: last)
+        else { return false }
+        NodePool.free(last, thread)
+        return true
     }
 }

@@ -7,8 +7,11 @@ internal import Synchronization
 private enum TaskThreads {
     private static let lent = Atomic<Int>(0)
 
+    /// One of the executor's threads always stays free for tasks, because a handler may be waiting for a task.
+    static let limit = ActorSystem.processorCount - 1
+
     /// Returns false if `limit` threads are still on loan after a brief spin.
-    static func take(limit: Int) -> Bool {
+    static func take() -> Bool {
         // Relaxed: no other data depends on the count.
         for _ in 0..<BatchLimit.linkSpins {
             if lent.wrappingAdd(1, ordering: .relaxed).newValue <= limit { return true }
@@ -61,77 +64,20 @@ extension ActorCell {
     /// executor, which may serve sockets or a user interface. False at background priority, because urgent messages
     /// would wait for a handler that gets little processor time.
     func canBorrowTaskThread(_ thread: ThreadPointer) -> Bool {
-        askRecord.load(ordering: .relaxed).isTrusted && !thread.pointee.loanSeries.isOver
+        TaskThreads.limit > 0 && !thread.pointee.loanSeries.isOver
             && conclave_task_is_on_global_executor() != 0 && Task.currentPriority > .background
     }
 
-    /// Whether to time asks that this actor answers on its own system's threads.
-    var isOnTrial: Bool {
-        askRecord.load(ordering: .relaxed).isOnTrial && owningSystem._withUnsafeGuaranteedRef { $0.taskThreads > 0 }
-    }
-
-    /// Notes how long the actor took to answer while `isOnTrial`, including the time to wake up threads.
-    func noteTrial(_ nanoseconds: UInt64) { if nanoseconds <= AskRecord.limit { change { $0.noteQuickAnswer() } } }
-
     /// Handles one message on the calling task's thread. The actor was idle, and the caller has the scheduling right.
     func runOnTaskThread(_ thread: ThreadPointer) {
-        let limit = owningSystem._withUnsafeGuaranteedRef { $0.taskThreads }
-        guard TaskThreads.take(limit: limit) else { return header.schedule(thread) }
+        guard TaskThreads.take() else { return header.schedule(thread) }
         let start = MonotonicClock.now
         thread.pointee.loanStart.store(start, ordering: .relaxed)
-        RunnableCell(header).runMessage(thread)
+        let memory = header
+        if RunnableCell(memory).runMessage(thread) { memory.schedule(thread) }
         thread.pointee.loanStart.store(0, ordering: .relaxed)
         let end = MonotonicClock.now
         thread.pointee.loanSeries = thread.pointee.loanSeries.adding(from: start, to: end)
         TaskThreads.giveBack()
-        let isQuick = end &- start <= AskRecord.limit
-        if isQuick, askRecord.load(ordering: .relaxed).isBest { return }
-        change { if isQuick { $0.noteQuickAnswer() } else { $0.noteSlowLoan(end &- start) } }
-    }
-
-    /// Stops this actor from borrowing task threads, because its handlers block or hang.
-    func refuseTaskThreads() { askRecord.store(.refused, ordering: .relaxed) }
-
-    private func change(_ body: (inout AskRecord) -> Void) {
-        var before = askRecord.load(ordering: .relaxed)
-        while true {
-            var after = before
-            body(&after)
-            let (done, now) = askRecord.compareExchange(expected: before, desired: after, ordering: .relaxed)
-            if done { return }
-            before = now
-        }
-    }
-}
-
-extension RunnableCell {
-    /// Runs one message on a thread that is not a worker. Leaves everything else to the actor's workers: more messages,
-    /// system mail, and the clean-up if the handler failed, stopped the actor or was abandoned.
-    fileprivate func runMessage(_ thread: ThreadPointer) {
-        thread.pointee.current = header
-        thread.pointee.messagesToFirstCheck = 1
-        thread.pointee.yieldsAtCheck = true
-        thread.enter(header)
-        header.pointee.cell.owningSystem._withUnsafeGuaranteedRef { $0.scheduler.watchLoan() }
-        let end = header.pointee.runtime.runBatch(self)
-        thread.pointee.yieldsAtCheck = false
-        thread.pointee.messagesToFirstCheck = BatchLimit.firstClockCheck
-        thread.pointee.current = nil
-        if end == .idle { return }
-        thread.leave()
-        // Any abandoned code has returned by now.
-        thread.restoreDelivery()
-        if end == .needsAttention || !header.becomeIdleIfEmpty(thread) { header.schedule(thread) }
-    }
-}
-
-extension UnsafeMutablePointer where Pointee == CellHeader {
-    /// Makes the actor idle if no message waits. Returns false if the caller keeps the scheduling right.
-    fileprivate func becomeIdleIfEmpty(_ thread: ThreadPointer) -> Bool {
-        let last = pointee.head.unsafelyUnwrapped
-        guard last.pointee.kind == .hollow, pointee.systemLane.load(ordering: .relaxed) == 0, becomeIdle(after: last)
-        else { return false }
-        NodePool.free(last, thread)
-        return true
     }
 }

@@ -49,6 +49,7 @@ extension ActorCell {
         options.onRestart = onRestart
         options.onStop = onStop
         options.runsOn = header.pointee.runsOnOwnThread ? .ownThread : .workers
+        options.borrowsTaskThreads = borrowsTaskThreads.load(ordering: .relaxed)  // relaxed: see `canBorrowThread`
         if let relations {
             options.intensity = relations.intensity
             options.backoff = relations.backoff?.backoff
@@ -59,8 +60,7 @@ extension ActorCell {
             name: name,
             options: options,
             runtime: header.pointee.runtime,
-            factory: factory,
-            askRecord: askRecord.load(ordering: .relaxed)
+            factory: factory
         )
     }
 
@@ -150,7 +150,6 @@ extension ActorCell {
             let gone = SupervisionState.Child(number: number, restart: .transient)
             return children.supervision.childGone(gone, byItself: false, now: now) { children.supervised }
         }
-        cell.askRecord.store(ended.askRecord, ordering: .relaxed)
         do {
             try cell.startFirst(nil)
             children.move(cell, to: number)

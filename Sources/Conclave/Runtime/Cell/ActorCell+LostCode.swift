@@ -118,7 +118,6 @@ extension ActorCell {
     /// - Returns: the task of an asynchronous handler, which must be cancelled.
     @discardableResult
     func abandonCode(isSuspended: Bool = false) -> Task<Void, Never>? {
-        refuseTaskThreads()  // the next incarnation may hang too
         let old = header
         let runsOnOwnThread = old.pointee.runsOnOwnThread
         let abandoned = ActorCell(

@@ -45,8 +45,8 @@ final class ActorCell: @unchecked Sendable {
     @exclusivity(unchecked) var hasBehavior = false
     /// The parent has been notified that it need not wait for this actor any longer.
     @exclusivity(unchecked) private var isGone = false
-    /// Updated by asking threads. Declared here to avoid padding.
-    let askRecord: Atomic<AskRecord>
+    /// See `SpawnOptions.borrowsTaskThreads`. Cleared by `Context.blocking`. Declared here to avoid padding.
+    let borrowsTaskThreads: Atomic<Bool>
     /// Not retained, to avoid contention on the system's reference count. Each actor retains its parent, and the root
     /// retains the system.
     let owningSystem: Unmanaged<ActorSystem>
@@ -91,7 +91,7 @@ final class ActorCell: @unchecked Sendable {
         life = Lifecycle(restart: parent == nil ? .temporary : options.restart)
         isSignificant = options.isSignificant
         onRestart = options.onRestart
-        askRecord = Atomic(options.runsOn == .ownThread ? .refused : .new)
+        borrowsTaskThreads = Atomic(system._withUnsafeGuaranteedRef { $0.lendsTaskThreads(to: options) })
         let hasDefaults = name == nil && options.shutdown == nil && options.onStop == .cancelHandler
         particulars = hasDefaults ? nil : Particulars(name: name, shutdown: options.shutdown, onStop: options.onStop)
         let layout = CellHeader.layout(with: runtime)

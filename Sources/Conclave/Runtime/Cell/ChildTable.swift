@@ -287,5 +287,4 @@ struct EndedChild: @unchecked Sendable {
     let options: SpawnOptions
     let runtime: any BehaviorRuntime.Type
     let factory: AnyObject
-    let askRecord: AskRecord
 }

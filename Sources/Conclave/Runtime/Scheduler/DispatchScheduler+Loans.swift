@@ -71,7 +71,6 @@ extension DispatchScheduler {
         if let next { scheduleLoanCheck(after: next) }
         let onBlocked = lock.withLock { watch.onBlocked }
         for loan in open where long.contains(loan.thread) {
-            loan.actor.refuseTaskThreads()
             let type = loan.actor.header.pointee.runtime.messageType
             onBlocked(BlockedWorker(actor: loan.actor.path, messageType: type, isReplaced: false))
         }

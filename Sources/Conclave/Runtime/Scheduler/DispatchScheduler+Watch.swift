@@ -137,7 +137,6 @@ extension DispatchScheduler {
         if goesOn { scheduleCheck(isWave: isWave) }
         if rescued || !found.isEmpty || isPollingDue.load(ordering: .relaxed) { notifyOfWork() }
         for (actor, isReplaced) in found {
-            actor?.refuseTaskThreads()
             onBlocked(
                 BlockedWorker(
                     actor: actor?.path,

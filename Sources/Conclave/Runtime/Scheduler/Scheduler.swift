@@ -14,7 +14,8 @@ package protocol Scheduler: TaskExecutor {
     func expectEnd(by deadline: UInt64)
     /// In a simulation, called on a non-simulated thread before its message is delivered.
     var onOutsider: (@Sendable () -> Void)? { get }
-    /// Whether an actor may also run on the thread of a task that asks it.
+    /// Whether an actor may also run on the thread of a task that asks it. False with trap isolation, because a trap
+    /// would lose the task along with its thread.
     var allowsTaskThreads: Bool { get }
     /// Called on a task's thread before an actor borrows it.
     func watchLoan()
