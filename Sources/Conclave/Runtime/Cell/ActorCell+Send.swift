@@ -8,15 +8,28 @@ extension ActorCell {
         let thread = ThreadState.current
         if thread.isDiscarding { return refuse(node, .senderAbandoned) }
         noteSender(thread)
-        // Relaxed: the flag matters only when this thread is running the actor's start.
-        if isStarting.load(ordering: .relaxed),
-            thread.outsideOfCode({ thread.pointee.current == header && sendAhead(node) })
-        {
-            return
-        }
+        if sendAheadIfStarting(node) { return }
         if lane != nil { return sendBounded(node) }
         if mustSenderDiscard(thread) { return refuseAfterEnd(node) }
         enqueue(node, thread)
+    }
+
+    /// Returns true if the caller is this actor's `started` hook, and the node now waits ahead of the mailbox.
+    ///
+    /// Every way to send must try this first. Otherwise the hook's later messages would overtake this one.
+    func sendAheadIfStarting(_ node: NodePointer) -> Bool {
+        // Relaxed: the flag matters only when this thread is running the actor's start.
+        guard isStarting.load(ordering: .relaxed) else { return false }
+        let thread = ThreadState.current
+        return thread.outsideOfCode { thread.pointee.current == header && sendAhead(node) }
+    }
+
+    /// Like `deliver`, for a signal that user code sends as it would send a message.
+    func send(_ signal: Signal) {
+        let thread = ThreadState.current
+        if thread.isDiscarding { return }
+        let node = signal.makeNode(thread)
+        if !sendAheadIfStarting(node), !addSignal(node, thread) { refuseAfterEnd(node) }
     }
 
     /// Notifies the simulation, if any, when mail comes from a thread that is not simulated.
@@ -63,6 +76,7 @@ extension ActorCell {
             send(message)
             return true
         }
+        if sendAheadIfStarting(message) { return true }
         switch lane.overflow {
         case .dropOldest, .fail: sendBounded(message)
         case .rejectNewest, .dropNewest, .suspendSender:

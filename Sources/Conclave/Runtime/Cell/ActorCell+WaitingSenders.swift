@@ -29,6 +29,11 @@ extension ActorCell {
 
     /// Returns nil if the sender has to wait.
     func addOrWait(_ waiter: RoomWaiter, _ lane: BoundedLane) -> RoomAnswer? {
+        if let message = waiter.message, sendAheadIfStarting(message) {
+            waiter.message = nil
+            return RoomAnswer()
+        }
+        waiter.isSenderRunning = waiter.continuation == nil && ThreadState.current.pointee.current != nil
         switch lane.addOrWait(waiter, for: self) {
         case .waits:
             publishOverflow()

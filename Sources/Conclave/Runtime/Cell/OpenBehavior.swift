@@ -20,7 +20,7 @@ extension ActorRef {
             cell.header.pointee.runtime == Opened.self,
             "\(path) was sent code for a \(Opened.self), but it is a \(cell.header.pointee.runtime)"
         )
-        if !ThreadState.current.isDiscarding { cell.deliver(CodeSignal(code)) }
+        cell.send(CodeSignal(code))
     }
 }
 

@@ -79,9 +79,11 @@ struct BoundedQueue {
     }
 
     /// Adds a signal, even beyond the capacity. Returns false if the actor has ended; the caller then keeps the signal.
+    ///
+    /// The signal does not overtake an actor's request that waits for room, because it may be from the same actor.
     mutating func addSignal(_ signal: NodePointer) -> Bool {
         if end != nil { return false }
-        append(signal)
+        place(signal, behind: waiters.holderOfSignals)
         return true
     }
 
@@ -92,7 +94,12 @@ struct BoundedQueue {
         return true
     }
 
-    mutating func remove(_ waiter: RoomWaiter) -> Bool { waiters.remove(waiter) }
+    mutating func remove(_ waiter: RoomWaiter) -> Bool {
+        let previous = waiter.previous
+        guard waiters.remove(waiter) else { return false }
+        waiter.signals.handOut { place($0, behind: previous) }
+        return true
+    }
 
     // MARK: Taking
 
@@ -130,9 +137,7 @@ struct BoundedQueue {
         end = reason
         var left: [RoomWaiter] = []
         while let waiter = waiters.popFirst() {
-            append(waiter.message.unsafelyUnwrapped)
-            waiter.message = nil
-            messageCount += 1
+            admit(waiter)
             left.append(waiter)
         }
         return left
@@ -144,10 +149,19 @@ struct BoundedQueue {
 
     private mutating func serveWaiter() -> RoomWaiter? {
         guard messageCount < capacity, let waiter = waiters.popFirst() else { return nil }
+        admit(waiter)
+        return waiter
+    }
+
+    private mutating func admit(_ waiter: RoomWaiter) {
         append(waiter.message.unsafelyUnwrapped)
         waiter.message = nil
         messageCount += 1
-        return waiter
+        waiter.signals.handOut { append($0) }
+    }
+
+    private mutating func place(_ signal: NodePointer, behind waiter: RoomWaiter?) {
+        if let waiter { waiter.signals = waiter.signals.appending(signal) } else { append(signal) }
     }
 
     // Relaxed everywhere: the links of nodes in this queue are only accessed under its lock.

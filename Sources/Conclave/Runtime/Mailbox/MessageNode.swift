@@ -47,4 +47,12 @@ class Signal {
     @usableFromInline func run(on behavior: UnsafeMutableRawPointer, _ header: CellPointer) throws {
         fatalError("Signal.run is abstract")
     }
+
+    /// Makes a node that retains this signal.
+    final func makeNode(_ thread: ThreadPointer) -> NodePointer {
+        let node = NodePool.allocate(0, thread)
+        node.pointee.kind = .signal
+        node.payload.bindMemory(to: Unmanaged<Signal>.self, capacity: 1).initialize(to: .passRetained(self))
+        return node
+    }
 }

@@ -9,9 +9,13 @@ final class RoomWaiter: @unchecked Sendable {
     var continuation: UnsafeContinuation<Void, any Error>?
     /// The sender gave up, perhaps before it began to wait.
     var isWithdrawn = false
+    /// The sender is an actor that asks. It continues, and may send a signal or end while its request waits.
+    var isSenderRunning = false
+    /// Signals that enter the mailbox after the message.
+    var signals = NodeChain()
     fileprivate var isWaiting = false
     fileprivate var next: RoomWaiter?
-    fileprivate unowned(unsafe) var previous: RoomWaiter?
+    fileprivate(set) unowned(unsafe) var previous: RoomWaiter?
 
     init(_ message: NodePointer?) { self.message = message }
 
@@ -25,9 +29,12 @@ final class RoomWaiter: @unchecked Sendable {
 struct RoomWaiterList {
     private var first: RoomWaiter?
     private unowned(unsafe) var last: RoomWaiter?
+    /// New signals wait behind this waiter. Invariant: no later waiter holds signals or has a running sender.
+    private(set) unowned(unsafe) var holderOfSignals: RoomWaiter?
 
     mutating func append(_ waiter: RoomWaiter) {
         waiter.isWaiting = true
+        if waiter.isSenderRunning { holderOfSignals = waiter }
         waiter.previous = last
         if let last { last.next = waiter } else { first = waiter }
         last = waiter
@@ -42,6 +49,7 @@ struct RoomWaiterList {
     mutating func remove(_ waiter: RoomWaiter) -> Bool {
         guard waiter.isWaiting else { return false }
         waiter.isWaiting = false
+        if holderOfSignals === waiter { holderOfSignals = waiter.previous }
         let next = waiter.next
         next?.previous = waiter.previous
         if let previous = waiter.previous { previous.next = next } else { first = next }

@@ -46,16 +46,26 @@ extension StashFull: CustomStringConvertible {
 struct NodeChain {
     private(set) var first: NodePointer?
     private(set) var last: NodePointer?
+    /// Messages, excluding signals.
     private(set) var count = 0
 
-    // Relaxed: other threads never see these links, since the chain goes in front of the mailbox.
+    // Relaxed: only the chain's owner follows these links, under the scheduling right or a lock.
 
     func appending(_ node: NodePointer) -> NodeChain {
         var chain = self
         if let last { last.pointee.next.store(node.address, ordering: .relaxed) } else { chain.first = node }
         chain.last = node
-        chain.count += 1
+        if node.pointee.kind == .message { chain.count += 1 }
         return chain
+    }
+
+    /// Passes each node to `body`, which may link it elsewhere.
+    func handOut(to body: (NodePointer) -> Void) {
+        var next = first
+        while let node = next {
+            next = node == last ? nil : NodePointer.at(node.pointee.next.load(ordering: .relaxed))
+            body(node)
+        }
     }
 }
 
@@ -75,7 +85,7 @@ extension ActorCell {
     }
 
     /// Queues a self-send from `started` ahead of other messages. Returns false if these sends already fill the
-    /// mailbox.
+    /// mailbox. All later ones, including signals, then go to the mailbox too, and so stay in order.
     func sendAhead(_ node: NodePointer) -> Bool {
         let relations = require()
         let ahead = relations.sentInStart ?? NodeChain()

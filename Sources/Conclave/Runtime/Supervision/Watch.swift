@@ -94,9 +94,7 @@ extension ActorCell {
     /// Adds a signal to the mailbox, in order with the messages.
     func deliver(_ signal: Signal) {
         let thread = ThreadState.current
-        let node = NodePool.allocate(0, thread)
-        node.pointee.kind = .signal
-        node.payload.bindMemory(to: Unmanaged<Signal>.self, capacity: 1).initialize(to: .passRetained(signal))
+        let node = signal.makeNode(thread)
         if !addSignal(node, thread) { refuseAfterEnd(node) }
     }
 }
