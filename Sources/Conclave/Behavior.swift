@@ -10,17 +10,27 @@ public protocol ActorBehavior: BehaviorRuntime {
     ///
     /// If it throws, so does `spawn`. If it calls `stop`, the actor ends with `normal` before `spawn` returns (OTP's
     /// `ignore`). Then even a permanent actor is not restarted, unless its whole group is.
+    ///
+    /// An `AsyncBehavior` may declare this hook and `stopping` as `async`.
     mutating func started(_ context: borrowing Context<Message>) throws
 
     /// Runs once at the end of an incarnation, after its children have stopped, unless the actor was killed.
+    ///
+    /// Your method may be declared `throws`. Its error is reported as a failure, and becomes the exit reason unless the
+    /// actor has already failed.
+    @_nonoverride  // otherwise a call without `try` would reach a method that throws
     mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>)
 }
 
 extension ActorBehavior {
     /// Does nothing.
-    @inlinable public mutating func started(_ context: borrowing Context<Message>) throws {}
+    @inlinable public mutating func started(_ context: borrowing Context<Message>) throws {
+        if context.header.pointee.runtime == Self.self { context.header.pointee.defaultHook = .started }
+    }
     /// Does nothing.
-    @inlinable public mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) {}
+    @inlinable public mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) {
+        runDefaultStopping(reason, context.header)
+    }
 }
 
 /// A closed actor: it takes its `Message` and nothing else.
@@ -30,6 +40,9 @@ extension ActorBehavior {
 ///
 /// Each handler runs to completion before the next message is received. A thrown error fails the actor. Its supervisor
 /// decides whether a new behaviour takes over the reference and the mailbox.
+///
+/// Its hooks cannot await. Swift treats a hook that is declared `async` as an unrelated method, which is never called.
+/// It warns only if the hook is in the extension that declares the conformance. Use `AsyncBehavior` for such hooks.
 public protocol Behavior: ActorBehavior {
     /// The messages that this actor takes.
     associatedtype Message

@@ -32,6 +32,8 @@ public struct Context<Message>: ~Copyable {
 
     /// Starts a child that stops with this actor, and runs its `started` hook before returning.
     ///
+    /// An asynchronous `started` runs only until it is suspended. Its error fails the child and is not thrown.
+    ///
     /// - Parameters:
     ///   - name: unique among this actor's children.
     ///   - options: how the child is restarted and stopped, and where it runs.

@@ -148,7 +148,7 @@ extension Context {
 extension ActorCell {
     fileprivate func register(_ name: String) throws(RegistryError) {
         if isAbandoned { throw .ended }
-        let isStarting = life.phase == .starting
+        let isStarting = self.isStarting.load(ordering: .relaxed)  // relaxed: the caller has the scheduling right
         try system.registry.add(name, self, isVisible: !isStarting)
         if isStarting { require().reservedNames.append(name) }
     }

@@ -25,7 +25,7 @@ public struct DeadLetter: Sendable {
 /// An event that an operator may want to see or count.
 public enum SystemEvent: Sendable {
     case deadLetter(DeadLetter)
-    /// A handler or a `started` hook threw.
+    /// A handler or a hook threw.
     case actorFailed(path: String, error: any Error)
     /// A new incarnation has started; `restarts` counts this actor's restarts.
     case actorRestarted(path: String, restarts: Int)

@@ -66,6 +66,7 @@ import Testing
         try await ObservabilityArticle.run()
         try await TestingYourActors.run()
         try await FromSwiftActors.run()
+        try await HookExamples.run()
         try await HostingArticle.run()
         try await ServiceExamples.run()
         #if os(Linux)

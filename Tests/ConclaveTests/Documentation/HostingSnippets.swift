@@ -43,6 +43,29 @@ private func cancelWhenGracefulShutdown(_ body: @escaping @Sendable () async thr
     try await task.value
 }
 
+enum HookExamples {
+    struct Basket: AsyncBehavior {
+        let load: @Sendable () async throws -> [String]
+        let save: @Sendable ([String]) async throws -> Void
+        var items: [String] = []
+
+        mutating func started(_ context: borrowing Context<String>) async throws { items = try await load() }
+        mutating func receive(_ item: consuming String, _ context: borrowing Context<String>) { items.append(item) }
+        mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<String>) async throws {
+            try await save(items)
+        }
+    }
+
+    static func run() async throws {
+        let world = SteppedWorld()
+        let saved = Journal<[String]>()
+        try world.system.spawn { Basket(load: { ["tea"] }, save: { saved.note($0) }) }.send("milk")
+        world.settle()
+        await world.shutdown()
+        #expect(saved.entries == [["tea", "milk"]])
+    }
+}
+
 enum ServiceExamples {
     typealias Account = GettingStarted.Account
 

@@ -29,7 +29,8 @@ final class ActorCell: @unchecked Sendable {
     @usableFromInline let isPlain = Atomic<Bool>(false)
     /// Set at termination. Senders then make dead letters themselves, so they cannot prolong the final drain.
     let hasEnded = Atomic<Bool>(false)
-    /// True until `started` returns. Other threads may read it.
+    /// True until `started` returns, or until the incarnation ends if an asynchronous `started` fails. Other threads
+    /// may read it.
     let isStarting: Atomic<Bool>
     let restart: RestartType
     let isSignificant: Bool
@@ -232,6 +233,7 @@ final class ActorCell: @unchecked Sendable {
             }
             throw error
         }
+        if header.pointee.isAwaiting { return header.schedule(thread) }
         // An actor that stopped itself in `started` ends here, without being scheduled or waiting for its parent.
         if header.pointee.needsAttention {
             guard attendInPassing() else { return }
@@ -263,7 +265,7 @@ final class ActorCell: @unchecked Sendable {
     }
 
     /// Marks the start of a hook. If another actor is spawning this one, a trap in the hook fails both.
-    private func enterHook(_ thread: ThreadPointer) {
+    func enterHook(_ thread: ThreadPointer) {
         if let frame = thread.pointee.starting, frame.pointee.header == header {
             thread.pointee.running.store(frame.pointee.running, ordering: .relaxed)
         } else {
@@ -288,6 +290,7 @@ final class ActorCell: @unchecked Sendable {
         incarnation &+= 1
         if let backoff = relations?.backoff { backoff.noteStart(at: system.timers.now) }
         memory.pointee.owesBatchEnd = false
+        memory.pointee.isInWrappedHook = false  // after a trap
         var failure: (any Error)?
         thread.enterCode()
         do { try memory.pointee.runtime.startBehavior(RunnableCell(memory)) } catch { failure = error }
@@ -296,15 +299,24 @@ final class ActorCell: @unchecked Sendable {
             memory.pointee.cell.hasBehavior = failure == nil
             throw AbandonedStart()
         }
-        startIsOver()
-        if let failure { throw failure }
+        if let failure {
+            startIsOver()
+            throw failure
+        }
         hasBehavior = true
         life.start()
+        // An asynchronous `started` may be suspended, or may have failed the actor.
+        if !memory.pointee.isAwaiting, life.endReason?.isNormal ?? true { finishStart() }
+        if restart == .temporary { factory = nil }
+    }
+
+    /// `started` has succeeded.
+    func finishStart() {
+        startIsOver()
         showReservedNames()
-        if memory.pointee.isInstrumented {
+        if header.pointee.isInstrumented {
             instrument?.pointee.actorStarted(ActorInfo(self), incarnation: Int(incarnation))
         }
-        if restart == .temporary { factory = nil }
     }
 
     private func startIsOver() {
@@ -474,7 +486,7 @@ final class ActorCell: @unchecked Sendable {
     }
 
     /// Limits how long an ending actor waits for its children or for a handler that awaits.
-    private func startEndTimer(_ deadline: UInt64?) {
+    func startEndTimer(_ deadline: UInt64?) {
         guard let deadline, let relations, relations.children?.last != nil || header.pointee.isAwaiting else { return }
         // The entry captures `self` strongly and is dropped when the incarnation ends. A weak capture would permanently
         // move the reference count to a side table, which is several times slower.
@@ -552,22 +564,24 @@ final class ActorCell: @unchecked Sendable {
         return false
     }
 
+    /// Returns early if `stopping` is suspended, and is called again when the hook has returned.
     private func endIncarnation() {
-        let reason = life.endReason ?? .shutdown
-        let isSuspended = life.willRestart(after: reason)
+        var reason = life.endReason ?? .shutdown
         let isThrown = parentReference == nil || (incarnation == 1 && !hasBehavior && life.isFinal)
         let thread = ThreadState.current
         let memory = header
-        thread.withAskFailure(isSuspended ? .restarted(by: reason) : .stopped(by: reason)) {
+        thread.withAskFailure(life.willRestart(after: reason) ? .restarted(by: reason) : .stopped(by: reason)) {
             if hasBehavior {
                 hasBehavior = false
+                let reasonForHook = skipsStopping ? .killed : reason
                 expectEndOfHook()
                 enterHook(thread)
                 thread.enterCode()
-                memory.pointee.runtime.endBehavior(RunnableCell(memory), reason)
+                memory.pointee.runtime.endBehavior(RunnableCell(memory), reasonForHook)
                 thread.leaveCode()
                 if memory != header { return }
                 thread.leave()
+                if memory.pointee.isAwaiting { return }
             }
             // After the `stopping` hook, which may have started timers and monitors.
             relations?.endActivities()
@@ -576,9 +590,14 @@ final class ActorCell: @unchecked Sendable {
             relations?.clearTimers(system.timers)
         }
         if memory != header { return }
+        if memory.pointee.isAwaiting { return limitStoppingHook() }
+        // Relaxed: see `start`.
+        if isStarting.load(ordering: .relaxed) { startIsOver() }
+        relations?.hasBegunStopping = false
         header.pointee.needsAttention = false
+        reason = life.endReason ?? reason  // `stopping` may have thrown
         if case .failed(let error) = reason { system.publishFailure(path: path, error, isThrown: isThrown) }
-        if isSuspended, let parent {
+        if life.willRestart(after: reason), let parent {
             life.suspend()
             relations?.endLinks(of: self, reason)
             if life.isEndOrdered {

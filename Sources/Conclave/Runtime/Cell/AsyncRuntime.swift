@@ -183,13 +183,30 @@ extension UnsafeMutablePointer where Pointee == CellHeader {
 
 /// Runs the jobs of an incarnation's asynchronous handlers as system mail of the actor.
 final class HandlerExecutor: TaskExecutor, @unchecked Sendable {
-    // SAFETY: `header` is only posted to, which any thread may do. The handler's task keeps it alive.
+    // SAFETY: `header` is only posted to, which any thread may do. The handler's task keeps it alive. The variables
+    // change only on the thread that makes the task, before the first job runs and so before any other job exists.
     private let header: CellPointer
+    private var keepsFirstJob: Bool
+    private var firstJob: UnownedJob?
 
-    init(_ header: CellPointer) { self.header = header }
+    /// - Parameter keepsFirstJob: the first job is not posted, but waits for `runFirstJob`.
+    init(_ header: CellPointer, keepsFirstJob: Bool = false) {
+        self.header = header
+        self.keepsFirstJob = keepsFirstJob
+    }
+
+    func runFirstJob() {
+        guard let job = firstJob.take() else { preconditionFailure("a new task has not enqueued its first job") }
+        job.runSynchronously(on: asUnownedTaskExecutor())
+    }
 
     func enqueue(_ job: consuming ExecutorJob) {
         let job = UnownedJob(job)
+        if keepsFirstJob {
+            keepsFirstJob = false
+            firstJob = job
+            return
+        }
         // The job may end both the task and the actor before `post` returns.
         withExtendedLifetime(header.pointee.cell) { header.post(.job(job)) }
     }
@@ -215,13 +232,14 @@ extension ActorCell {
     }
 
     func run(_ job: UnownedJob) {
-        guard let executor = relations?.handlerExecutor else { preconditionFailure("\(path) has no task") }
+        // A hook that trapped before it was suspended has stored no executor, but may have left child tasks.
+        let executor = relations?.handlerExecutor ?? HandlerExecutor(header)
         let thread = ThreadState.current
         let memory = header
         thread.withAskFailure(nil) {
             thread.pointee.current = memory
             thread.pointee.jobStart = 0
-            thread.enter(memory)
+            enterHook(thread)
             expectEndOfHook()
             thread.enterCode()
             job.runSynchronously(on: executor.asUnownedTaskExecutor())

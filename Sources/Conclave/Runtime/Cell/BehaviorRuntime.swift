@@ -9,13 +9,21 @@ public import Synchronization
 /// specialises them for each conforming type. A method of a generic class, called through its vtable, is not
 /// specialised and is several times slower.
 public protocol BehaviorRuntime {
+    /// The messages that this actor takes.
+    associatedtype Message
+
+    /// The behaviour's `stopping` hook, whether it throws or not.
+    ///
+    /// Declared here, so that generic code can call the form in `ActorBehavior` without `try`.
+    mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) throws
+
     /// Receives messages until the mailbox is empty, the batch limit is reached or the actor needs attention.
     static func runBatch(_ runnable: RunnableCell) -> BatchEnd
     /// Like `runBatch`, but reports each message to the system's instrument.
     static func runInstrumentedBatch(_ runnable: RunnableCell) -> BatchEnd
     /// Makes the behaviour and calls `started`, leaving no behaviour behind if either throws.
     static func startBehavior(_ runnable: RunnableCell) throws
-    /// Calls `stopping`, unless `reason` is `killed`, and destroys the behaviour.
+    /// Calls `stopping`, unless `reason` is `killed`, and destroys the behaviour unless the hook is suspended.
     static func endBehavior(_ runnable: RunnableCell, _ reason: ExitReason)
     /// Destroys a message that was not received.
     static func discardMessage(_ message: UnsafeMutableRawPointer)
@@ -288,8 +296,10 @@ extension Behavior {
 extension ActorBehavior {
     /// Makes the behaviour in the actor's memory and calls `started`.
     @inlinable
-    public static func startBehavior(_ runnable: RunnableCell) throws {
-        let header = runnable.header
+    public static func startBehavior(_ runnable: RunnableCell) throws { try makeAndStart(runnable.header) }
+
+    @inlinable @inline(__always)
+    static func makeAndStart(_ header: CellPointer) throws {
         let behavior = UnsafeMutableRawPointer(header.behavior(Self.self)).bindMemory(to: Self.self, capacity: 1)
         behavior.initialize(to: try header.makeBehavior())
         do {
@@ -305,7 +315,7 @@ extension ActorBehavior {
     public static func endBehavior(_ runnable: RunnableCell, _ reason: ExitReason) {
         let header = runnable.header
         let behavior = header.behavior(Self.self)
-        if case .killed = reason {} else { behavior.pointee.stopping(reason, Context<Message>(header)) }
+        if case .killed = reason {} else { behavior.pointee.runStopping(reason, header) }
         behavior.deinitialize(count: 1)
     }
 

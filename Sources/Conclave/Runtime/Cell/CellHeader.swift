@@ -44,8 +44,12 @@ struct CellHeader: ~Copyable {
     @usableFromInline var notesActivity: Bool
     /// The batch was over its time limit when it last read the clock. The next one is timed from its first message.
     @usableFromInline var isSlow = false
-    /// An asynchronous handler has not returned. Messages wait for it.
+    /// An asynchronous handler or hook has not returned. Messages wait for it.
     @usableFromInline var isAwaiting: Bool
+    /// The hook of the actor's own behaviour whose empty default ran last: see `Hook`.
+    @usableFromInline var defaultHook: Hook? = nil
+    /// See `runDefaultStopping`.
+    @usableFromInline var isInWrappedHook = false
 
     /// Acquiring: see `ActorCell.abandonCode`.
     @inlinable var cellReference: Unmanaged<ActorCell> { owner.load(ordering: .acquiring) }

@@ -40,6 +40,8 @@ final class CellRelations {
     /// The task that runs an asynchronous handler.
     var handler: Task<Void, Never>?
     var handlerExecutor: HandlerExecutor?
+    /// This incarnation's `stopping` hook was suspended, and may have returned since.
+    var hasBegunStopping = false
     /// System mail that was taken out of its lane and waits until the running code returns.
     var unreadMail: ArraySlice<SystemMail> = []
     /// In an abandoned cell, the actor that the code belonged to. Retained until the code returns.

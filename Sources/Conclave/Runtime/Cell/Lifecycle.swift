@@ -3,10 +3,10 @@
 /// When an incarnation ends, the actor either terminates or is suspended until its parent decides whether to restart.
 struct Lifecycle {
     enum Phase {
-        /// `started` has not returned.
+        /// `started` has neither returned nor been suspended.
         case starting
         case running
-        /// Waiting for the children to stop or the handler to return.
+        /// Waiting for the children to stop, or for a handler or hook to return.
         case ending
         /// The incarnation has ended. The mailbox is kept until the parent decides whether another follows.
         case suspended
@@ -61,10 +61,17 @@ struct Lifecycle {
 
     // MARK: Events
 
-    /// `started` has returned.
+    /// `started` has returned or is suspended.
     mutating func start() {
-        isIgnored = endReason != nil
+        isIgnored = endReason?.isNormal == true
         phase = .running
+    }
+
+    /// `stopping` threw. Returns false if an earlier failure stays the reason of the exit.
+    mutating func failStop(_ error: any Error) -> Bool {
+        guard endReason?.isNormal ?? true else { return false }
+        endReason = .failed(error)
+        return true
     }
 
     /// Ends the incarnation after the current handler. A failure overrides a normal exit. Ignores abandoned code.

@@ -17,7 +17,8 @@ extension ActorCell {
         system.inquiries.close(inquiry)
         let state: ActorSnapshot.State
         switch life.phase {
-        case .starting, .running: state = .receiving
+        // Relaxed: the caller has the scheduling right.
+        case .starting, .running: state = isStarting.load(ordering: .relaxed) ? .starting : .receiving
         case .ending: state = .ending
         case .suspended: state = .suspended
         case .terminated: return inquiry.answer(.ended)
