@@ -15,7 +15,7 @@ import Testing
             context.every(.seconds(60)) { .minute }
         }
         mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
-            switch consume message {
+            switch message {
             case .minute: saved += 1
             case .total(let reply): reply(saved)
             }
@@ -39,7 +39,7 @@ import Testing
         var total = 0
 
         mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
-            switch consume message {
+            switch message {
             case .put(let coins): total += coins
             case .total(let reply): reply(total)
             }
@@ -106,7 +106,7 @@ import Testing
     private struct Account: Behavior {
         enum Message { case balance(Reply<Int>) }
         mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
-            switch consume message {
+            switch message {
             case .balance(let reply): reply(100)
             }
         }

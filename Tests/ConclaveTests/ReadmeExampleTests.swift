@@ -9,7 +9,7 @@ private enum Readme {
         var total = 0
 
         mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) throws {
-            switch consume message {
+            switch message {
             case .deposit(let amount): total += amount
             case .balance(let reply): reply(total)
             }

@@ -9,14 +9,14 @@ import Testing
 enum Door { case open, close }
 
 func closedDoor(_ message: consuming Door, _ context: borrowing Context<Door>) -> Becoming<Door>.Next {
-    switch consume message {
+    switch message {
     case .open: .become(openDoor)
     case .close: .same
     }
 }
 
 func openDoor(_ message: consuming Door, _ context: borrowing Context<Door>) -> Becoming<Door>.Next {
-    switch consume message {
+    switch message {
     case .open: .same
     case .close: .become(closedDoor)
     }
@@ -28,7 +28,7 @@ enum GettingStarted {
         var total = 0
 
         mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) throws {
-            switch consume message {
+            switch message {
             case .deposit(let amount): total += amount
             case .balance(let reply): reply(total)
             }
@@ -54,7 +54,7 @@ enum GettingStarted {
         let report: @Sendable (String) -> Void
 
         mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
-            switch consume message {
+            switch message {
             case .audit:
                 context.ask(account, { .balance($0) }) { .found($0) }
             case .found(.success(let total)): report("\(account) has \(total)")
@@ -67,7 +67,7 @@ enum GettingStarted {
         enum Message { case open(String, Reply<ActorRef<Account.Message>>) }
 
         mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) throws {
-            switch consume message {
+            switch message {
             case .open(let owner, let reply):
                 reply(try context.spawn(owner, options: .transient) { Account() })
             }
@@ -91,7 +91,7 @@ enum GettingStarted {
             context.receiveTimeout(after: .seconds(30)) { .quiet }
         }
         mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
-            switch consume message {
+            switch message {
             case .beat: note("still here")
             case .quiet: context.stop()
             }
@@ -143,7 +143,7 @@ enum SupervisionArticle {
         let report: @Sendable (String) -> Void
 
         mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
-            switch consume message {
+            switch message {
             case .watch(let account):
                 let path = account.path
                 context.monitor(account) { .ended(path, $0) }
@@ -228,7 +228,7 @@ enum BlockingArticle {
         enum Message { case read(String, Reply<String?>) }
 
         mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) throws {
-            switch consume message {
+            switch message {
             case .read(let path, let reply):
                 reply(try context.blocking { try? String(contentsOfFile: path, encoding: .utf8) })
             }
@@ -253,7 +253,7 @@ enum BlockingArticle {
         enum Message { case total([ActorRef<Account.Message>], Reply<Int>) }
 
         mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) async throws {
-            switch consume message {
+            switch message {
             case .total(let accounts, let reply):
                 var sum = 0
                 for account in accounts { sum += try await account.ask { .balance($0) } }
@@ -368,7 +368,7 @@ enum SurvivingTraps {
         enum Message: Sendable { case parse([UInt8]), count(Reply<Int>) }
         var count = 0
         mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
-            switch consume message {
+            switch message {
             case .parse(let bytes): count += Int(bytes[0])
             case .count(let reply): reply(count)
             }

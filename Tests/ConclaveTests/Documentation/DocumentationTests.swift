@@ -67,6 +67,7 @@ import Testing
         try await TestingYourActors.run()
         try await FromSwiftActors.run()
         try await HookExamples.run()
+        try await MessageExamples.run()
         try await HostingArticle.run()
         try await ServiceExamples.run()
         #if os(Linux)

@@ -66,6 +66,59 @@ enum HookExamples {
     }
 }
 
+enum MessageExamples {
+    struct Gate: Behavior {
+        enum Message { case open, pass(Reply<Void>) }
+        var isOpen = false
+
+        mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) throws {
+            switch message {
+            case .open:
+                isOpen = true
+                context.unstash()
+            case .pass(let reply): if isOpen { reply() } else { try context.stash(message) }
+            }
+        }
+    }
+
+    final class Draft { var lines: [String] = [] }
+
+    struct Editor: Behavior {
+        let next: ActorRef<Draft>
+
+        mutating func receive(_ message: consuming Draft, _ context: borrowing Context<Draft>) {
+            // SAFETY: the sender has given up the draft.
+            nonisolated(unsafe) let draft = message  // this actor keeps no reference to it
+            draft.lines.append("checked")
+            next.send(draft)
+        }
+    }
+
+    private struct Printer: Behavior {
+        let printed: Journal<[String]>
+        mutating func receive(_ draft: consuming Draft, _ context: borrowing Context<Draft>) {
+            printed.note(draft.lines)
+        }
+    }
+
+    static func run() async throws {
+        let world = SteppedWorld()
+        let printed = Journal<[String]>()
+        let printer = try world.system.spawn { Printer(printed: printed) }
+        try world.system.spawn { Editor(next: printer) }.send(Draft())
+        let gate = try world.system.spawn { Gate() }
+        let answers = Journal<String>()
+        try world.system.spawn { Puppet(answers) }.act { context in
+            context.ask(gate, { .pass($0) }) { (result: Result<Void, any Error>) in .note(describe(result)) }
+            gate.send(.open)
+        }
+        world.settle()
+        #expect(printed.entries == [["checked"]])
+        #expect(answers.entries == ["()"])
+        await world.shutdown()
+    }
+}
+
 enum ServiceExamples {
     typealias Account = GettingStarted.Account
 
@@ -85,7 +138,7 @@ enum ServiceExamples {
         let fetch: @Sendable () async throws -> Int
 
         mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
-            switch consume message {
+            switch message {
             case .price(let reply): context.run(fetch) { .fetched($0, reply) }
             case .fetched(let result, let reply): reply(with: result)
             }
