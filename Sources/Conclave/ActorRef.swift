@@ -64,8 +64,18 @@ public struct ActorRef<Message>: Sendable {
 
     /// Asks the actor to stop after the current message, with the reason `shutdown`.
     ///
-    /// A permanent actor is then restarted. Otherwise its queued messages become dead letters.
-    public func stop() { if !ThreadState.current.isDiscarding { cell.header.post(.stop) } }
+    /// A permanent actor is then restarted. Otherwise its queued messages become dead letters, unless it was
+    /// spawned with `SpawnOptions.stopsAfterMail`.
+    public func stop() {
+        if cell.stopsAfterMail { return stopAfterMail() }
+        if !ThreadState.current.isDiscarding { cell.header.post(.stop) }
+    }
+
+    /// Like `stop`, but the actor first receives the messages that are waiting now, and then runs `batchEnded`.
+    ///
+    /// Returns at once. There is no time limit. If the actor is restarted meanwhile, the stop applies to the next
+    /// incarnation.
+    public func stopAfterMail() { cell.send(EndOfMail(cell)) }
 
     /// Like `stop`, but with the reason `killed` and without the `stopping` hook.
     ///

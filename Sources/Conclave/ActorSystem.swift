@@ -37,6 +37,9 @@ public final class ActorSystem: @unchecked Sendable {
     package let logLines = Topic<LogLine>()
     let counters = EventCounters()
     let failureOutput: FailureOutput
+    let endReport = EndReport()
+    /// Set by `shutdownAfterMail`.
+    let stopsAfterMail = Atomic<Bool>(false)
     /// The names of the system's actors, and its groups.
     public let registry = Registry()
     private let generator: Guarded<SplitMix64>
@@ -216,6 +219,16 @@ public final class ActorSystem: @unchecked Sendable {
         await timers.shutdown()
         await scheduler.shutdown()
         events.finish()
+    }
+
+    /// Like `shutdown`, but each actor first receives the messages that are waiting when its turn to stop comes.
+    ///
+    /// These include what actors that started after it have sent while they stopped. Each actor's `shutdown` timeout
+    /// includes the time for its messages.
+    public func shutdownAfterMail(within time: Duration? = ActorSystem.shutdownTime) async {
+        // Relaxed: see `orderEnd`.
+        stopsAfterMail.store(true, ordering: .relaxed)
+        await shutdown(within: time)
     }
 
     /// Waits until the system has ended, by `shutdown` or because actors exceeded its restart intensity.

@@ -38,11 +38,22 @@ public struct LogLine: Hashable, Sendable {
 extension ActorSystem {
     /// Calls `handler` with a line for each future event from this system's actors and its Raft node.
     ///
+    /// One warning counts the messages that a stop or the shutdown has dropped. During the shutdown, ten lines about
+    /// actors above the level `debug` are passed on, and one more line counts the others.
+    ///
     /// - Parameters:
     ///   - level: less important lines are skipped.
     ///   - handler: runs on the thread where the event happens, possibly on several at once. It must not block.
     public func onLog(from level: LogLine.Level = .info, _ handler: @escaping @Sendable (LogLine) -> Void) {
-        onEvent { if $0.level >= level { handler(LogLine($0.level, "\($0)")) } }
+        let quota = ShutdownQuota()
+        onEvent { [endReport] event in
+            if event.level >= level, event.level == .debug || !endReport.isShuttingDown || quota.admit() {
+                handler(LogLine(event.level, "\(event)"))
+            }
+            if case .actorStopped(path: "/", _) = event, let text = quota.summary {
+                handler(LogLine(max(level, .warning), text))
+            }
+        }
         logLines.observe { if $0.level >= level { handler($0) } }
     }
 }

@@ -63,6 +63,11 @@ public struct SpawnOptions: Sendable {
     public var onRestart: OnRestart
     /// What happens to its asynchronous handler when it is told to stop.
     public var onStop: OnStop
+    /// Whether it first receives the messages that are waiting when it is told to stop. False by default.
+    ///
+    /// Applies to `ActorRef.stop`, to a stop by its parent and to the system's shutdown. The `shutdown` timeout
+    /// includes this time. A kill or a failure still takes effect at once.
+    public var stopsAfterMail = false
     /// Where its handlers run.
     public var runsOn: ActorThreads
     /// Declares that its handlers are short, and may run on the thread of a task that asks it.

@@ -82,8 +82,8 @@ extension SystemEvent: CustomStringConvertible {
         case .restartIntensityExceeded(let path, let child):
             "\(path) ends with all its children: \(child) was restarted too often"
         case .handlerOverdue(let handler):
-            "\(handler.actor) has to end, but its handler does not return: "
-                + (handler.isAbandoned ? "it was abandoned" : "its parent waits for it")
+            "\(handler.actor) had to end while a handler or hook was still running: "
+                + (handler.isAbandoned ? "that code was abandoned" : "its parent waits for it")
         }
     }
 }

@@ -30,6 +30,9 @@ enum HostingArticle {
         }
         let forActors = SpawnOptions(shutdown: .timeout(.seconds(20)), onStop: .finishHandler)
         let forPools = PoolOptions(shutdown: .timeout(.seconds(20)))
+        var forStore = SpawnOptions(shutdown: .timeout(.seconds(20)))
+        forStore.stopsAfterMail = true
+        try system.spawn(options: forStore) { Puppet() }
         try system.spawn(options: forActors) { AsyncPuppet() }
         _ = try WorkerPool(in: system, options: forPools) { (job: Int) in job }
         try await ActorService(system: system).run()

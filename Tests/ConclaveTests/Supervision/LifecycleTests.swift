@@ -143,8 +143,10 @@ import Testing
             return
         }
         life.requestEnd(.failed(Fault()))
-        let wasEnding = life.killWhileEnding()
-        #expect(!wasEnding)
+        guard case .nothing = life.receiveTimeout() else {
+            Issue.record("\(life)")
+            return
+        }
         guard case .normal = life.endReason else {
             Issue.record("\(life)")
             return

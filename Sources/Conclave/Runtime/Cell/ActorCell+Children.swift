@@ -48,6 +48,7 @@ extension ActorCell {
         var options = SpawnOptions(restart: restart, shutdown: shutdown, isSignificant: isSignificant)
         options.onRestart = onRestart
         options.onStop = onStop
+        options.stopsAfterMail = stopsAfterMail
         options.runsOn = header.pointee.runsOnOwnThread ? .ownThread : .workers
         options.borrowsTaskThreads = borrowsTaskThreads.load(ordering: .relaxed)  // relaxed: see `canBorrowThread`
         if let relations {
@@ -72,6 +73,23 @@ extension ActorCell {
             isSignificant: isSignificant && !life.isIgnored,
             hasEnded: byItself && isStartedWithItsGroup
         )
+    }
+
+    /// Orders this actor to end on behalf of its parent. Follows the `shutdown` option unless `kills` is true.
+    func orderEnd(isFinal: Bool, kills: Bool = false) {
+        var order = EndOrder(isFinal: isFinal, kills: kills)
+        let (now, allFinishMail) = owningSystem._withUnsafeGuaranteedRef {
+            // Relaxed: the system's flag is set before the mail that starts the shutdown is posted.
+            ($0.timers.now, $0.stopsAfterMail.load(ordering: .relaxed))
+        }
+        order.finishesMail = stopsAfterMail || allFinishMail
+        switch shutdown {
+        case .brutalKill: order.kills = true
+        case .timeout(let time): if !kills { order.deadline = now.addingWithoutOverflow(time.nanoseconds) }
+        case .infinite: break
+        }
+        if let end = order.kills ? now : order.deadline { limitCode(to: end) }
+        header.post(.end(order))
     }
 
     func releaseName() {

@@ -59,18 +59,20 @@ extension ActorCell {
     /// - Parameters:
     ///   - sender: the actor that sent the first message, if known.
     ///   - limit: the maximum number of dead letters to make.
+    ///   - isFirst: the mailbox holds what the actor left behind, and not messages that were sent after its end.
     /// - Returns: false if there is more to drain. The caller then keeps the scheduling right and may yield.
     @discardableResult
-    func drainTerminated(sender: CellPointer?, atMost limit: Int = .max) -> Bool {
+    func drainTerminated(sender: CellPointer?, atMost limit: Int = .max, isFirst: Bool = false) -> Bool {
         let thread = ThreadState.current
         return thread.withAskFailure(exitReason.map { .afterEnd($0) } ?? .noProcess) {
-            drain(sender, limit, thread)
+            drain(sender, limit, isFirst, thread)
         }
     }
 
-    private func drain(_ sender: CellPointer?, _ limit: Int, _ thread: ThreadPointer) -> Bool {
+    private func drain(_ sender: CellPointer?, _ limit: Int, _ isFirst: Bool, _ thread: ThreadPointer) -> Bool {
         var left = limit
         while let waiting = lane?.take().node {
+            if isFirst { noteLeftBehind(waiting) }
             discard(waiting, nil, .ended(exitReason ?? .noProcess))
             NodePool.free(waiting, thread)
             left -= 1
@@ -81,6 +83,7 @@ extension ActorCell {
         var node = header.pointee.head.unsafelyUnwrapped
         while true {
             for mail in header.takeSystemMail() { handle(mail) }
+            if isFirst { noteLeftBehind(node) }
             discard(node, sender, .ended(exitReason ?? .noProcess))
             sender = nil  // the other messages may have other senders
             let next = node.pointee.next.load(ordering: .acquiring)

@@ -93,8 +93,8 @@ final class ActorCell: @unchecked Sendable {
         isSignificant = options.isSignificant
         onRestart = options.onRestart
         borrowsTaskThreads = Atomic(system._withUnsafeGuaranteedRef { $0.lendsTaskThreads(to: options) })
-        let hasDefaults = name == nil && options.shutdown == nil && options.onStop == .cancelHandler
-        particulars = hasDefaults ? nil : Particulars(name: name, shutdown: options.shutdown, onStop: options.onStop)
+        let stopsAsUsual = options.shutdown == nil && options.onStop == .cancelHandler && !options.stopsAfterMail
+        particulars = name == nil && stopsAsUsual ? nil : Particulars(name: name, options)
         let layout = CellHeader.layout(with: runtime)
         let memory = NodePool.allocateMemory(layout.byteCount, alignment: layout.alignment, thread)
         let header = memory.bindMemory(to: CellHeader.self, capacity: 1)
@@ -164,6 +164,8 @@ final class ActorCell: @unchecked Sendable {
     var name: String? { particulars?.name }
 
     var onStop: OnStop { particulars?.onStop ?? .cancelHandler }
+
+    var stopsAfterMail: Bool { particulars?.stopsAfterMail ?? false }
 
     /// How the parent stops this actor.
     var shutdown: Shutdown {
@@ -413,11 +415,12 @@ final class ActorCell: @unchecked Sendable {
                 // already be handling a late order from the parent.
                 let (wasGone, byItself) = (isGone, !life.isFinal)
                 isGone = true
-                guard drainTerminated(sender: nil, atMost: BatchLimit.untimedMessages) else {
+                guard drainTerminated(sender: nil, atMost: BatchLimit.untimedMessages, isFirst: !wasGone) else {
                     isGone = wasGone
                     return .goesOn
                 }
                 if !wasGone {
+                    reportDroppedMail()
                     if let parentReference {
                         parentReference._withUnsafeGuaranteedRef { $0.childIsGone(self, byItself: byItself) }
                     } else {
@@ -446,7 +449,7 @@ final class ActorCell: @unchecked Sendable {
         case .stop: take(life.receiveExit(.shutdown))
         case .kill: take(life.receiveExit(.killed))
         case .end(let order): take(life.receiveOrder(order), deadline: order.deadline)
-        case .endTimeOver(let entry): if relations?.endTimer === entry, life.killWhileEnding() { killChildren() }
+        case .endTimeOver(let entry): if relations?.endTimer === entry { take(life.receiveTimeout()) }
         case .watch(let watch):
             if exitReason != nil { watch.deliverDown(.noProcess) } else { require().add(watch) }
         case .unwatch(let watch): relations?.remove(watch)
@@ -476,6 +479,9 @@ final class ActorCell: @unchecked Sendable {
         case .beginEnding:
             stopChildren()
             startEndTimer(deadline)
+        case .finishMail:
+            deliver(EndOfMail(self))
+            if let deadline { setEndTimer(deadline) }
         case .killChildren: killChildren()
         case .limitTime: startEndTimer(deadline)
         case .terminate(let reason): terminate(reason)
@@ -488,6 +494,11 @@ final class ActorCell: @unchecked Sendable {
     /// Limits how long an ending actor waits for its children or for a handler that awaits.
     func startEndTimer(_ deadline: UInt64?) {
         guard let deadline, let relations, relations.children?.last != nil || header.pointee.isAwaiting else { return }
+        setEndTimer(deadline)
+    }
+
+    private func setEndTimer(_ deadline: UInt64) {
+        let relations = require()
         // The entry captures `self` strongly and is dropped when the incarnation ends. A weak capture would permanently
         // move the reference count to a side table, which is several times slower.
         let entry = TimerCallback { entry in self.header.post(.endTimeOver(entry)) }
@@ -520,6 +531,7 @@ final class ActorCell: @unchecked Sendable {
     }
 
     private func stopChildren() {
+        if parentReference == nil { system.endReport.beginShutdown() }
         if onStop == .cancelHandler { relations?.handler?.cancel() }
         if let children = relations?.children {
             children.close()
@@ -538,19 +550,6 @@ final class ActorCell: @unchecked Sendable {
         for child in children.stopTogether ? children.all.reversed() : [last] {
             child.orderEnd(isFinal: true, kills: isKilled)
         }
-    }
-
-    /// Orders this actor to end on behalf of its parent. Follows the `shutdown` option unless `kills` is true.
-    func orderEnd(isFinal: Bool, kills: Bool = false) {
-        var order = EndOrder(isFinal: isFinal, kills: kills)
-        let now = owningSystem._withUnsafeGuaranteedRef { $0.timers.now }
-        switch shutdown {
-        case .brutalKill: order.kills = true
-        case .timeout(let time): if !kills { order.deadline = now.addingWithoutOverflow(time.nanoseconds) }
-        case .infinite: break
-        }
-        if let end = order.kills ? now : order.deadline { limitCode(to: end) }
-        header.post(.end(order))
     }
 
     /// Whether all children are gone. Stops the next child once the previous one has ended.
@@ -599,6 +598,7 @@ final class ActorCell: @unchecked Sendable {
         if case .failed(let error) = reason { system.publishFailure(path: path, error, isThrown: isThrown) }
         if life.willRestart(after: reason), let parent {
             life.suspend()
+            reportDroppedMail()
             relations?.endLinks(of: self, reason)
             if life.isEndOrdered {
                 parent.header.post(.childStopped(self))
@@ -660,7 +660,10 @@ final class ActorCell: @unchecked Sendable {
         header.pointee.markTerminated()
         lane?.close(reason)
         releaseName()
-        if parent == nil { system.rootHasEnded(reason) }
+        if parent == nil {
+            system.rootHasEnded(reason)
+            system.summarizeShutdown()
+        }
         publish(.actorStopped(path: path, reason: reason))
         if header.pointee.isInstrumented { instrument?.pointee.actorEnded(ActorInfo(self), reason: reason) }
         if let relations {

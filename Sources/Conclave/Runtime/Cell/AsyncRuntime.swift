@@ -116,6 +116,10 @@ extension AsyncBehavior {
                     thread.enterCode()
                     return .receive(message)
                 }
+                if header.takeLastBatchEnd() {
+                    thread.enterCode()
+                    return .endBatch
+                }
             }
         }
     }

@@ -288,9 +288,10 @@ extension Behavior {
             try behavior.pointee.receive(slot.move(), context)
             ThreadState.current.leaveCode()
             probe.didReceive(context.header)
+        } else if context.header.takeLastBatchEnd() {
+            endBatch(behavior, context, ThreadState.current)
         }
     }
-
 }
 
 extension ActorBehavior {

@@ -42,6 +42,8 @@ final class CellRelations {
     var handlerExecutor: HandlerExecutor?
     /// This incarnation's `stopping` hook was suspended, and may have returned since.
     var hasBegunStopping = false
+    /// The actor has just reached its `EndOfMail`, and must call `batchEnded` before it stops.
+    var owesLastBatchEnd = false
     /// System mail that was taken out of its lane and waits until the running code returns.
     var unreadMail: ArraySlice<SystemMail> = []
     /// In an abandoned cell, the actor that the code belonged to. Retained until the code returns.
@@ -118,10 +120,12 @@ final class Particulars: Sendable {
     let name: String?
     let shutdown: Shutdown?
     let onStop: OnStop
+    let stopsAfterMail: Bool
 
-    init(name: String?, shutdown: Shutdown?, onStop: OnStop) {
+    init(name: String?, _ options: SpawnOptions) {
         self.name = name
-        self.shutdown = shutdown
-        self.onStop = onStop
+        shutdown = options.shutdown
+        onStop = options.onStop
+        stopsAfterMail = options.stopsAfterMail
     }
 }

@@ -167,6 +167,9 @@ final class ChildTable: @unchecked Sendable {
 
     func putBack(_ ended: EndedChild) { lock.withLock { group?.add(ended) } }
 
+    /// Whether the parent is ending, and so stops all its children.
+    var isClosing: Bool { lock.withLock { isClosed } }
+
     func close() {
         var freed = GoneChildren()
         lock.lock()

@@ -18,6 +18,8 @@ struct Lifecycle {
     enum Step {
         case nothing
         case beginEnding
+        /// Keep running until the messages that wait now are received, and apply the order's deadline.
+        case finishMail
         /// Already ending: stop waiting for the children.
         case killChildren
         /// Already ending: apply the order's deadline.
@@ -103,9 +105,12 @@ struct Lifecycle {
     }
 
     mutating func receiveOrder(_ order: EndOrder) -> Step {
+        let wasOrdered = isEndOrdered
         if order.isFinal { isFinal = true }
         isEndOrdered = true
         switch phase {
+        case .running where order.finishesMail && !order.kills && !willRestart(after: .shutdown):
+            return wasOrdered ? .nothing : .finishMail
         case .starting, .running:
             beginEnding(order.reason)
             return .beginEnding
@@ -118,12 +123,8 @@ struct Lifecycle {
         }
     }
 
-    /// Handles the shutdown timeout. Returns false if the actor is not ending.
-    mutating func killWhileEnding() -> Bool {
-        guard phase == .ending else { return false }
-        endReason = .killed
-        return true
-    }
+    /// Handles the shutdown timeout. A running actor has one only while it finishes its mail.
+    mutating func receiveTimeout() -> Step { phase == .running || phase == .ending ? receiveExit(.killed) : .nothing }
 
     mutating func suspend() { phase = .suspended }
 

@@ -55,6 +55,8 @@ struct EndOrder {
     var kills: Bool
     /// The time at which the child is killed if it has not ended. Nil means never.
     var deadline: UInt64?
+    /// Whether the child first receives its waiting messages, unless it is killed or keeps them for a restart.
+    var finishesMail = false
 
     var reason: ExitReason { kills ? .killed : .shutdown }
 }

@@ -71,6 +71,7 @@ extension ActorSystem {
 
     func publishDeadLetter(_ letter: @autoclosure () -> DeadLetter) {
         counters.deadLetters.add(1, ordering: .relaxed)
+        if endReport.isShuttingDown { endReport.noteDropped(for: letter().recipient) }
         publish(.deadLetter(letter()))
     }
 
@@ -86,7 +87,9 @@ extension ActorSystem {
 
     /// Publishes an event and prints it for the operator, even without subscribers.
     func publishAndPrint(_ event: @autoclosure () -> SystemEvent) {
-        if case .standardError = failureOutput { FailureLog.shared.print(event(), in: name) }
+        if case .standardError = failureOutput, !endReport.isShuttingDown || endReport.printed.admit() {
+            FailureLog.shared.print(event(), in: name)
+        }
         publish(event())
     }
 }

@@ -10,7 +10,8 @@ internal import Dispatch
 /// Where a system reports actor failures and restart limits.
 ///
 /// Each failure is one line. Actors never wait for the output. The process prints at most ten lines per second, and
-/// then the number of lines left out. A failed start is not printed if `spawn` throws its error.
+/// then the number of lines left out. A failed start is not printed if `spawn` throws its error. A shutdown prints
+/// at most ten lines, and the number of the others.
 public enum FailureOutput: Sendable {
     case standardError
     /// Prints nothing, leaving the same information available in `ActorSystem.onLog` and `ActorSystem.events`.
@@ -77,7 +78,8 @@ struct LineLimit {
 /// Prints lines on standard error for all systems of the process.
 final class FailureLog: Sendable {
     private let limit = Guarded(LineLimit())
-    /// This queue blocks when standard error blocks. It holds at most `LineLimit.lines` lines and one count.
+    /// This queue blocks when standard error blocks. It holds at most `LineLimit.lines` lines, one count
+    /// and the last line of each system.
     private let queue = DispatchQueue(label: "conclave.failures")
     /// How long the process waits for unprinted lines when it exits.
     private static var patience: DispatchTimeInterval { .seconds(1) }
@@ -99,6 +101,9 @@ final class FailureLog: Sendable {
         case .count(nil): break
         }
     }
+
+    /// Prints a line regardless of the limit. Each system calls this at most once.
+    func printLast(_ text: String, in system: String) { queue.async { Self.write("conclave: \(system): \(text)") } }
 
     private func printCount() {
         let count = limit.withLock { $0.takeUnprinted() }

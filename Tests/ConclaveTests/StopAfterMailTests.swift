@@ -1,0 +1,153 @@
+import Conclave
+import Testing
+
+/// Stops that finish the mail, and what the log says about those that do not.
+@Suite(.timeLimit(.minutes(1))) struct StopAfterMailTests {
+    /// Writes its rows at the end of a batch.
+    private struct Store: Behavior {
+        let written: Journal<Int>
+        var rows: [Int] = []
+
+        mutating func receive(_ row: consuming Int, _ context: borrowing Context<Int>) throws {
+            if row < 0 { throw Planned() }
+            rows.append(row)
+        }
+
+        mutating func batchEnded(_ context: borrowing Context<Int>) {
+            for row in rows { written.note(row) }
+            rows = []
+        }
+    }
+
+    /// Like `Store`, but takes a second for each row.
+    private struct SlowStore: AsyncBehavior {
+        var store: Store
+
+        mutating func receive(_ row: consuming Int, _ context: borrowing Context<Int>) async throws {
+            try await context.sleep(for: .seconds(1))
+            try store.receive(row, context)
+        }
+
+        mutating func batchEnded(_ context: borrowing Context<Int>) { store.batchEnded(context) }
+    }
+
+    private let world = SteppedWorld()
+    private let written = Journal<Int>()
+    private let lines = Journal<String>()
+    private let ends = Journal<String>()
+
+    init() {
+        world.system.onLog { [lines] in lines.note($0.text) }
+        world.system.onEvent { [ends] in if case .actorStopped(_, let reason) = $0 { ends.note("\(reason)") } }
+    }
+
+    private func finishing(_ options: SpawnOptions = SpawnOptions()) -> SpawnOptions {
+        var options = options
+        options.stopsAfterMail = true
+        return options
+    }
+
+    @Test(
+        "stopAfterMail lets earlier messages be received and flushed, but no later ones",
+        arguments: [Mailbox.unbounded, .bounded(9, overflow: .rejectNewest)]
+    )
+    func stop(mailbox: Mailbox) async throws {
+        let store = try world.system.spawn(options: SpawnOptions(mailbox: mailbox)) { Store(written: written) }
+        for row in 1...3 { store.send(row) }
+        store.stopAfterMail()
+        store.send(4)
+        world.settle()
+        #expect(written.entries == [1, 2, 3])
+        #expect(ends.entries == ["shutdown"])
+        #expect(world.system.deadLetterCount == 1)
+        await world.shutdown()
+    }
+
+    @Test("with stopsAfterMail, any stop lets an actor finish its mail", arguments: [false, true])
+    func option(byParent: Bool) async throws {
+        let store = try world.system.spawn(options: finishing()) { SlowStore(store: Store(written: written)) }
+        for row in 1...3 { store.send(row) }
+        world.settle()
+        if byParent { world.system.stop(store) } else { store.stop() }
+        world.settle()
+        for _ in 1...3 { world.advance(by: .seconds(1)) }
+        #expect(written.entries == [1, 2, 3])
+        #expect(ends.entries == ["shutdown"])
+        #expect(lines.entries == [])
+        #expect(world.system.liveTimerCount == 0)
+        await world.shutdown()
+    }
+
+    @Test("the shutdown timeout kills an actor that has not finished its mail")
+    func timeout() async throws {
+        let options = finishing(SpawnOptions(shutdown: .timeout(.milliseconds(2_500))))
+        let store = try world.system.spawn("store", options: options) { SlowStore(store: Store(written: written)) }
+        for row in 1...9 { store.send(row) }
+        world.system.stop(store)
+        world.settle()
+        for _ in 1...5 { world.advance(by: .milliseconds(500)) }
+        #expect(ends.entries == ["killed"])
+        #expect(lines.entries.last == "6 messages were dropped when /store ended, the first for /store")
+        await world.shutdown()
+    }
+
+    @Test("an actor that fails while its parent waits for its mail is not restarted")
+    func failure() async throws {
+        let store = try world.system.spawn(options: finishing(.permanent)) { Store(written: written) }
+        for row in [-1, 2] { store.send(row) }
+        world.system.stop(store)
+        world.settle()
+        #expect(ends.entries == ["failed(Planned())"])
+        await world.shutdown()
+    }
+
+    @Test("shutdownAfterMail delivers what later actors send while they stop")
+    func shutdown() async throws {
+        let store = try world.system.spawn { Store(written: written) }
+        try world.system.spawn { Puppet(stopping: { _, _ in for row in 0..<1_000 { store.send(row) } }) }
+        world.scheduler.release()
+        await world.system.shutdownAfterMail()
+        #expect(written.count == 1_000)
+        #expect(lines.entries == [])
+    }
+
+    @Test("one line counts all messages that a shutdown drops")
+    func droppedByShutdown() async throws {
+        for name in ["a", "b"] {
+            try world.system.spawn(name) {
+                Puppet(stopping: { _, context in for _ in 0..<500 { context.myself.send(.note("late")) } })
+            }
+        }
+        await world.shutdown()
+        #expect(lines.entries == ["1000 messages were dropped during the shutdown, the first for /b"])
+    }
+
+    @Test("one line counts all messages that an actor and its children drop at a stop")
+    func droppedByStop() async throws {
+        let parent = try world.system.spawn("parent") {
+            Supervisor { context in
+                for name in ["a", "b"] {
+                    try context.spawn(name) { Puppet(stopping: { _, context in context.myself.send(.note("late")) }) }
+                }
+            }
+        }
+        parent.stop()
+        world.settle()
+        #expect(lines.entries == ["2 messages were dropped when /parent ended, the first for /parent/b"])
+        await world.shutdown()
+    }
+
+    private struct Unsaved: Behavior {
+        mutating func receive(_ message: consuming Int, _ context: borrowing Context<Int>) {}
+        mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Int>) throws { throw Planned() }
+    }
+
+    @Test("a shutdown logs ten events and the number of all")
+    func quiet() async throws {
+        for _ in 0..<300 { try world.system.spawn { Unsaved() } }
+        await world.shutdown()
+        #expect(lines.count == 11)
+        #expect(lines.entries.last == "only the first 10 of 300 events of the shutdown are shown")
+        #expect(world.system.counts.failures == 300)
+    }
+}
