@@ -295,7 +295,9 @@ enum NamesGroupsPools {
         try await orders.send("4711")
         orders.close()
         cancellations.close()
-        while let event = try await select(events) { print(event) }
+        while let event = try await select(fairly: events) { print(event) }
+        let quiet = SelectCase.timeout(after: .seconds(30), clock: system.clock) { "nothing for 30 s" }
+        while let event = try await select(fairly: events + [quiet]) { print(event) }
         await system.shutdown()
     }
 }

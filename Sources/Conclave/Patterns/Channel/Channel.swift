@@ -186,6 +186,11 @@ extension Channel {
 // MARK: - Receiving from several channels
 
 extension Channel {
+    /// When a fair `select` last served this channel: see `SelectTurns`.
+    var lastTurn: UInt64 { lock.withLock { state.lastTurn } }
+
+    func noteTurn(_ turn: UInt64) { lock.withLock { state.noteTurn(turn) } }
+
     /// Serves `receiver` if there is a value, or else queues it.
     func join(_ receiver: ChannelWaiter<Element?>) {
         lock.lock()

@@ -10,6 +10,8 @@ struct ChannelState<Element, Sender, Receiver> {
     private var senders: WaitingLine<(value: Element, sender: Sender)> = WaitingLine()
     private var receivers: WaitingLine<Receiver> = WaitingLine()
     private(set) var isClosed = false
+    /// The highest turn in which a fair `select` has served this channel; 0 if none has.
+    private(set) var lastTurn: UInt64 = 0
 
     typealias Ticket = UInt64
 
@@ -72,6 +74,8 @@ struct ChannelState<Element, Sender, Receiver> {
 
     /// Removes a waiting receiver. Returns nil if it has received a value, or the channel has been closed.
     mutating func cancelReceive(_ ticket: Ticket) -> Receiver? { receivers.leave(ticket) }
+
+    mutating func noteTurn(_ turn: UInt64) { lastTurn = max(lastTurn, turn) }
 
     // MARK: Closing
 

@@ -1,50 +1,157 @@
 /// Waits for the next value from any of several channels, or returns nil once all are closed and empty.
 ///
 /// Takes one value from one channel. If several have a value, the first in `cases` is served. So a channel that always
-/// has a value delays the later channels.
+/// has a value starves the later channels: `select(fairly:)` lets them take turns.
 ///
-/// - Throws: `CancellationError` if the task is cancelled while it waits. No value is lost in that case.
+/// - Throws: `CancellationError` if the task is cancelled while it waits, or the error of a timeout's clock. No value
+///   is lost in these cases.
 public func select<Output: Sendable>(_ cases: [SelectCase<Output>]) async throws -> Output? {
-    for channel in cases {
-        if let output = channel.receiveAtOnce() { return output }
+    for case .channel(let channel) in cases.lazy.map(\.source) {
+        if let output = channel.receiveAtOnce(nil) { return output }
     }
-    if cases.isEmpty { return nil }
-    let selection = Selection<Output>(openChannels: cases.count)
-    var leave: [() -> Void] = []
-    defer { for leaveChannel in leave { leaveChannel() } }
-    let output = try await withTaskCancellationHandler {
-        try await withUnsafeThrowingContinuation { continuation in
-            guard selection.start(continuation) else { return }
-            leave = cases.map { $0.join(selection) }
-        }
-    } onCancel: {
-        selection.cancel()
-    }
-    return output?()
+    return try await wait(for: cases.compactMap(\.channel), cases.compactMap(\.timeout), turn: nil)
 }
 
-/// A channel that `select` receives from.
+/// Like `select(_:)`, but channels that have a value take turns.
+///
+/// Serves the channel that a fair `select` has served least recently. So in a loop, each other channel overtakes a
+/// waiting value at most once. The channels remember their turns, so the caller may make `cases` anew for each call.
+/// No random numbers are involved, and a simulation repeats the order.
+///
+/// - Throws: the same errors as `select(_:)`.
+public func select<Output: Sendable>(fairly cases: [SelectCase<Output>]) async throws -> Output? {
+    let listed = cases.compactMap(\.channel)
+    let turns = SelectTurns(lastTurns: listed.map { $0.lastTurn() })
+    let channels = turns.order.map { listed[$0] }
+    for channel in channels {
+        if let output = channel.receiveAtOnce(turns.next) { return output }
+    }
+    return try await wait(for: channels, cases.compactMap(\.timeout), turn: turns.next)
+}
+
+/// A channel that `select` receives from, or a limit for its wait.
 public struct SelectCase<Output: Sendable>: Sendable {
-    fileprivate let receiveAtOnce: @Sendable () -> Output?
-    /// Queues the selection on the channel. Returns a function that removes it.
-    fileprivate let join: @Sendable (Selection<Output>) -> () -> Void
+    fileprivate enum Source {
+        case channel(SelectedChannel<Output>)
+        case timeout(SelectTimeout<Output>)
+    }
+
+    fileprivate let source: Source
 
     /// Receives from `channel` and runs `transform` in the task that calls `select`.
     public static func receive<Element>(
         from channel: Channel<Element>,
         _ transform: @escaping @Sendable (Element) -> Output
     ) -> SelectCase {
-        SelectCase {
-            channel.tryReceive().map(transform)
-        } join: { selection in
-            let receiver = SelectingReceiver(selection, transform)
+        let selected = SelectedChannel<Output> {
+            channel.lastTurn
+        } receiveAtOnce: { turn in
+            guard let value = channel.tryReceive() else { return nil }
+            if let turn { channel.noteTurn(turn) }
+            return .some(transform(value))
+        } join: { selection, turn in
+            let receiver = SelectingReceiver(selection) { (value: Element) in
+                if let turn { channel.noteTurn(turn) }
+                return transform(value)
+            }
             channel.join(receiver)
             return { channel.leave(receiver) }
         }
+        return SelectCase(source: .channel(selected))
+    }
+
+    /// Makes `select` return `output()` if no channel has had a value for `duration`. Then no value is taken.
+    ///
+    /// Each call of `select` starts the time anew. A value that is already waiting wins, wherever this case is listed.
+    /// A timeout is not a channel: `select` still returns nil once no open channel and no value is left.
+    ///
+    /// - Parameters:
+    ///   - duration: how long to wait. With zero or less, `select` only takes a value that is already waiting.
+    ///   - clock: measures the time. Pass `ActorSystem.clock` in code that also runs in a simulation.
+    ///   - output: runs in the task that calls `select`.
+    public static func timeout(
+        after duration: Duration,
+        clock: some Clock<Duration> = ContinuousClock(),
+        _ output: @escaping @Sendable () -> Output
+    ) -> SelectCase {
+        // A deadline overflows in some clocks if it is centuries away.
+        let duration = min(duration, .seconds(100 * 365 * 86_400))
+        let timeout = SelectTimeout(isDue: duration <= .zero, output: output) {
+            let deadline = clock.now.advanced(by: duration)
+            return { try await clock.sleep(until: deadline, tolerance: nil) }
+        }
+        return SelectCase(source: .timeout(timeout))
+    }
+
+    fileprivate var channel: SelectedChannel<Output>? {
+        if case .channel(let channel) = source { channel } else { nil }
+    }
+    fileprivate var timeout: SelectTimeout<Output>? { if case .timeout(let timeout) = source { timeout } else { nil } }
+}
+
+/// The order in which a fair `select` tries its channels. A plain value.
+struct SelectTurns {
+    /// Positions in the list of channels, least recently served first. Ties keep the order of the list.
+    let order: [Int]
+    /// The turn of the channel that is served now, which puts it behind all the others.
+    let next: UInt64
+
+    init(lastTurns: [UInt64]) {
+        order = lastTurns.indices.sorted { (lastTurns[$0], $0) < (lastTurns[$1], $1) }
+        next = (lastTurns.max() ?? 0) + 1
     }
 }
 
+/// A channel without its element type. It notes `turn` if it is served. The turn is nil unless the `select` is fair.
+private struct SelectedChannel<Output: Sendable>: Sendable {
+    let lastTurn: @Sendable () -> UInt64
+    let receiveAtOnce: @Sendable (_ turn: UInt64?) -> Output?
+    /// Queues the selection on the channel. Returns a function that removes it.
+    let join: @Sendable (Selection<Output>, _ turn: UInt64?) -> () -> Void
+}
+
+/// A timeout without its clock's type.
+private struct SelectTimeout<Output: Sendable>: Sendable {
+    let isDue: Bool
+    let output: @Sendable () -> Output
+    /// Reads the clock. Returns a function that sleeps until the deadline.
+    let start: @Sendable () -> @Sendable () async throws -> Void
+}
+
+private func wait<Output: Sendable>(
+    for channels: [SelectedChannel<Output>],
+    _ timeouts: [SelectTimeout<Output>],
+    turn: UInt64?
+) async throws -> Output? {
+    if channels.isEmpty { return nil }
+    let selection = Selection<Output>(openChannels: channels.count)
+    if timeouts.isEmpty { return try await selection.wait(for: channels, turn: turn) {}?() }
+    if let due = timeouts.first(where: \.isDue) {
+        return try await selection.wait(for: channels, turn: turn) { selection.end(.success(due.output)) }?()
+    }
+    // Child tasks inherit the caller's executor, so they stay inside a simulation.
+    let makeOutput = try await withThrowingTaskGroup(of: Void.self) { group in
+        defer { group.cancelAll() }
+        return try await selection.wait(for: channels, turn: turn) {
+            for timeout in timeouts {
+                let sleep = timeout.start()
+                group.addTask {
+                    do {
+                        try await sleep()
+                        selection.end(.success(timeout.output))
+                    } catch {
+                        selection.end(.failure(error))
+                    }
+                }
+            }
+        }
+    }
+    return makeOutput?()
+}
+
 /// A task that waits for several channels. The first channel with a value claims the selection.
+///
+/// A channel gives up a value only after its claim has succeeded. So a timeout or a cancellation cannot lose one.
 private final class Selection<Output: Sendable>: @unchecked Sendable {
     /// Makes the output in the waiting task.
     typealias MakeOutput = @Sendable () -> Output
@@ -58,8 +165,27 @@ private final class Selection<Output: Sendable>: @unchecked Sendable {
 
     init(openChannels: Int) { self.openChannels = openChannels }
 
+    /// - Parameter startTimeouts: called after all channels were checked, so that a timeout cannot hide their end.
+    func wait(
+        for channels: [SelectedChannel<Output>],
+        turn: UInt64?,
+        startTimeouts: () -> Void
+    ) async throws -> MakeOutput? {
+        var leave: [() -> Void] = []
+        defer { for leaveChannel in leave { leaveChannel() } }
+        return try await withTaskCancellationHandler {
+            try await withUnsafeThrowingContinuation { continuation in
+                guard start(continuation) else { return }
+                leave = channels.map { $0.join(self, turn) }
+                startTimeouts()
+            }
+        } onCancel: {
+            cancel()
+        }
+    }
+
     /// Returns false if the task was already cancelled.
-    func start(_ continuation: UnsafeContinuation<MakeOutput?, any Error>) -> Bool {
+    private func start(_ continuation: UnsafeContinuation<MakeOutput?, any Error>) -> Bool {
         lock.lock()
         self.continuation = continuation
         let isCancelled = isClaimed
@@ -78,15 +204,20 @@ private final class Selection<Output: Sendable>: @unchecked Sendable {
 
     func resume(_ makeOutput: MakeOutput?) { continuation.unsafelyUnwrapped.resume(returning: makeOutput) }
 
+    /// Ends the wait without a value, unless the selection is already claimed.
+    func end(_ result: Result<MakeOutput?, any Error>) {
+        if claim() { continuation.unsafelyUnwrapped.resume(with: result) }
+    }
+
     func channelIsFinished() {
         let isLast = lock.withLock {
             openChannels -= 1
             return openChannels == 0
         }
-        if isLast, claim() { resume(nil) }
+        if isLast { end(.success(nil)) }
     }
 
-    func cancel() {
+    private func cancel() {
         lock.lock()
         let waiting = isClaimed ? nil : continuation
         isClaimed = true
