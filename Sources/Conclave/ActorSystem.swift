@@ -49,7 +49,7 @@ public final class ActorSystem: @unchecked Sendable {
     ///
     /// - Parameters:
     ///   - name: a human-readable name.
-    ///   - workers: the most threads that run actors at the same time; by default one for each processor.
+    ///   - workers: the most threads that run actors at the same time; by default `processorCount`.
     ///   - restartIntensity: how often actors spawned here may be restarted. One more restart shuts the system down.
     ///     Restarts after `ActorRef.stop` count too.
     ///   - watchdog: how long a handler may hold its worker without `Context.blocking`, at least 1 ms. After that
@@ -158,8 +158,18 @@ public final class ActorSystem: @unchecked Sendable {
         }
     }
 
-    /// The number of processors that this process may use.
-    public static let processorCount = countProcessors()
+    /// The number of processors that this process may use, which is the default number of workers.
+    ///
+    /// On Linux it respects the affinity mask, and the CPU quota of a container or service (cgroup v1 and v2), rounded
+    /// up. It is read once.
+    public static let processorCount = limitToQuota(allowed: allowedProcessors, in: .current, read: systemFileText)
+
+    /// The processors that this process may run on, whatever its quota.
+    static let allowedProcessors = countProcessors()
+
+    static func limitToQuota(allowed: Int, in groups: ControlGroups, read: (String) -> String) -> Int {
+        min(allowed, groups.processorLimit(read: read) ?? allowed)
+    }
 
     /// The processors available to the calling thread. Dispatch sizes Swift's task pool by the same count.
     package static func countProcessors() -> Int {

@@ -1,3 +1,4 @@
+import Conclave
 import ConclavePlatform
 import ConclaveRaft
 
@@ -20,8 +21,8 @@ package struct AvailableMemory: Equatable {
 
     package static var current: AvailableMemory {
         let machine = Int(clamping: ProcessInfo.processInfo.physicalMemory)
-        let groups = ControlGroups(membership: text("/proc/self/cgroup"), mounts: text("/proc/self/mountinfo"))
-        let limits = groups.limitFiles.compactMap { ControlGroups.limit(text($0)) } + resourceLimits
+        var limits = resourceLimits
+        if let limit = ControlGroups.current.memoryLimitBytes(read: systemFileText) { limits.append(limit) }
         // A limit above the machine's memory has no effect.
         return AvailableMemory(machineBytes: machine, limitBytes: limits.min().flatMap { $0 < machine ? $0 : nil })
     }
@@ -48,7 +49,7 @@ package struct AvailableMemory: Equatable {
     private static var resourceLimits: [Int] {
         #if canImport(Glibc)
             // The fields are numbers of pages: total, resident, shared, code, unused, data.
-            let pages = text("/proc/self/statm").split { $0 == " " || $0 == "\n" }.compactMap { Int($0) }
+            let pages = systemFileText("/proc/self/statm").split { $0 == " " || $0 == "\n" }.compactMap { Int($0) }
             guard pages.count > 5 else { return [] }
             let pageSize = sysconf(Int32(_SC_PAGESIZE))
             return [(RLIMIT_AS, pages[0]), (RLIMIT_DATA, pages[5])].compactMap { resource, taken in
@@ -59,73 +60,5 @@ package struct AvailableMemory: Equatable {
         #else
             return []
         #endif
-    }
-
-    /// Reads a whole file, or returns "" if it cannot be opened. `Data(contentsOf:)` reads only the first page of a
-    /// file in /proc.
-    static func text(_ path: String) -> String {
-        guard let file = fopen(path, "r") else { return "" }
-        defer { fclose(file) }
-        var (text, chunk) = ([UInt8](), [UInt8](repeating: 0, count: 4096))
-        while true {
-            let count = fread(&chunk, 1, chunk.count, file)
-            if count == 0 { return String(decoding: text, as: UTF8.self) }
-            text += chunk[..<count]
-        }
-    }
-}
-
-/// The control groups that may limit this process's memory: its own and its ancestors, of versions 1 and 2.
-struct ControlGroups: Equatable {
-    /// The files with the limits. Some may not exist.
-    private(set) var limitFiles: [String] = []
-
-    /// - Parameters:
-    /// - membership: the content of `/proc/self/cgroup`, one line per hierarchy: `number:controllers:path`.
-    /// - mounts: the content of `/proc/self/mountinfo`. The fourth word of a line is the mounted directory, the fifth
-    ///   the mount point. After a dash come the file system's type, source and options.
-    init(membership: String, mounts: String) {
-        for mount in mounts.split(separator: "\n") {
-            let words = mount.split(separator: " ")
-            guard let dash = words.firstIndex(of: "-"), dash >= 5, words.count > dash + 3 else { continue }
-            let isUnified = words[dash + 1] == "cgroup2"
-            guard isUnified || (words[dash + 1] == "cgroup" && Self.hasMemory(words[dash + 3])) else { continue }
-            guard let path = Self.path(membership, isUnified: isUnified) else { continue }
-            let names = isUnified ? ["memory.max", "memory.high"] : ["memory.limit_in_bytes"]
-            for group in Self.groups(path, below: words[3]) {
-                limitFiles += names.map { "\(words[4])\(group)/\($0)" }
-            }
-        }
-    }
-
-    /// Nil means no limit.
-    static func limit(_ text: String) -> Int? { Int(text.filter { !$0.isWhitespace }) }
-
-    private static func hasMemory(_ list: Substring) -> Bool { list.split(separator: ",").contains("memory") }
-
-    private static func path(_ membership: String, isUnified: Bool) -> Substring? {
-        for line in membership.split(separator: "\n") {
-            let fields = line.split(separator: ":", maxSplits: 2, omittingEmptySubsequences: false)
-            guard fields.count == 3 else { continue }
-            if isUnified ? fields[0] == "0" && fields[1].isEmpty : hasMemory(fields[1]) { return fields[2] }
-        }
-        return nil
-    }
-
-    /// The paths of a group and its ancestors that are visible from a mount of `root`. For `/a/b` with root `/`:
-    /// `/a/b`, `/a` and the empty path.
-    private static func groups(_ path: Substring, below root: Substring) -> [Substring] {
-        let root = root == "/" ? "" : root
-        guard path == root || path.hasPrefix("\(root)/") else { return [""] }
-        var group = path.dropFirst(root.count)
-        while group.hasSuffix("/") { group.removeLast() }
-        // Groups outside the process's namespace have this prefix.
-        if group.hasPrefix("/..") { return [""] }
-        var groups = [group]
-        while let slash = group.lastIndex(of: "/") {
-            group = group[..<slash]
-            groups.append(group)
-        }
-        return groups
     }
 }

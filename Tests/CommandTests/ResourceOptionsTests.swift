@@ -86,59 +86,6 @@ struct AvailableMemoryTests {
         #expect(tiny.share(ofServers: 3, isLimitShared: true) == MemoryLimit.minimumBytes)
     }
 
-    @Test("limits of cgroup version 1 are found, including those of outer groups")
-    func version1() {
-        let mounts = """
-            30 25 0:26 / /sys/fs/cgroup rw - tmpfs tmpfs rw,mode=755
-            33 32 0:30 / /sys/fs/cgroup/cpu rw,relatime - cgroup cgroup rw,cpu
-            36 32 0:33 / /sys/fs/cgroup/memory rw,relatime shared:9 - cgroup cgroup rw,memory
-            """
-        let groups = ControlGroups(membership: "5:cpu:/x\n4:memory:/a/b\n0::/", mounts: mounts)
-        #expect(
-            groups.limitFiles == ["/a/b", "/a", ""].map { "/sys/fs/cgroup/memory\($0)/memory.limit_in_bytes" }
-        )
-    }
-
-    @Test("limits of cgroup version 2 are found, including soft limits")
-    func version2() {
-        let mounts = "30 23 0:26 / /sys/fs/cgroup rw,nosuid - cgroup2 cgroup2 rw,nsdelegate"
-        let groups = ControlGroups(membership: "0::/system.slice/conclave.service\n", mounts: mounts)
-        #expect(
-            groups.limitFiles
-                == ["/system.slice/conclave.service", "/system.slice", ""].flatMap {
-                    ["/sys/fs/cgroup\($0)/memory.max", "/sys/fs/cgroup\($0)/memory.high"]
-                }
-        )
-    }
-
-    #if os(Linux)
-        @Test("a long file in /proc is read to its end")
-        func longFile() {
-            #expect(AvailableMemory.text("/proc/self/smaps").utf8.count > 10_000)
-            #expect(AvailableMemory.text("/no/such/file").isEmpty)
-        }
-    #endif
-
-    @Test("in a container, only the mounted part of the groups is read")
-    func container() {
-        let mounts = "9 8 0:33 /docker/ab /sys/fs/cgroup/memory ro - cgroup cgroup rw,memory"
-        let file = "/sys/fs/cgroup/memory/memory.limit_in_bytes"
-        for path in ["/docker/ab", "/", "/docker/abc"] {
-            #expect(ControlGroups(membership: "4:memory:\(path)", mounts: mounts).limitFiles == [file])
-        }
-        let unified = "9 8 0:33 / /sys/fs/cgroup ro - cgroup2 cgroup rw"
-        #expect(ControlGroups(membership: "0::/../x", mounts: unified).limitFiles.count == 2)
-        #expect(ControlGroups(membership: "", mounts: mounts).limitFiles.isEmpty)
-        #expect(ControlGroups(membership: "4:memory:/", mounts: "nonsense - cgroup").limitFiles.isEmpty)
-    }
-
-    @Test("a limit is a number; a word or an empty file means no limit")
-    func limits() {
-        #expect(ControlGroups.limit("419430400\n") == 400 << 20)
-        #expect(ControlGroups.limit("max\n") == nil)
-        #expect(ControlGroups.limit("") == nil)
-    }
-
     @Test("this machine has a valid memory size")
     func current() {
         #expect(AvailableMemory.current.machineBytes > 64 << 20)

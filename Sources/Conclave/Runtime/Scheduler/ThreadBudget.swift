@@ -19,7 +19,7 @@ package enum ThreadBudget {
     private static let state = Guarded(State())
 
     /// Dispatch's limit, minus one worker per processor and a reserve for timers, sockets and the host program.
-    package static let limit = max(32, 255 - 31 - ActorSystem.processorCount)
+    package static let limit = max(32, 255 - 31 - ActorSystem.allowedProcessors)
 
     /// Reserves one thread. Returns false if none is left.
     package static func take() -> Bool {

@@ -1,0 +1,116 @@
+#if canImport(Glibc)
+    internal import Glibc
+#elseif canImport(Darwin)
+    internal import Darwin
+#endif
+
+/// The Linux control groups that may limit a process: its own and their ancestors, of versions 1 and 2.
+///
+/// A plain value: the caller passes the contents of the files. Text that cannot be parsed sets no limit.
+package struct ControlGroups {
+    /// The content of `/proc/self/cgroup`, one line per hierarchy: `number:controllers:path`.
+    let membership: String
+    /// The content of `/proc/self/mountinfo`. The fourth word of a line is the mounted directory, the fifth the mount
+    /// point. After a dash come the file system's type, source and options.
+    let mounts: String
+
+    /// The groups of this process. Empty on systems other than Linux.
+    package static var current: ControlGroups {
+        ControlGroups(membership: systemFileText("/proc/self/cgroup"), mounts: systemFileText("/proc/self/mountinfo"))
+    }
+
+    /// The lowest hard or soft memory limit; nil without one.
+    ///
+    /// - Parameter read: returns the content of a file, or "" if it does not exist.
+    package func memoryLimitBytes(read: (String) -> String) -> Int? {
+        directories(of: "memory").flatMap { group in
+            let names = group.isUnified ? ["memory.max", "memory.high"] : ["memory.limit_in_bytes"]
+            return names.compactMap { Self.numbers(read("\(group.path)/\($0)"))?.first }
+        }.min()
+    }
+
+    /// The lowest CPU quota, rounded up to whole processors; nil without one.
+    ///
+    /// - Parameter read: returns the content of a file, or "" if it does not exist.
+    func processorLimit(read: (String) -> String) -> Int? {
+        directories(of: "cpu").compactMap { group -> Int? in
+            // The quota and its period, in microseconds. Without a limit, the quota is "max" or -1.
+            let names = group.isUnified ? ["cpu.max"] : ["cpu.cfs_quota_us", "cpu.cfs_period_us"]
+            let text = names.map { read("\(group.path)/\($0)") }.joined(separator: " ")
+            guard let times = Self.numbers(text), times.count == 2, times[0] > 0, times[1] > 0 else { return nil }
+            return (times[0] - 1) / times[1] + 1
+        }.min()
+    }
+
+    /// The directories of the groups that may have files of `controller`, innermost first.
+    private func directories(of controller: Substring) -> [(path: String, isUnified: Bool)] {
+        mounts.split(separator: "\n").flatMap { mount -> [(path: String, isUnified: Bool)] in
+            let words = mount.split(separator: " ")
+            guard let dash = words.firstIndex(of: "-"), dash >= 5, words.count > dash + 3 else { return [] }
+            let isUnified = words[dash + 1] == "cgroup2"
+            let hasController = words[dash + 1] == "cgroup" && Self.list(words[dash + 3], has: controller)
+            guard isUnified || hasController, let path = path(of: controller, isUnified: isUnified) else { return [] }
+            let (root, mountPoint) = (Self.unescape(words[3]), Self.unescape(words[4]))
+            return Self.groups(path, below: root).map { (mountPoint + $0, isUnified) }
+        }
+    }
+
+    private func path(of controller: Substring, isUnified: Bool) -> Substring? {
+        for line in membership.split(separator: "\n") {
+            let fields = line.split(separator: ":", maxSplits: 2, omittingEmptySubsequences: false)
+            guard fields.count == 3 else { continue }
+            let matches = isUnified ? fields[0] == "0" && fields[1].isEmpty : Self.list(fields[1], has: controller)
+            if matches { return fields[2] }
+        }
+        return nil
+    }
+
+    /// The paths of a group and its ancestors that are visible from a mount of `root`. For `/a/b` with root `/`:
+    /// `/a/b`, `/a` and the empty path.
+    private static func groups(_ path: Substring, below root: String) -> [Substring] {
+        let root = root == "/" ? "" : root
+        guard path == root || path.hasPrefix("\(root)/") else { return [""] }
+        var group = path.dropFirst(root.count)
+        while group.hasSuffix("/") { group.removeLast() }
+        // Groups outside the process's namespace have this prefix.
+        if group.hasPrefix("/..") { return [""] }
+        var groups = [group]
+        while let slash = group.lastIndex(of: "/") {
+            group = group[..<slash]
+            groups.append(group)
+        }
+        return groups
+    }
+
+    private static func list(_ list: Substring, has name: Substring) -> Bool {
+        list.split(separator: ",").contains(name)
+    }
+
+    /// Nil if a word is negative or not a number.
+    private static func numbers(_ text: String) -> [Int]? {
+        let words = text.split(whereSeparator: \.isWhitespace)
+        let numbers = words.compactMap { Int($0) }.filter { $0 >= 0 }
+        return numbers.count == words.count ? numbers : nil
+    }
+
+    /// In the list of mounts, a space or a backslash in a path is a backslash with three octal digits.
+    private static func unescape(_ word: Substring) -> String {
+        let parts = word.split(separator: "\\", omittingEmptySubsequences: false)
+        return parts.dropFirst().reduce(into: String(parts[0])) { path, part in
+            guard part.count >= 3, let code = UInt8(part.prefix(3), radix: 8) else { return path += "\\\(part)" }
+            path += "\(Unicode.Scalar(code))\(part.dropFirst(3))"
+        }
+    }
+}
+
+/// Reads a file to its end, or returns "" if it cannot be opened. Files in /proc and /sys do not report their size.
+package func systemFileText(_ path: String) -> String {
+    guard let file = fopen(path, "r") else { return "" }
+    defer { fclose(file) }
+    var (text, chunk) = ([UInt8](), [UInt8](repeating: 0, count: 4096))
+    while true {
+        let count = fread(&chunk, 1, chunk.count, file)
+        if count == 0 { return String(decoding: text, as: UTF8.self) }
+        text += chunk[..<count]
+    }
+}
