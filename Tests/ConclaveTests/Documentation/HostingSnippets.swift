@@ -174,6 +174,13 @@ enum ServiceExamples {
         #expect(balance == 10)
         let downloads = try WorkerPool(workers: 16, in: system) { (path: String) in try await download(path) }
         #expect(try await downloads.submit("/a") == 2)
+        var options = PoolOptions()
+        options.jobTimeLimit = .seconds(30)
+        options.cancelsJobWhenCallerGivesUp = true
+        let limited = try WorkerPool(workers: 16, in: system, options: options) { (path: String) in
+            try await download(path)
+        }
+        #expect(try await limited.submit("/a") == 2)
         let (_, books) = try system.spawnSupervisor("books", strategy: .oneForAll) { context in
             let income = try context.spawn("income", options: .permanent) { Account() }
             let costs = try context.spawn("costs", options: .permanent) { Account() }

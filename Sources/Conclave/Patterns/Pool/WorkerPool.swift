@@ -25,8 +25,12 @@ public protocol AsyncPoolWorker: SendableMetatype {
 ///
 /// A job that throws does not end its worker. If a worker is killed, or traps under `TrapIsolation`, the pool restarts
 /// it. The pool ends if restarts exceed `PoolOptions.intensity`.
+///
+/// By default a job keeps its worker until it returns: see `PoolOptions.jobTimeLimit`. If stuck jobs occupy all
+/// workers, `ActorSystem.onLog` receives a warning.
 public struct WorkerPool<Job: Sendable, Output: Sendable>: Sendable {
     let ref: ActorRef<PoolMessage<Job, Output>>
+    fileprivate let running: RunningJobs
 
     /// Starts a pool whose workers are made by `make`.
     /// - Throws: `SpawnError`, or the error of `make`. Then no actor is left behind.
@@ -70,8 +74,11 @@ public struct WorkerPool<Job: Sendable, Output: Sendable>: Sendable {
         startWorker: @escaping WorkerStart<Job, Output>
     ) throws {
         precondition(workers > 0, "a pool needs at least one worker")
+        precondition(options.jobTimeLimit.map { $0 > .zero } ?? true, "the time limit of a job must be above zero")
+        let running = RunningJobs(workers: workers)
+        self.running = running
         ref = try system.spawn(name, options: SpawnOptions(shutdown: .infinite, intensity: options.intensity)) {
-            PoolBehavior(workers: workers, options: options, startWorker: startWorker)
+            PoolBehavior(workers: workers, options: options, running: running, startWorker: startWorker)
         }
     }
 
@@ -105,10 +112,16 @@ public struct WorkerPool<Job: Sendable, Output: Sendable>: Sendable {
     ///
     /// - Parameters:
     ///   - job: the job.
-    ///   - timeout: covers both queueing and running. A job that times out in the queue never starts.
+    ///   - timeout: covers both queueing and running. A job that times out in the queue never starts. One that is
+    ///     running continues, unless `PoolOptions.cancelsJobWhenCallerGivesUp` is set.
     /// - Throws: `PoolError`; `AskError`, such as `noProcess`; `CancellationError` if the task is cancelled.
     public func submit(_ job: Job, timeout: Duration = .seconds(5)) async throws -> Output {
-        try await ref.ask(timeout: timeout) { .submit(PooledJob(job: job, reply: $0)) }
+        do {
+            return try await ref.ask(timeout: timeout) { .submit(PooledJob(job: job, reply: $0)) }
+        } catch {
+            running.askFailed(error, timeout: timeout, of: ref.cell)
+            throw error
+        }
     }
 
     /// Accepts no more jobs, finishes those already accepted, then ends the pool and returns.
@@ -137,7 +150,12 @@ extension Context {
         timeout: Duration = .seconds(5),
         _ message: @escaping (Result<Output, any Error>) -> Message
     ) {
-        ask(pool.ref, timeout: timeout, { .submit(PooledJob(job: job, reply: $0)) }, message)
+        ask(pool.ref, timeout: timeout) {
+            .submit(PooledJob(job: job, reply: $0), timeout: timeout)
+        } _: { (result: Result<Output, any Error>) in
+            if case .failure(let error) = result { pool.running.askFailed(error, timeout: timeout, of: pool.ref.cell) }
+            return message(result)
+        }
     }
 }
 
@@ -145,7 +163,8 @@ extension Context {
 public struct PoolOptions: Sendable {
     /// The maximum number of waiting jobs. Further ones fail with `PoolError.queueFull`.
     public var queueLimit: Int
-    /// How many times a job is retried if it throws or its worker ends. Jobs must be safe to run twice.
+    /// How many times a job is retried if it throws, exceeds `jobTimeLimit` or its worker ends. Jobs must be safe to
+    /// run twice.
     public var retries: Int
     /// Where the workers run. Use `.ownThread` for jobs that block.
     public var runsOn: ActorThreads
@@ -153,6 +172,17 @@ public struct PoolOptions: Sendable {
     public var intensity: RestartIntensity
     /// How long running jobs may take after the pool or its system is told to stop. Then their tasks are cancelled.
     public var shutdown: Shutdown
+    /// How long each attempt at a job may run, not counting its time in the queue. Above zero, or nil for no limit,
+    /// which is the default.
+    ///
+    /// At the limit the job fails with `JobTimeLimitExceeded`, and its task is cancelled if it awaits. If the job has
+    /// not returned one second later, its worker is killed and restarted, which counts toward `intensity`. While the
+    /// pool stops, `shutdown` decides when workers are killed.
+    public var jobTimeLimit: Duration?
+    /// Whether a running job's task is cancelled when its caller times out or is cancelled. False by default.
+    ///
+    /// The worker keeps its state. A synchronous job has no task, so only `jobTimeLimit` ends it early.
+    public var cancelsJobWhenCallerGivesUp = false
 
     /// All options have defaults.
     public init(
@@ -176,7 +206,7 @@ public struct PoolOptions: Sendable {
 public enum PoolError: Error {
     /// The queue has reached `PoolOptions.queueLimit`.
     case queueFull
-    /// The job threw this error, on its last attempt if it was retried.
+    /// The job threw this error or failed with `JobTimeLimitExceeded`, on its last attempt if it was retried.
     case workerFailed(any Error)
     /// The worker ended during the job.
     case workerEnded
@@ -194,6 +224,15 @@ extension PoolError: CustomStringConvertible {
         case .draining: "the pool is draining and accepts no more jobs"
         }
     }
+}
+
+/// The error in `PoolError.workerFailed` if a job ran for longer than `PoolOptions.jobTimeLimit`.
+public struct JobTimeLimitExceeded: Error, Hashable, CustomStringConvertible {
+    /// The pool's time limit for jobs.
+    public let limit: Duration
+
+    /// A human-readable description.
+    public var description: String { "the time limit of \(limit) was exceeded" }
 }
 
 private struct FunctionWorker<Job: Sendable, Output: Sendable>: PoolWorker {
