@@ -8,22 +8,24 @@
 ///   it sends becomes dead letters, and its context starts nothing.
 /// - A handler that throws because it was cancelled does not turn a stop into a failure.
 ///
-/// Declare each hook once, with or without `async`. If a type has both forms, only the synchronous one runs.
+/// You may declare `started` and `stopping` as `async throws`:
+///
+/// - Messages wait until `started` returns, and a stop treats it like a handler. It begins on the thread that spawns or
+///   restarts the actor. `spawn` returns when it first suspends, and never throws its error. An error fails the actor
+///   as in a handler, except that `stopping` does not run.
+/// - The actor ends or restarts only after `stopping` has returned. Its task is cancelled only by a kill or by the
+///   `shutdown` timeout. An error is reported as a failure, and becomes the exit reason unless the actor has failed.
+/// - Declare each hook once. If a type has both forms, only the synchronous one runs.
+/// - Generic code that wraps another behaviour reaches only its synchronous hooks. The compiler warns about an `await`
+///   before such a call.
 public protocol AsyncBehavior: ActorBehavior, SendableMetatype {
     /// The messages that this actor takes.
     associatedtype Message
 
-    /// The form of `started` that may await. Messages wait until it returns, and a stop treats it like a handler.
-    ///
-    /// It begins on the thread that spawns or restarts the actor. `spawn` returns when it first suspends, and never
-    /// throws its error. An error fails the actor as in a handler, except that `stopping` does not run.
-    mutating func started(_ context: borrowing Context<Message>) async throws
-
-    /// The form of `stopping` that may await and throw. The actor ends or restarts only after it has returned.
-    ///
-    /// Its task is cancelled only by a kill or by the `shutdown` timeout. An error is reported as a failure, and
-    /// becomes the exit reason unless the actor has already failed.
-    mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) async throws
+    // Hidden from other modules, whose methods still satisfy them. If they were visible, generic code would have to
+    // call the hooks with `try await` in asynchronous functions, and programs written against 0.1.0 would not compile.
+    @_spi(Hooks) mutating func started(_ context: borrowing Context<Message>) async throws
+    @_spi(Hooks) mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) async throws
 
     /// Handles one message before the next is received, failing the actor with `ExitReason.failed` if it throws.
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) async throws

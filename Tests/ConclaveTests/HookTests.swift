@@ -221,6 +221,32 @@ import Testing
         await world.shutdown()
     }
 
+    /// Compiles with 0.1.0, and so must compile with each later release.
+    private struct Resetting<Inner: AsyncBehavior>: AsyncBehavior where Inner.Message == Int {
+        var inner: Inner
+
+        mutating func receive(_ message: consuming Int, _ context: borrowing Context<Int>) async throws {
+            inner.stopping(.normal, context)
+            try inner.started(context)
+        }
+    }
+
+    private struct Noting: AsyncBehavior {
+        let journal: Journal<String>
+
+        mutating func started(_ context: borrowing Context<Int>) { journal.note("started") }
+        mutating func receive(_ message: consuming Int, _ context: borrowing Context<Int>) {}
+        mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Int>) { journal.note("stopping") }
+    }
+
+    @Test("generic code calls synchronous hooks from an async handler without await")
+    func calledFromHandler() async throws {
+        try world.system.spawn { Resetting(inner: Noting(journal: journal)) }.send(1)
+        world.settle()
+        #expect(journal.entries == ["stopping", "started"])
+        await world.shutdown()
+    }
+
     @Test("a hook that hangs before its first await is abandoned and cancelled", arguments: [false, true])
     func hangs(inRestart: Bool) async throws {
         let system = ActorSystem("hangs", failureOutput: .none)

@@ -39,9 +39,7 @@ extension AsyncBehavior {
         runnable.header.pointee.defaultHook = nil
         try makeAndStart(runnable.header)
         guard runnable.header.pointee.defaultHook == .started else { return }
-        runnable.header.beginHook(.started) {
-            try await runnable.header.behavior(Self.self).pointee.started(Context<Message>(runnable.header))
-        }
+        beginStarted(runnable)
     }
 
     /// Calls `stopping`, unless `reason` is `killed`, and destroys the behaviour unless the hook is suspended.
@@ -52,15 +50,26 @@ extension AsyncBehavior {
         } else {
             header.pointee.defaultHook = nil
             header.behavior(Self.self).pointee.runStopping(reason, header)
-            if header.pointee.defaultHook == .stopping {
-                let isSuspended = header.beginHook(.stopping) {
-                    let header = runnable.header
-                    try await header.behavior(Self.self).pointee.stopping(reason, Context<Message>(header))
-                }
-                if isSuspended { return }
-            }
+            if header.pointee.defaultHook == .stopping, beginStopping(runnable, reason) { return }
         }
         header.behavior(Self.self).deinitialize(count: 1)
+    }
+
+    // These two are not inlinable, because the asynchronous requirements are hidden from other modules.
+
+    @usableFromInline
+    static func beginStarted(_ runnable: RunnableCell) {
+        runnable.header.beginHook(.started) {
+            try await runnable.header.behavior(Self.self).pointee.started(Context<Message>(runnable.header))
+        }
+    }
+
+    /// Returns true if the hook is suspended.
+    @usableFromInline
+    static func beginStopping(_ runnable: RunnableCell, _ reason: ExitReason) -> Bool {
+        runnable.header.beginHook(.stopping) {
+            try await runnable.header.behavior(Self.self).pointee.stopping(reason, Context<Message>(runnable.header))
+        }
     }
 }
 
