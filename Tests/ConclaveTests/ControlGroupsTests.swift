@@ -70,6 +70,12 @@ import Testing
         #expect(processors(#"0::/a\x2db/c"#, mounts, ["/my groups/c/cpu.max": "2 1"]) == 2)
     }
 
+    @Test("a mount of another group does not set the quota")
+    func otherGroup() {
+        let mounts = "9 8 0:33 / /cg ro - cgroup2 cgroup rw\n10 8 0:33 /other /bound ro - cgroup2 cgroup rw"
+        #expect(processors("0::/a", mounts, ["/cg/a/cpu.max": "4 1", "/bound/cpu.max": "1 1"]) == 4)
+    }
+
     @Test("memory limits of outer groups and soft limits are found")
     func memory() {
         let old = ["/a/b", "/a", ""].map { "/cg/memory\($0)/memory.limit_in_bytes" }

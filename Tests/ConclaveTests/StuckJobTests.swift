@@ -296,6 +296,20 @@ import Testing
         await world.shutdown()
     }
 
+    @Test("a job that has just returned does not count as stuck")
+    func noWarningAfterAnswer() async throws {
+        let pool = try makePool()
+        let caller = try submit(.sleep(seconds: 1), to: pool)
+        // The worker and the caller are now ready. The pool gets the new job before the worker's report.
+        world.time.advance(by: .seconds(1))
+        caller.act { context in context.submit(.count, to: pool) { .note("\($0)") } }
+        world.scheduler.stepNewest()
+        world.settle()
+        #expect(results.entries == ["1", "success(2)"])
+        #expect(warnings.entries.isEmpty)
+        await world.shutdown()
+    }
+
     @Test("a pool warns when a job arrives and finds only jobs without callers")
     func warningAtSubmission() async throws {
         let pool = try makePool()

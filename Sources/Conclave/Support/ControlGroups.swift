@@ -44,14 +44,20 @@ package struct ControlGroups {
 
     /// The directories of the groups that may have files of `controller`, innermost first.
     private func directories(of controller: Substring) -> [(path: String, isUnified: Bool)] {
-        mounts.split(separator: "\n").flatMap { mount -> [(path: String, isUnified: Bool)] in
+        typealias Mount = (point: String, groups: [Substring]?, isUnified: Bool)
+        let found = mounts.split(separator: "\n").compactMap { mount -> Mount? in
             let words = mount.split(separator: " ")
-            guard let dash = words.firstIndex(of: "-"), dash >= 5, words.count > dash + 3 else { return [] }
+            guard let dash = words.firstIndex(of: "-"), dash >= 5, words.count > dash + 3 else { return nil }
             let isUnified = words[dash + 1] == "cgroup2"
             let hasController = words[dash + 1] == "cgroup" && Self.list(words[dash + 3], has: controller)
-            guard isUnified || hasController, let path = path(of: controller, isUnified: isUnified) else { return [] }
-            let (root, mountPoint) = (Self.unescape(words[3]), Self.unescape(words[4]))
-            return Self.groups(path, below: root).map { (mountPoint + $0, isUnified) }
+            guard isUnified || hasController, let path = path(of: controller, isUnified: isUnified) else { return nil }
+            return (Self.unescape(words[4]), Self.groups(path, below: Self.unescape(words[3])), isUnified)
+        }
+        return found.flatMap { mount -> [(path: String, isUnified: Bool)] in
+            // If no mount of a hierarchy shows the process's group, a container has mounted that group itself.
+            let isShown = found.contains { $0.isUnified == mount.isUnified && $0.groups != nil }
+            let groups: [Substring] = mount.groups ?? (isShown ? [] : [""])
+            return groups.map { (mount.point + $0, mount.isUnified) }
         }
     }
 
@@ -66,14 +72,14 @@ package struct ControlGroups {
     }
 
     /// The paths of a group and its ancestors that are visible from a mount of `root`. For `/a/b` with root `/`:
-    /// `/a/b`, `/a` and the empty path.
-    private static func groups(_ path: Substring, below root: String) -> [Substring] {
+    /// `/a/b`, `/a` and the empty path. Nil if the group is not below `root`.
+    private static func groups(_ path: Substring, below root: String) -> [Substring]? {
         let root = root == "/" ? "" : root
-        guard path == root || path.hasPrefix("\(root)/") else { return [""] }
+        guard path == root || path.hasPrefix("\(root)/") else { return nil }
         var group = path.dropFirst(root.count)
         while group.hasSuffix("/") { group.removeLast() }
         // Groups outside the process's namespace have this prefix.
-        if group.hasPrefix("/..") { return [""] }
+        if group.hasPrefix("/..") { return nil }
         var groups = [group]
         while let slash = group.lastIndex(of: "/") {
             group = group[..<slash]

@@ -15,7 +15,7 @@ public func select<Output: Sendable>(_ cases: [SelectCase<Output>]) async throws
 /// Like `select(_:)`, but channels that have a value take turns.
 ///
 /// Serves the channel that a fair `select` has served least recently. So in a loop, each other channel overtakes a
-/// waiting value at most once. The channels remember their turns, so the caller may make `cases` anew for each call.
+/// channel's next value at most once. The channels remember their turns, so the caller may make `cases` anew for each call.
 /// No random numbers are involved, and a simulation repeats the order.
 ///
 /// - Throws: the same errors as `select(_:)`.

@@ -90,7 +90,7 @@ final class JobAttempt: Sendable {
     /// Cancels the job's task if its caller has given up and the options say so.
     func cancelIfUnwanted() {
         guard isUnwanted, let task = state.withLock({ $0.phase.cancel() ? $0.task : nil }) else { return }
-        running.noteInterruption(at: timers.now)
+        running.noteProgress(at: timers.now)
         task.cancel()
     }
 
@@ -113,7 +113,7 @@ final class JobAttempt: Sendable {
     private func expire(_ limit: Duration) {
         let (expires, task) = state.withLock { ($0.phase.expire(), $0.task) }
         guard expires else { return }
-        running.noteInterruption(at: timers.now)
+        running.noteProgress(at: timers.now)
         onOverdue()
         if isLast { ask.end(throwing: PoolError.workerFailed(JobTimeLimitExceeded(limit: limit))) }
         task?.cancel()

@@ -5,6 +5,8 @@ struct PooledJob<Job: Sendable, Output: Sendable>: Sendable {
     var retriesLeft = 0
     /// A time at which the ask has timed out, if its caller may not be there to cancel the job then.
     var askDeadline: UInt64?
+    /// Set by the pool.
+    var running: RunningJobs?
 
     /// Reports a result to the pool, and to the submitter unless the job is retried.
     ///
@@ -15,6 +17,8 @@ struct PooledJob<Job: Sendable, Output: Sendable>: Sendable {
         assignment: UInt64,
         _ pool: ActorRef<PoolMessage<Job, Output>>
     ) {
+        // Until the pool receives `done`, an answered ask looks like one whose caller has given up.
+        running?.noteProgress(at: pool.cell.system.timers.now)
         var retried: (any Error)?
         if case .failure(let error) = result, retriesLeft > 0 { retried = error }
         // Sent before the reply, so that the submitter's next job finds this worker idle.
@@ -90,6 +94,7 @@ struct PoolBehavior<Job: Sendable, Output: Sendable>: Behavior {
         switch consume message {
         case .submit(var job, let timeout):
             job.retriesLeft = options.retries
+            job.running = running
             if let timeout, options.cancelsJobWhenCallerGivesUp {
                 // Strictly later than the ask's own deadline, so that the ask's timer fires first.
                 job.askDeadline = context.system.timers.deadline(after: timeout).addingWithoutOverflow(1)

@@ -8,7 +8,7 @@ struct PoolStall {
     private var lastProgress: UInt64 = 0
     private var lastReport: UInt64?
 
-    /// A job has started, or was just interrupted and should return soon.
+    /// A job has started, has returned, or was just interrupted and should return soon.
     mutating func noteProgress(at now: UInt64) { lastProgress = max(lastProgress, now) }
 
     /// Called while all workers are busy. Returns the length of the stall if it must be reported, once for each stall.
@@ -74,7 +74,7 @@ final class RunningJobs: Sendable {
         entry?.attempt?.end()
     }
 
-    func noteInterruption(at now: UInt64) { state.withLock { $0.stall.noteProgress(at: now) } }
+    func noteProgress(at now: UInt64) { state.withLock { $0.stall.noteProgress(at: now) } }
 
     /// Called after an ask of `pool` has failed with `error`. Does nothing unless the caller has given up.
     func askFailed(_ error: any Error, timeout: Duration, of pool: ActorCell) {

@@ -27,7 +27,7 @@ public protocol AsyncPoolWorker: SendableMetatype {
 /// it. The pool ends if restarts exceed `PoolOptions.intensity`.
 ///
 /// By default a job keeps its worker until it returns: see `PoolOptions.jobTimeLimit`. If stuck jobs occupy all
-/// workers, `ActorSystem.onLog` receives a warning.
+/// workers and callers give up, `ActorSystem.onLog` receives a warning.
 public struct WorkerPool<Job: Sendable, Output: Sendable>: Sendable {
     let ref: ActorRef<PoolMessage<Job, Output>>
     fileprivate let running: RunningJobs
@@ -164,7 +164,7 @@ public struct PoolOptions: Sendable {
     /// The maximum number of waiting jobs. Further ones fail with `PoolError.queueFull`.
     public var queueLimit: Int
     /// How many times a job is retried if it throws, exceeds `jobTimeLimit` or its worker ends. Jobs must be safe to
-    /// run twice.
+    /// run twice, also at the same time.
     public var retries: Int
     /// Where the workers run. Use `.ownThread` for jobs that block.
     public var runsOn: ActorThreads
@@ -176,12 +176,15 @@ public struct PoolOptions: Sendable {
     /// which is the default.
     ///
     /// At the limit the job fails with `JobTimeLimitExceeded`, and its task is cancelled if it awaits. If the job has
-    /// not returned one second later, its worker is killed and restarted, which counts toward `intensity`. While the
-    /// pool stops, `shutdown` decides when workers are killed.
+    /// not returned one second later, its worker is killed and restarted, which counts toward `intensity`. Keep that
+    /// above the number of workers. While the pool stops, `shutdown` decides when workers are killed.
+    ///
+    /// A job's cancellation handlers must not block, because they may run on the thread of the system's timers.
     public var jobTimeLimit: Duration?
     /// Whether a running job's task is cancelled when its caller times out or is cancelled. False by default.
     ///
-    /// The worker keeps its state. A synchronous job has no task, so only `jobTimeLimit` ends it early.
+    /// The worker keeps its state. A synchronous job has no task, so only `jobTimeLimit` ends it early. As with that
+    /// option, cancellation handlers must not block.
     public var cancelsJobWhenCallerGivesUp = false
 
     /// All options have defaults.

@@ -8,7 +8,7 @@ private enum TaskThreads {
     private static let lent = Atomic<Int>(0)
 
     /// One of the executor's threads always stays free for tasks, because a handler may be waiting for a task.
-    static let limit = ActorSystem.processorCount - 1
+    static let limit = ActorSystem.allowedProcessors - 1
 
     /// Returns false if `limit` threads are still on loan after a brief spin.
     static func take() -> Bool {
