@@ -64,8 +64,8 @@ public struct ActorRef<Message>: Sendable {
 
     /// Asks the actor to stop after the current message, with the reason `shutdown`.
     ///
-    /// A permanent actor is then restarted. Otherwise its queued messages become dead letters, unless it was
-    /// spawned with `SpawnOptions.stopsAfterMail`.
+    /// A permanent actor is then restarted, and so is a transient one whose `stopping` throws. Otherwise its queued
+    /// messages become dead letters, unless it was spawned with `SpawnOptions.stopsAfterMail`.
     public func stop() {
         if cell.stopsAfterMail { return stopAfterMail() }
         if !ThreadState.current.isDiscarding { cell.header.post(.stop) }
@@ -73,9 +73,10 @@ public struct ActorRef<Message>: Sendable {
 
     /// Like `stop`, but the actor first receives the messages that are waiting now, and then runs `batchEnded`.
     ///
-    /// Returns at once. There is no time limit. If the actor is restarted meanwhile, the stop applies to the next
-    /// incarnation.
-    public func stopAfterMail() { cell.send(EndOfMail(cell)) }
+    /// Returns at once. There is no time limit, and a running handler is not cancelled. If the actor is restarted
+    /// meanwhile, the stop applies to the next incarnation. The overflow rule still applies: with `dropOldest` or
+    /// `fail`, later messages can displace the waiting ones or fail the actor.
+    public func stopAfterMail() { if !ThreadState.current.isDiscarding { cell.deliver(EndOfMail(cell)) } }
 
     /// Like `stop`, but with the reason `killed` and without the `stopping` hook.
     ///

@@ -233,8 +233,9 @@ public final class ActorSystem: @unchecked Sendable {
 
     /// Like `shutdown`, but each actor first receives the messages that are waiting when its turn to stop comes.
     ///
-    /// These include what actors that started after it have sent while they stopped. Each actor's `shutdown` timeout
-    /// includes the time for its messages.
+    /// These include what its younger siblings and their children have sent while they stopped, unless the siblings
+    /// stop together. They do not include what its own children send in `stopping`. `SpawnOptions.stopsAfterMail` has
+    /// the rules for handlers and timeouts.
     public func shutdownAfterMail(within time: Duration? = ActorSystem.shutdownTime) async {
         // Relaxed: see `orderEnd`.
         stopsAfterMail.store(true, ordering: .relaxed)

@@ -65,8 +65,11 @@ public struct SpawnOptions: Sendable {
     public var onStop: OnStop
     /// Whether it first receives the messages that are waiting when it is told to stop. False by default.
     ///
-    /// Applies to `ActorRef.stop`, to a stop by its parent and to the system's shutdown. The `shutdown` timeout
-    /// includes this time. A kill or a failure still takes effect at once.
+    /// Applies to `ActorRef.stop`, to a stop by its parent and to the system's shutdown. A running handler is not
+    /// cancelled. A kill or a failure still takes effect at once.
+    ///
+    /// Except after `ActorRef.stop`, the `shutdown` timeout includes this time. If it passes, the actor is killed and
+    /// `stopping` does not run.
     public var stopsAfterMail = false
     /// Where its handlers run.
     public var runsOn: ActorThreads

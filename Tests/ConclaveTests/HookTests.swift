@@ -72,6 +72,40 @@ import Testing
         await world.shutdown()
     }
 
+    @Test("after a failure, a stopping that hangs is cancelled, and the actor restarts")
+    func hangingSaveAfterFailure() async throws {
+        let hang: Cart.Act = { try await $0.sleep(for: .seconds(3600)) }
+        let cart = try world.system.spawn("cart", options: .permanent) {
+            Cart(journal: journal, load: { _ in }, save: hang)
+        }
+        cart.send("fail")
+        cart.send("add")
+        world.settle()
+        #expect(events.entries == ["/cart failed: Planned()"])
+        world.advance(by: .seconds(4))
+        #expect(journal.entries == ["loaded"])
+        world.advance(by: .seconds(1))
+        #expect(journal.entries == ["loaded", "loaded", "add"])
+        #expect(events.entries == ["/cart failed: Planned()"])
+        cart.kill()
+        world.system.stop(cart)
+        world.settle()
+        world.advance(by: .seconds(5))
+        await world.shutdown()
+    }
+
+    @Test("stopAfterMail in started does not overtake the waiting messages")
+    func stopAfterMailInStarted() async throws {
+        let load: Cart.Act = { context in
+            try await context.sleep(for: .seconds(1))
+            context.myself.stopAfterMail()
+        }
+        try world.system.spawn { Cart(journal: journal, load: load, save: { _ in }) }.send("add")
+        world.advance(by: .seconds(1))
+        #expect(journal.entries == ["loaded", "add", "saved"])
+        await world.shutdown()
+    }
+
     @Test("a restart waits for stopping, and its messages for started")
     func restart() async throws {
         let cart = try world.system.spawn(options: .transient) { Cart(journal: journal) }

@@ -87,7 +87,7 @@ import Testing
         world.settle()
         for _ in 1...5 { world.advance(by: .milliseconds(500)) }
         #expect(ends.entries == ["killed"])
-        #expect(lines.entries.last == "6 messages were dropped when /store ended, the first for /store")
+        #expect(lines.entries.last == "6 messages were dropped when actors ended, the first for /store")
         await world.shutdown()
     }
 
@@ -104,10 +104,11 @@ import Testing
     @Test("shutdownAfterMail delivers what later actors send while they stop")
     func shutdown() async throws {
         let store = try world.system.spawn { Store(written: written) }
-        try world.system.spawn { Puppet(stopping: { _, _ in for row in 0..<1_000 { store.send(row) } }) }
+        // More than one batch, so that a plain shutdown would drop some.
+        try world.system.spawn { Puppet(stopping: { _, _ in for row in 0..<20_000 { store.send(row) } }) }
         world.scheduler.release()
         await world.system.shutdownAfterMail()
-        #expect(written.count == 1_000)
+        #expect(written.count == 20_000)
         #expect(lines.entries == [])
     }
 
@@ -133,7 +134,7 @@ import Testing
         }
         parent.stop()
         world.settle()
-        #expect(lines.entries == ["2 messages were dropped when /parent ended, the first for /parent/b"])
+        #expect(lines.entries == ["2 messages were dropped when actors ended, the first for /parent/b"])
         await world.shutdown()
     }
 

@@ -15,8 +15,8 @@ public func select<Output: Sendable>(_ cases: [SelectCase<Output>]) async throws
 /// Like `select(_:)`, but channels that have a value take turns.
 ///
 /// Serves the channel that a fair `select` has served least recently. So in a loop, each other channel overtakes a
-/// channel's next value at most once. The channels remember their turns, so the caller may make `cases` anew for each call.
-/// No random numbers are involved, and a simulation repeats the order.
+/// channel's next value at most once. The channels remember their turns, so the caller may make `cases` anew for each
+/// call. No random numbers are involved, and a simulation repeats the order.
 ///
 /// - Throws: the same errors as `select(_:)`.
 public func select<Output: Sendable>(fairly cases: [SelectCase<Output>]) async throws -> Output? {

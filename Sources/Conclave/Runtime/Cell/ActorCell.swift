@@ -589,13 +589,16 @@ final class ActorCell: @unchecked Sendable {
             relations?.clearTimers(system.timers)
         }
         if memory != header { return }
-        if memory.pointee.isAwaiting { return limitStoppingHook() }
+        if memory.pointee.isAwaiting { return watchStoppingHook(after: reason, isThrown: isThrown) }
         // Relaxed: see `start`.
         if isStarting.load(ordering: .relaxed) { startIsOver() }
         relations?.hasBegunStopping = false
         header.pointee.needsAttention = false
         reason = life.endReason ?? reason  // `stopping` may have thrown
-        if case .failed(let error) = reason { system.publishFailure(path: path, error, isThrown: isThrown) }
+        if case .failed(let error) = reason, relations?.hasReportedFailure != true {
+            system.publishFailure(path: path, error, isThrown: isThrown)
+        }
+        relations?.hasReportedFailure = false
         if life.willRestart(after: reason), let parent {
             life.suspend()
             reportDroppedMail()

@@ -42,6 +42,8 @@ final class CellRelations {
     var handlerExecutor: HandlerExecutor?
     /// This incarnation's `stopping` hook was suspended, and may have returned since.
     var hasBegunStopping = false
+    /// The failure that ends this incarnation was reported while `stopping` was suspended.
+    var hasReportedFailure = false
     /// The actor has just reached its `EndOfMail`, and must call `batchEnded` before it stops.
     var owesLastBatchEnd = false
     /// System mail that was taken out of its lane and waits until the running code returns.

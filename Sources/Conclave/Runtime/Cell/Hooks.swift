@@ -157,11 +157,25 @@ extension ActorCell {
     /// Relaxed: the caller has the scheduling right.
     var skipsStopping: Bool { isStarting.load(ordering: .relaxed) || relations?.hasBegunStopping == true }
 
-    /// Applies the actor's deadline to a suspended `stopping` hook, which the search for overdue code cannot find.
-    func limitStoppingHook() {
+    /// Called while `stopping` is suspended. The hook may never return, so a failure is reported now.
+    func watchStoppingHook(after reason: ExitReason, isThrown: Bool) {
+        let relations = require()
+        if case .failed(let error) = reason, !relations.hasReportedFailure {
+            relations.hasReportedFailure = true
+            system.publishFailure(path: path, error, isThrown: isThrown)
+        }
+        // The search for overdue code cannot find a suspended hook, so it needs a timer.
+        guard relations.endTimer == nil else { return }
         let now = system.timers.now
         // Relaxed: an order whose deadline this load misses is still unread, and starts the timer itself.
-        guard relations?.endTimer == nil, let wait = endDeadline.load(ordering: .relaxed).wait(at: now) else { return }
+        guard let wait = endDeadline.load(ordering: .relaxed).wait(at: now) ?? timeForStopping else { return }
         startEndTimer(now.addingWithoutOverflow(wait))
+    }
+
+    /// In nanoseconds, for an end that the parent has not ordered.
+    private var timeForStopping: UInt64? {
+        let rule = if case .brutalKill = shutdown { Shutdown.default } else { shutdown }
+        if case .timeout(let time) = rule { return time.nanoseconds }
+        return nil
     }
 }

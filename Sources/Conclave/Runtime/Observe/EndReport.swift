@@ -71,11 +71,12 @@ extension ActorCell {
         system.endReport.noteDropped(for: path)
     }
 
-    /// Logs the dropped messages, unless this actor's end is part of a larger one, which will log them.
+    /// Logs the dropped messages, unless this actor's end is part of a larger one, which will log them. The
+    /// count belongs to the system, so the line may include messages of other actors that are ending.
     func reportDroppedMail() {
         guard owningSystem._withUnsafeGuaranteedRef({ $0.endReport.hasDropped && !$0.endReport.isShuttingDown }),
             parent?.childTable?.takeUnretainedValue().isClosing == false,
-            let line = system.endReport.takeSummary(when: "when \(path) ended")
+            let line = system.endReport.takeSummary(when: "when actors ended")
         else { return }
         system.logLines.publish(line)
     }
