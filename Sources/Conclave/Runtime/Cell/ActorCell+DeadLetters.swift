@@ -72,7 +72,7 @@ extension ActorCell {
     private func drain(_ sender: CellPointer?, _ limit: Int, _ isFirst: Bool, _ thread: ThreadPointer) -> Bool {
         var left = limit
         while let waiting = lane?.take().node {
-            if isFirst { noteLeftBehind(waiting) }
+            if isFirst, waiting.pointee.kind == .message { noteLeftBehind() }
             discard(waiting, nil, .ended(exitReason ?? .noProcess))
             NodePool.free(waiting, thread)
             left -= 1
@@ -83,7 +83,7 @@ extension ActorCell {
         var node = header.pointee.head.unsafelyUnwrapped
         while true {
             for mail in header.takeSystemMail() { handle(mail) }
-            if isFirst { noteLeftBehind(node) }
+            if isFirst, node.pointee.kind == .message { noteLeftBehind() }
             discard(node, sender, .ended(exitReason ?? .noProcess))
             sender = nil  // the other messages may have other senders
             let next = node.pointee.next.load(ordering: .acquiring)

@@ -566,10 +566,11 @@ final class ActorCell: @unchecked Sendable {
     /// Returns early if `stopping` is suspended, and is called again when the hook has returned.
     private func endIncarnation() {
         var reason = life.endReason ?? .shutdown
+        var isSuspended = life.willRestart(after: reason)
         let isThrown = parentReference == nil || (incarnation == 1 && !hasBehavior && life.isFinal)
         let thread = ThreadState.current
         let memory = header
-        thread.withAskFailure(life.willRestart(after: reason) ? .restarted(by: reason) : .stopped(by: reason)) {
+        thread.withAskFailure(isSuspended ? .restarted(by: reason) : .stopped(by: reason)) {
             if hasBehavior {
                 hasBehavior = false
                 let reasonForHook = skipsStopping ? .killed : reason
@@ -594,12 +595,16 @@ final class ActorCell: @unchecked Sendable {
         if isStarting.load(ordering: .relaxed) { startIsOver() }
         relations?.hasBegunStopping = false
         header.pointee.needsAttention = false
-        reason = life.endReason ?? reason  // `stopping` may have thrown
+        // `stopping` may have thrown.
+        if case .failed(let error) = life.endReason {
+            reason = .failed(error)
+            isSuspended = life.willRestart(after: reason)
+        }
         if case .failed(let error) = reason, relations?.hasReportedFailure != true {
             system.publishFailure(path: path, error, isThrown: isThrown)
         }
         relations?.hasReportedFailure = false
-        if life.willRestart(after: reason), let parent {
+        if isSuspended, let parent {
             life.suspend()
             reportDroppedMail()
             relations?.endLinks(of: self, reason)

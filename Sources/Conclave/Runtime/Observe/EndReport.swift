@@ -62,11 +62,11 @@ final class ShutdownQuota: Sendable {
 }
 
 extension ActorCell {
-    /// Counts a node that was waiting when this actor ended, unless the actor chose to end.
+    /// Counts a message that was waiting when this actor ended, unless the actor chose to end.
     ///
     /// During a shutdown, `ActorSystem.publishDeadLetter` counts all dead letters instead.
-    func noteLeftBehind(_ node: NodePointer) {
-        guard node.pointee.kind == .message, !system.endReport.isShuttingDown else { return }
+    func noteLeftBehind() {
+        guard !system.endReport.isShuttingDown else { return }
         if case .normal = exitReason { return }
         system.endReport.noteDropped(for: path)
     }
