@@ -170,7 +170,8 @@ let package = Package(
             path: "Tests/RaftScenario"
         ),
         .target(name: "SocketTestSupport", dependencies: ["Conclave", "ConclaveNet"], path: "Tests/SocketTestSupport"),
-        .testTarget(name: "ConclaveTests", dependencies: ["Conclave", "TestSupport", "Trapping"]),
+        // It runs `Trapping`, which `swift test` builds anyway. A dependency would make the largest module start last.
+        .testTarget(name: "ConclaveTests", dependencies: ["Conclave", "TestSupport"]),
         .testTarget(
             name: "ConclaveNetTests",
             dependencies: ["Conclave", "ConclaveNet", "SocketTestSupport", "TestSupport"]
