@@ -4,8 +4,8 @@ import Testing
 @testable import Conclave
 
 @Suite(.timeLimit(.minutes(2))) struct FailureOutputTests {
-    /// Waits longer than a program does when it exits, because this machine may be busy.
-    private static func waitForOutput() { for _ in 0..<20 where !FailureLog.shared.finish() {} }
+    /// An exit test observes only what is printed before its body returns, and the log prints on another thread.
+    private static func waitForOutput() { while !FailureLog.shared.finish() {} }
 
     #if os(Linux) || os(macOS)
         @Test("a failure is printed on standard error, unless that is turned off")
@@ -30,6 +30,7 @@ import Testing
                 let alice = try system.spawn("alice") { Puppet() }
                 alice.act { _ in throw Planned() }
                 _ = try await alice.terminated()
+                Self.waitForOutput()
             }
             #expect(!String(decoding: try #require(silent).standardErrorContent, as: UTF8.self).contains("conclave:"))
         }
@@ -47,6 +48,7 @@ import Testing
                     }
                     try await system.run()
                 }
+                Self.waitForOutput()
             }
             let lines = String(decoding: try #require(printed).standardErrorContent, as: UTF8.self)
             #expect(lines.contains("bank: the system ends with all its actors: /alice was restarted too often\n"))
