@@ -23,7 +23,7 @@ public struct ActorRef<Message>: Sendable {
     }
 
     /// The slow path of `send`: the mailbox is bounded, the actor is starting or has ended, the system has an
-    /// instrument, or the caller was abandoned.
+    /// instrument, or the caller's thread is cut off.
     @inlinable @inline(never)
     func sendSpecially(_ message: consuming sending Message) { cell.send(makeNode(message)) }
 

@@ -312,8 +312,7 @@ public final class ActorSystem: @unchecked Sendable {
 extension ActorCell {
     /// Makes, registers and starts an actor on the calling thread.
     ///
-    /// Look up `parent` and call this method in the same `outsideOfCode` block. Otherwise an abandoned handler could
-    /// add a child to its actor's next incarnation.
+    /// The caller is outside of any actor's code: see `outsideOfCode`.
     ///
     /// Inlinable, since unspecialised code looks up type metadata for each spawn.
     @inlinable

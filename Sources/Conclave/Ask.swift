@@ -45,8 +45,7 @@ extension Context {
         _ request: (Reply<Value>) -> sending Other,
         _ message: @escaping (Result<Value, any Error>) -> Message
     ) -> PendingAsk {
-        // Avoids `call`, because it would run as unspecialised generic code, which is slow.
-        let (asker, incarnation) = ThreadState.current.outsideOfCode { (cell, cell.incarnation) }
+        let (asker, incarnation) = (cell, call { $0.life.incarnation })
         let promise = PipedAsk<Value, Message>(asker: asker, incarnation, asking: target.cell, makeMessage: message)
         if target.cell === asker {
             promise.fail(.selfCall)
@@ -59,7 +58,7 @@ extension Context {
     }
 
     /// Cancels an ask and discards its reply, even if already sent. The target may still handle the request.
-    public func cancel(_ ask: PendingAsk) { unlessAbandoned { ask.promise.withdraw() } }
+    public func cancel(_ ask: PendingAsk) { call { _ in ask.promise.withdraw() } }
 }
 
 /// An actor's ask, for `Context.cancel`.

@@ -25,11 +25,11 @@ public protocol ActorBehavior: BehaviorRuntime {
 extension ActorBehavior {
     /// Does nothing.
     @inlinable public mutating func started(_ context: borrowing Context<Message>) throws {
-        if context.header.pointee.runtime == Self.self { context.header.pointee.defaultHook = .started }
+        if context.header.pointee.runtime == Self.self { context.incarnation.pointee.defaultHook = .started }
     }
     /// Does nothing.
     @inlinable public mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) {
-        runDefaultStopping(reason, context.header)
+        runDefaultStopping(reason, context.incarnation)
     }
 }
 

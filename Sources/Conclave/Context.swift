@@ -1,34 +1,26 @@
 /// An actor's view of itself and the runtime, which each handler borrows and cannot store.
 public struct Context<Message>: ~Copyable {
-    @usableFromInline let header: CellPointer
+    @usableFromInline let incarnation: IncarnationPointer
 
-    @inlinable init(_ header: CellPointer) { self.header = header }
+    @inlinable init(_ incarnation: IncarnationPointer) { self.incarnation = incarnation }
 
     /// Use this only to access constant and atomic fields. Use `call` for the others.
+    @inlinable var header: CellPointer { incarnation.pointee.header }
+    /// The same rule applies as for `header`.
     @inlinable var cell: ActorCell { header.pointee.cell }
 
-    /// Runs runtime code that changes this actor. The handler cannot be abandoned meanwhile: see `leaveCode`.
-    @usableFromInline
-    func call<Result, Failure: Error>(_ body: (ActorCell) throws(Failure) -> Result) throws(Failure) -> Result {
-        try ThreadState.current.outsideOfCode { () throws(Failure) in try body(header.pointee.cell) }
-    }
-
-    /// Like `call`, for state that the next incarnation inherits. Skips `body` if the calling code was abandoned.
-    @discardableResult
-    func unlessAbandoned<Result>(_ body: () -> Result) -> Result? { call { $0.isAbandoned ? nil : .some(body()) } }
+    /// Runs runtime code that changes this actor. Returns nil if the calling incarnation may no longer do that.
+    @inlinable @discardableResult
+    func call<Result>(_ body: (ActorCell) throws -> Result) rethrows -> Result? { try incarnation.call(body) }
 
     /// This actor's own reference.
-    @inlinable
-    public var myself: ActorRef<Message> {
-        let cell = cell
-        return ActorRef(cell.isAbandoned ? cell.successor : cell)
-    }
+    @inlinable public var myself: ActorRef<Message> { ActorRef(cell) }
 
     /// The system this actor lives in.
     public var system: ActorSystem { cell.system }
 
     /// Ends this actor after the current message, with the reason `normal`.
-    @inlinable public func stop() { header.requestNormalEnd() }
+    @inlinable public func stop() { incarnation.requestNormalEnd() }
 
     /// Starts a child that stops with this actor, and runs its `started` hook before returning.
     ///
@@ -46,18 +38,16 @@ public struct Context<Message>: ~Copyable {
         options: SpawnOptions = SpawnOptions(),
         _ make: @escaping @Sendable () throws -> Child
     ) throws -> ActorRef<Child.Message> {
-        // The handler that uses this context keeps its actor alive.
-        try ThreadState.current.outsideOfCode {
-            try header.pointee.cellReference._withUnsafeGuaranteedRef {
-                try ActorCell.spawn(under: $0, name, options, make)
-            }
+        guard let child = try call({ try ActorCell.spawn(under: $0, name, options, make) }) else {
+            throw SpawnError.parentStopping
         }
+        return child
     }
 
     /// Permanently stops a child according to its `shutdown` option, without waiting for it.
     public func stop<Other>(_ child: ActorRef<Other>) {
-        precondition(child.cell.parent === myself.cell, "\(child) is not a child of \(myself)")
-        unlessAbandoned { child.cell.orderEnd(isFinal: true) }
+        precondition(child.cell.parent === cell, "\(child) is not a child of \(myself)")
+        call { _ in child.cell.orderEnd(isFinal: true) }
     }
 
     /// Sets what happens when a child of this incarnation ends.
@@ -86,7 +76,7 @@ public struct Context<Message>: ~Copyable {
     }
 
     /// The paths of the live children, in start order.
-    public var children: [String] { call { $0.relations?.children?.all.map(\.path) ?? [] } }
+    public var children: [String] { call { $0.relations?.children?.all.map(\.path) ?? [] } ?? [] }
 
     // MARK: Monitors
 
@@ -96,18 +86,20 @@ public struct Context<Message>: ~Copyable {
     /// Monitors end with the incarnation that made them.
     @discardableResult
     public func monitor<Other>(_ target: ActorRef<Other>, _ message: @escaping (ExitReason) -> Message) -> Monitor {
+        let watch = ActorWatch(watcher: cell, target: target.cell, makeMessage: message)
         call { cell in
-            let watch = ActorWatch(watcher: cell, target: target.cell, makeMessage: message)
             watch.placeAtWatcher = cell.require().monitoring.join(watch)
             watch.begin()
-            return Monitor(watch: watch)
         }
+        return Monitor(watch: watch)
     }
 
     /// Cancels a monitor and discards its message, even if the target has already ended.
     public func demonitor(_ monitor: Monitor) {
-        call { if monitor.watch.watcher === $0 { $0.relations?.endMonitor(monitor.watch) } }
-        monitor.watch.cancel()
+        call { cell in
+            if monitor.watch.watcher === cell { cell.relations?.endMonitor(monitor.watch) }
+            monitor.watch.cancel()
+        }
     }
 
     // MARK: Timers
@@ -129,7 +121,7 @@ public struct Context<Message>: ~Copyable {
     /// Cancels a timer and discards its message, even if it is already in the mailbox.
     public func cancel(_ timer: ActorTimer) {
         call { cell in
-            // Abandoned code must not touch the timers of its actor, which runs on another thread by now.
+            // The timer of another actor belongs to another thread.
             guard timer.timer.target === cell else { return }
             timer.timer.cancel()
             timer.timer.leave()
@@ -141,10 +133,8 @@ public struct Context<Message>: ~Copyable {
         every interval: Duration?,
         _ message: @escaping () -> Message
     ) -> ActorTimer {
-        call { cell in
-            let timer = MessageTimer(target: cell, interval: interval, makeMessage: message)
-            if !cell.isAbandoned { timer.start(after: delay) }
-            return ActorTimer(timer: timer)
-        }
+        let timer = MessageTimer(target: cell, interval: interval, makeMessage: message)
+        call { _ in timer.start(after: delay) }
+        return ActorTimer(timer: timer)
     }
 }

@@ -35,7 +35,7 @@ extension Instrument {
 public struct ActorInfo: Sendable, Hashable {
     private let cell: ActorCell
 
-    init(_ cell: ActorCell) { self.cell = cell.isAbandoned ? cell.successor : cell }
+    init(_ cell: ActorCell) { self.cell = cell }
 
     /// The actor's place in its system's tree.
     public var path: String { cell.path }

@@ -141,13 +141,12 @@ extension Context {
     ///
     /// - Throws: `RegistryError.nameTaken` if another actor has the name.
     public func register(_ name: String) throws {
-        try call { (cell) throws(RegistryError) in try cell.register(name) }
+        if try call({ try $0.register(name) }) == nil { throw RegistryError.ended }
     }
 }
 
 extension ActorCell {
     fileprivate func register(_ name: String) throws(RegistryError) {
-        if isAbandoned { throw .ended }
         let isStarting = self.isStarting.load(ordering: .relaxed)  // relaxed: the caller has the scheduling right
         try system.registry.add(name, self, isVisible: !isStarting)
         if isStarting { require().reservedNames.append(name) }

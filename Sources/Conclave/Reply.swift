@@ -58,7 +58,7 @@ final class ReplyToken: Sendable {
         if let failure = thread.pointee.askFailure {
             thread.fail(promise, failure)
         } else if let current = thread.pointee.current {
-            thread.outsideOfCode { current.pointee.cell.noteDropped(promise) }
+            if current.call({ $0.noteDropped(promise) }) == nil { thread.fail(promise, .stopped(.killed)) }
         } else {
             thread.fail(promise, .unanswered)
         }

@@ -108,3 +108,15 @@ private func ordinal(_ number: Int) -> String {
         }
     return "\(number)\(ending)"
 }
+
+/// A handler or hook that had not returned when its actor should have ended.
+public struct OverdueHandler: Sendable {
+    /// The path of the handler's actor.
+    public let actor: String
+    /// The type of the actor's messages.
+    public let messageType: Any.Type
+    /// Whether the handler was abandoned, so that its actor could end or restart.
+    ///
+    /// If false, abandoned handlers already occupy too many threads, and the parent waits until one of them returns.
+    public let isAbandoned: Bool
+}

@@ -42,10 +42,10 @@ import Testing
             loop.runIfArmed(context)
         }
         try #require(await loop.begun.first(1, within: 90) == [1])
-        let memory = actor.cell.header
+        let memory = actor.cell.incarnation
         actor.kill()
         let end = ContinuousClock.now + .seconds(90)
-        while actor.cell.header == memory {
+        while actor.cell.incarnation == memory {
             try #require(ContinuousClock.now < end, "\(call) in \(place) was not abandoned")
             actor.send(.nothing)
             _ = actor.path

@@ -8,3 +8,10 @@ extension Duration {
         return tooLarge || overflow ? .max : total
     }
 }
+
+extension UInt64 {
+    func addingWithoutOverflow(_ other: UInt64) -> UInt64 {
+        let (sum, overflow) = addingReportingOverflow(other)
+        return overflow ? .max : sum
+    }
+}

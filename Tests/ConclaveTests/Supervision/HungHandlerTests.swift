@@ -165,11 +165,19 @@ import Testing
         @Sendable func stayBusy(_ context: borrowing Context<Puppet.Message>) { context.myself.act(stayBusy) }
         let hangs = [Hang(), Hang()]
         let (actor, other) = (try system.spawn { Puppet() }, try system.spawn { Puppet() })
+        let failed = Journal<Int>()
         for hang in hangs { hang.getReady() }
-        actor.act { context in
-            hangs[0].hangIfReady()
-            context.monitor(other) { _ in .note("") }
-            hangs[1].hangIfReady()
+        // The handler drops the token of this ask, which wakes the asker.
+        other.act { context in
+            let request: (Reply<Int>) -> Puppet.Message = { reply in
+                let token = Guarded(Optional(reply))
+                return .act { _ in
+                    hangs[0].hangIfReady()
+                    _ = token.withLock { $0.take() }
+                    hangs[1].hangIfReady()
+                }
+            }
+            context.ask(actor, timeout: .seconds(600), { request($0) }, { _ in .act { _ in failed.note(1) } })
         }
         try #require(await hangs[0].begun.first(1, within: 60).count == 1)
         actor.kill()
@@ -177,12 +185,11 @@ import Testing
         try system.spawn { Puppet() }.act(stayBusy)
         hangs[0].end()
         try #require(await hangs[1].begun.first(1, within: 60).count == 1)
-        #expect(await askFailure { try await other.ask(timeout: .seconds(20)) { .count($0) } } == "answered: 1")
+        #expect(await failed.first(1, within: 60) == [1])
         hangs[1].end()
         try await expectNothingLeft(of: system)
     }
 
-    /// Abandoned code has the context of a different actor. Its cancellation once raced with the next incarnation.
     @Test("only a timer's own actor can cancel it")
     func foreignTimer() async throws {
         let system = ActorSystem("timers")
@@ -246,6 +253,32 @@ import Testing
         }
         try await other.settle()
         try await expectNothingLeft(of: system)
+    }
+
+    /// A sender may stall for any time between reading the address of the mailbox and using it.
+    @Test("the mailbox stays where it is, however many handlers are abandoned")
+    func stableMailbox() async throws {
+        let world = SteppedWorld(restartIntensity: RestartIntensity(1000, per: .seconds(1)))
+        let (gate, ended) = (AsyncGate(), Journal<Int>())
+        let actor = try world.system.spawn(options: .permanent) { AsyncPuppet() }
+        let header = actor.cell.header
+        for _ in 0..<100 {
+            actor.act { _ in
+                await gate.wait()
+                ended.note(1)
+            }
+            world.settle()
+            actor.kill()
+            world.settle()
+        }
+        #expect(world.system.counts.restarts == 100)
+        #expect(actor.cell.header == header)
+        gate.open()
+        #expect(await ended.first(100).count == 100)
+        header.post(.stop)
+        world.settle()
+        #expect(world.system.counts.restarts == 101)
+        await world.shutdown()
     }
 
     @Test("a system shuts down although actors hang", arguments: [Shutdown.brutalKill, short, .infinite])
@@ -381,14 +414,17 @@ import Testing
         let actor = try #require(agent.ref)
         agent.sendBlocking { _ in throw Planned() }
         try #require(await inHandler.begun.first(1, within: 60).count == 1)
-        let abandonedMemory = actor.cell.header
+        let hung = actor.cell.incarnation
         actor.kill()
         agent.sendBlocking { _ in inAction.hangIfReady() }
         agent.send { $0 += 1 }
         // The agent never holds `restart`, so its reply shows that the increment was received and held.
         _ = try await actor.ask(timeout: .seconds(60)) { .restart(0, discardingHeld: false, $0) }
+        weak var abandoned: AbandonedCode?
+        abandoned = hung.pointee.abandoned
+        try #require(abandoned != nil)
         inHandler.end()
-        try await waitUntil { abandonedMemory.pointee.cell.isKnownToHaveEnded }
+        try await waitUntil { abandoned == nil }
         inAction.end()
         #expect(try await agent.get(timeout: .seconds(60)) == 1)
         try await expectNothingLeft(of: system)

@@ -5,7 +5,7 @@
 struct AgentLoop<State: Sendable>: Sendable {
     fileprivate let run: @Sendable (RunnableCell) -> BatchEnd
 
-    @inlinable init() { self.init { AgentBehavior<State>.runBatch($0.header, NoProbe()) } }
+    @inlinable init() { self.init { AgentBehavior<State>.runBatch($0.incarnation, NoProbe()) } }
     @usableFromInline init(_ run: @escaping @Sendable (RunnableCell) -> BatchEnd) { self.run = run }
 }
 
@@ -23,7 +23,7 @@ struct AgentBehavior<State: Sendable>: Behavior {
 
     @usableFromInline var state: State
     @usableFromInline let shared: AgentShared<State>
-    /// Holds the running action's sends to agents. Not shared between incarnations, because an abandoned action may
+    /// Holds the running action's sends to agents. Not shared between incarnations, because an action that hangs may
     /// still use the old buffer.
     @usableFromInline let nested = HeldSends()
     private let loop: AgentLoop<State>
@@ -55,10 +55,10 @@ struct AgentBehavior<State: Sendable>: Behavior {
     @usableFromInline
     static func runBatch(_ runnable: RunnableCell) -> BatchEnd {
         // A new incarnation needs attention first: its behaviour may not exist yet.
-        guard runnable.header.pointee.isReceiving, !runnable.header.pointee.needsAttention else {
+        guard runnable.header.pointee.isReceiving, !runnable.incarnation.pointee.needsAttention else {
             return .needsAttention
         }
-        return runnable.header.behavior(Self.self).pointee.loop.run(runnable)
+        return runnable.incarnation.behavior(Self.self).pointee.loop.run(runnable)
     }
 
     @usableFromInline
@@ -109,7 +109,7 @@ struct AgentBehavior<State: Sendable>: Behavior {
         switch consume message {
         case .restart(let state, let discardingHeld, let reply):
             guard case .failed = condition else { return reply(.failure(.notFailed)) }
-            // Each action is destroyed as actor code, so that a deinitialiser that hangs can be abandoned.
+            // Each action is destroyed as actor code, so that a deinitialiser that hangs has a deadline.
             while discardingHeld, nextHeld(context) != nil {}
             self.state = state
             shared.published.publish(state)
@@ -120,7 +120,7 @@ struct AgentBehavior<State: Sendable>: Behavior {
             openOrResumeLater(context)
         case .returned(let result, let turn):
             // Ignores an action of an earlier incarnation.
-            guard case .blocked = condition, turn == context.unlessAbandoned({ shared.turn }) else { return }
+            guard case .blocked = condition, turn == context.call({ _ in shared.turn }) else { return }
             switch result {
             case .success(let state): self.state = state
             case .failure(let error): try fail(error, context)
@@ -159,11 +159,11 @@ struct AgentBehavior<State: Sendable>: Behavior {
 
     private mutating func hold(_ action: Message, _ context: borrowing Context<Message>) {
         if case .failed(let error) = condition, action.answer(.failed(error)) { return }
-        context.unlessAbandoned { shared.hold(action, for: context.cell) }
+        context.call { _ in shared.hold(action, for: context.cell) }
     }
 
     private func nextHeld(_ context: borrowing Context<Message>) -> Message? {
-        context.unlessAbandoned { shared.held.popFirst() } ?? nil
+        context.call { _ in shared.held.popFirst() } ?? nil
     }
 
     private mutating func resume(_ context: borrowing Context<Message>) throws {
@@ -178,12 +178,12 @@ struct AgentBehavior<State: Sendable>: Behavior {
     }
 
     private mutating func openOrResumeLater(_ context: borrowing Context<Message>) {
-        isOpen = context.unlessAbandoned { shared.held.isEmpty } ?? true
+        isOpen = context.call { _ in shared.held.isEmpty } ?? true
         if !isOpen { context.myself.send(.resume) }
     }
 
     private mutating func fail(_ error: any Error, _ context: borrowing Context<Message>) throws {
-        if ThreadState.current.isDiscarding { throw error }  // abandoned: the next incarnation owns `shared`
+        if ThreadState.current.isDiscarding { throw error }  // the next incarnation owns `shared`
         if case .continue(let handler) = mode { return handler(error, &state) }
         if isSupervised { throw error }
         condition = .failed(error)
@@ -193,7 +193,7 @@ struct AgentBehavior<State: Sendable>: Behavior {
         shared.failure.publish(error)
         context.system.publishFailure(path: context.myself.path, error)
         // Held actions may include asks, which must not wait for a failed agent.
-        context.unlessAbandoned {
+        context.call { _ in
             var actions: Ring<Message> = Ring()
             while let action = shared.held.popFirst() {
                 if !action.answer(.failed(error)) { actions.append(action) }
@@ -213,7 +213,7 @@ struct AgentBehavior<State: Sendable>: Behavior {
         isOpen = false
         // Publishes finished actions now, because a blocking action may take long.
         shared.published.publish(state)
-        let turn = context.unlessAbandoned {
+        let turn = context.call { _ in
             shared.turn += 1
             return shared.turn
         }

@@ -124,9 +124,9 @@ final class JobAttempt: Sendable {
 extension Context {
     /// The task of the running asynchronous handler.
     @inline(never)
-    func handlerTask() -> Task<Void, Never>? { call { $0.relations?.handler } }
+    func handlerTask() -> Task<Void, Never>? { call { $0.relations?.handler } ?? nil }
 
     /// Ends that task when the handler returns. The next message gets a new task, which is not cancelled.
     @inline(never)
-    func retireHandlerTask() { call { $0.header.pointee.needsAttention = true } }
+    func retireHandlerTask() { call { $0.incarnation.pointee.needsAttention = true } }
 }

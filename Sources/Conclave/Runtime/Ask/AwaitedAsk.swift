@@ -16,7 +16,7 @@ final class AwaitedAsk: AskPromise, @unchecked Sendable {
     @usableFromInline
     static func begin(asking asked: ActorCell) throws -> AwaitedAsk {
         // Only an asynchronous handler can ask its own actor here. The actor's mailbox waits for that handler.
-        if ThreadState.current.pointee.current == asked.header { throw AskError.selfCall }
+        if ThreadState.current.pointee.current?.pointee.header == asked.header { throw AskError.selfCall }
         if Task.isCancelled { throw CancellationError() }
         return AwaitedAsk(asking: asked)
     }

@@ -59,9 +59,8 @@ extension ActorCell {
         guard let worker = thread.pointee.worker else { return runOnTaskThread(thread) }
         let left = thread.pointee.lendingsLeft
         thread.pointee.lendingsLeft = 0
-        let memory = header
         // Not the next-slot: the task may keep this worker, and no other worker takes from there.
-        if RunnableCell(memory).runMessage(thread) { worker.queue(bits: UInt(bitPattern: memory)) }
+        if RunnableCell(header).runMessage(thread) { worker.queue(bits: UInt(bitPattern: header)) }
         thread.enterJob()
         thread.noteLending(left)
     }
@@ -72,14 +71,14 @@ extension ActorCell {
 
 extension RunnableCell {
     /// Runs one message as a part of the asking task. Leaves everything else to the actor's workers: more messages,
-    /// system mail, and the clean-up if the handler failed, stopped the actor or was abandoned.
+    /// system mail, and the clean-up if the handler failed or stopped the actor.
     ///
     /// - Returns: true if the caller keeps the scheduling right and must reschedule the actor.
     func runMessage(_ thread: ThreadPointer) -> Bool {
-        thread.pointee.current = header
+        thread.pointee.current = incarnation
         thread.pointee.messagesToFirstCheck = 1
         thread.pointee.yieldsAtCheck = true
-        thread.enter(header)
+        thread.enter(incarnation)
         // The watchdog checks workers anyway.
         if thread.pointee.worker == nil {
             header.pointee.cell.owningSystem._withUnsafeGuaranteedRef { $0.scheduler.watchLoan() }
@@ -90,8 +89,8 @@ extension RunnableCell {
         thread.pointee.current = nil
         if end == .idle { return false }
         thread.leave()
-        // Any abandoned code has returned by now.
-        thread.restoreDelivery()
+        defer { thread.restoreDelivery() }
+        if incarnation.finishIfAbandoned() { return false }
         return end == .needsAttention || !header.becomeIdleIfEmpty(thread)
     }
 }

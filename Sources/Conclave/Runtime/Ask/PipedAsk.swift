@@ -10,7 +10,8 @@ final class PipedAsk<Value, Message>: AskPromise, WithdrawableAsk, @unchecked Se
     // SAFETY: `request` is set before another thread can settle the ask. `isWithdrawn` and `makeMessage` are only used
     // by the asking actor, except that `deinit` clears `makeMessage`. The rest is constant.
     private let asker: ActorCell
-    private let incarnation: UInt32
+    /// Nil if the asking incarnation was already over.
+    private let incarnation: UInt32?
     private var makeMessage: ((Result<Value, any Error>) -> Message)?
     private var isWithdrawn = false
     /// The request, if it may have to wait for room in a bounded mailbox.
@@ -18,7 +19,7 @@ final class PipedAsk<Value, Message>: AskPromise, WithdrawableAsk, @unchecked Se
 
     init(
         asker: ActorCell,
-        _ incarnation: UInt32,
+        _ incarnation: UInt32?,
         asking asked: ActorCell,
         makeMessage: @escaping (Result<Value, any Error>) -> Message
     ) {
@@ -62,7 +63,7 @@ final class PipedAsk<Value, Message>: AskPromise, WithdrawableAsk, @unchecked Se
     /// Nil if the ask was withdrawn or an earlier incarnation made it.
     fileprivate func message(_ result: Result<Value, any Error>) -> Message? {
         asker.lane?.pendingAsks.subtract(1, ordering: .relaxed)
-        return isWithdrawn || incarnation != asker.incarnation ? nil : makeMessage?(result)
+        return isWithdrawn || incarnation != asker.life.incarnation ? nil : makeMessage?(result)
     }
 }
 

@@ -73,8 +73,7 @@ extension ActorCell {
         guard TaskThreads.take() else { return header.schedule(thread) }
         let start = MonotonicClock.now
         thread.pointee.loanStart.store(start, ordering: .relaxed)
-        let memory = header
-        if RunnableCell(memory).runMessage(thread) { memory.schedule(thread) }
+        if RunnableCell(header).runMessage(thread) { header.schedule(thread) }
         thread.pointee.loanStart.store(0, ordering: .relaxed)
         let end = MonotonicClock.now
         thread.pointee.loanSeries = thread.pointee.loanSeries.adding(from: start, to: end)

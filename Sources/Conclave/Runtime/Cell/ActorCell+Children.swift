@@ -82,14 +82,14 @@ extension ActorCell {
             // Relaxed: the system's flag is set before the mail that starts the shutdown is posted.
             ($0.timers.now, $0.stopsAfterMail.load(ordering: .relaxed))
         }
+        order.time = now
         order.finishesMail = stopsAfterMail || allFinishMail
         switch shutdown {
         case .brutalKill: order.kills = true
         case .timeout(let time): if !kills { order.deadline = now.addingWithoutOverflow(time.nanoseconds) }
         case .infinite: break
         }
-        if let end = order.kills ? now : order.deadline { limitCode(to: end) }
-        header.post(.end(order))
+        self.order(.end(order))
     }
 
     func releaseName() {
@@ -122,7 +122,7 @@ extension ActorCell {
         switch action {
         case .restart(let number, let notBefore):
             find(number, child)?.header.post(.restart(notBefore: notBefore, isAnswered: false))
-        // A group restart ignores `child`: it may have ended since its report, and may have a successor.
+        // A group restart ignores `child`: it may have ended since its report, and may have been replaced.
         case .stop(let number):
             guard let child = find(number, nil) else { break }  // it is gone, and `childGone` is on its way
             child.orderEnd(isFinal: false)

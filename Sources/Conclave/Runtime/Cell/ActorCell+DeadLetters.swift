@@ -62,14 +62,14 @@ extension ActorCell {
     ///   - isFirst: the mailbox holds what the actor left behind, and not messages that were sent after its end.
     /// - Returns: false if there is more to drain. The caller then keeps the scheduling right and may yield.
     @discardableResult
-    func drainTerminated(sender: CellPointer?, atMost limit: Int = .max, isFirst: Bool = false) -> Bool {
+    func drainTerminated(sender: IncarnationPointer?, atMost limit: Int = .max, isFirst: Bool = false) -> Bool {
         let thread = ThreadState.current
         return thread.withAskFailure(exitReason.map { .afterEnd($0) } ?? .noProcess) {
             drain(sender, limit, isFirst, thread)
         }
     }
 
-    private func drain(_ sender: CellPointer?, _ limit: Int, _ isFirst: Bool, _ thread: ThreadPointer) -> Bool {
+    private func drain(_ sender: IncarnationPointer?, _ limit: Int, _ isFirst: Bool, _ thread: ThreadPointer) -> Bool {
         var left = limit
         while let waiting = lane?.take().node {
             if isFirst, waiting.pointee.kind == .message { noteLeftBehind() }
@@ -103,7 +103,7 @@ extension ActorCell {
         }
     }
 
-    func discard(_ node: NodePointer, _ sender: CellPointer?, _ reason: DeadLetter.Reason) {
+    func discard(_ node: NodePointer, _ sender: IncarnationPointer?, _ reason: DeadLetter.Reason) {
         switch node.pointee.kind {
         case .hollow, .doorbell: return  // the message behind the doorbell has been taken
         case .signal:
@@ -126,7 +126,7 @@ extension ActorCell {
     }
 
     /// Turns a message, or a signal that carries a closure, into a dead letter. The node must not be in the mailbox.
-    func refuse(_ message: NodePointer, sender: CellPointer?, _ reason: DeadLetter.Reason) {
+    func refuse(_ message: NodePointer, sender: IncarnationPointer?, _ reason: DeadLetter.Reason) {
         let failure: AskError
         switch reason {
         case .mailboxFull:
@@ -147,7 +147,7 @@ extension ActorCell {
         )
     }
 
-    func publishDeadLetter(sender: CellPointer?, _ reason: DeadLetter.Reason) {
+    func publishDeadLetter(sender: IncarnationPointer?, _ reason: DeadLetter.Reason) {
         system.publishDeadLetter(
             DeadLetter(
                 messageType: header.pointee.runtime.messageType,

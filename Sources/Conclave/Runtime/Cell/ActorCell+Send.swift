@@ -20,8 +20,7 @@ extension ActorCell {
     func sendAheadIfStarting(_ node: NodePointer) -> Bool {
         // Relaxed: the flag matters only when this thread is running the actor's start.
         guard isStarting.load(ordering: .relaxed) else { return false }
-        let thread = ThreadState.current
-        return thread.outsideOfCode { thread.pointee.current == header && sendAhead(node) }
+        return ThreadState.current.pointee.current?.call { $0 === self && sendAhead(node) } ?? false
     }
 
     /// Like `deliver`, for a signal that user code sends as it would send a message.

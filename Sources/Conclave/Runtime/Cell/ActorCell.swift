@@ -1,13 +1,12 @@
 internal import Dispatch
 public import Synchronization
 
-/// The reference-counted part of an actor. The fields that every message needs are in `CellHeader`.
+/// The reference-counted part of an actor. What every message needs is in `CellHeader` and `Incarnation`.
 ///
 /// The parent's child table retains it until its final drain, so scheduling a live actor needs no reference counting.
 @usableFromInline
 final class ActorCell: @unchecked Sendable {
-    // SAFETY: `headerAddress` is atomic and changes only under the scheduling right, which also guards the memory that
-    // it points to. The right also guards the variables below. The exceptions are the `sibling` links, `number` and
+    // SAFETY: the scheduling right guards the variables. The exceptions are the `sibling` links, `number` and
     // `ownsName`, which the lock of the parent's child table guards.
     //
     // Exclusivity checks are off, because only one thread uses the variables at a time and no access runs other code.
@@ -20,9 +19,8 @@ final class ActorCell: @unchecked Sendable {
     ///
     /// Placed right after the reference count, whose cache line most senders write to anyway.
     @usableFromInline let tail: Atomic<UInt>
-    /// Changes when a handler is abandoned, because the abandoned code keeps its memory.
-    @usableFromInline let headerAddress: Atomic<CellPointer>
-    /// The queue of a bounded mailbox. Next to `headerAddress` because senders read both.
+    @usableFromInline let header: CellPointer
+    /// The queue of a bounded mailbox. Next to `header` because senders read both.
     @usableFromInline let lane: BoundedLane?
     /// Messages go straight into the lock-free mailbox. True for a started actor with an unbounded mailbox, unless the
     /// system has an instrument or watches senders.
@@ -31,19 +29,15 @@ final class ActorCell: @unchecked Sendable {
     let hasEnded = Atomic<Bool>(false)
     /// True until `started` returns, or until the incarnation ends if an asynchronous `started` fails. Other threads
     /// may read it.
-    let isStarting: Atomic<Bool>
+    let isStarting = Atomic<Bool>(true)
     let restart: RestartType
     let isSignificant: Bool
     let onRestart: OnRestart
-    /// This object stands for abandoned code and owns the memory that the code uses. The actor itself is `successor`.
-    @usableFromInline let isAbandoned: Bool
     /// The parent's child table holds this actor's name.
     @exclusivity(unchecked) var ownsName = false
     @exclusivity(unchecked) var life: Lifecycle { didSet { header.pointee.isReceiving = life.phase == .running } }
     /// The parent waits for `childStarted` after the next start.
     @exclusivity(unchecked) private var isStartAnswered = false
-    /// The behaviour exists: from a successful start to the end of the incarnation.
-    @exclusivity(unchecked) var hasBehavior = false
     /// The parent has been notified that it need not wait for this actor any longer.
     @exclusivity(unchecked) private var isGone = false
     /// See `SpawnOptions.borrowsTaskThreads`. Cleared by `Context.blocking`. Declared here to avoid padding.
@@ -66,10 +60,8 @@ final class ActorCell: @unchecked Sendable {
     let childTableAddress = Atomic<UInt>(0)
     /// The name and the options for stopping, if any was given.
     private let particulars: Particulars?
-    /// Counts the starts, including failed ones. Answers to the asks of an earlier incarnation are not received.
-    @exclusivity(unchecked) private(set) var incarnation: UInt32 = 0
-    /// The time at which any code still running in this actor is abandoned.
-    let endDeadline = Atomic(CodeDeadline.none)
+    /// The deadline that the mail taken from the system lane has set.
+    @exclusivity(unchecked) var codeDeadline = CodeDeadline()
 
     init(
         runtime: any BehaviorRuntime.Type,
@@ -77,12 +69,9 @@ final class ActorCell: @unchecked Sendable {
         parent: Unmanaged<ActorCell>?,
         name: String?,
         options: SpawnOptions,
-        factory: AnyObject?,
-        isAbandoned: Bool = false
+        factory: AnyObject?
     ) {
         let thread = ThreadState.current
-        self.isAbandoned = isAbandoned
-        isStarting = Atomic(!isAbandoned)
         owningSystem = system
         parentReference = parent?.retain()
         self.factory = factory
@@ -95,10 +84,8 @@ final class ActorCell: @unchecked Sendable {
         borrowsTaskThreads = Atomic(system._withUnsafeGuaranteedRef { $0.lendsTaskThreads(to: options) })
         let stopsAsUsual = options.shutdown == nil && options.onStop == .cancelHandler && !options.stopsAfterMail
         particulars = name == nil && stopsAsUsual ? nil : Particulars(name: name, options)
-        let layout = CellHeader.layout(with: runtime)
-        let memory = NodePool.allocateMemory(layout.byteCount, alignment: layout.alignment, thread)
-        let header = memory.bindMemory(to: CellHeader.self, capacity: 1)
-        headerAddress = Atomic(header)
+        header = NodePool.allocateMemory(MemoryLayout<CellHeader>.size, alignment: 8, thread)
+            .bindMemory(to: CellHeader.self, capacity: 1)
         // A hollow node keeps the mailbox from being idle: the spawner holds the scheduling right during the start.
         let first = NodePool.allocate(0, thread)
         first.pointee.kind = .hollow
@@ -110,24 +97,18 @@ final class ActorCell: @unchecked Sendable {
                     options.runsOn == .ownThread
                         ? 0 : system._withUnsafeGuaranteedRef { UInt(bitPattern: ObjectIdentifier($0.scheduler)) }
                 ),
-                owner: Atomic(Unmanaged.passUnretained(self)),
+                cellReference: .passUnretained(self),
                 systemLane: Atomic(0),
                 head: first,
+                incarnationAddress: Atomic(.make(runtime, header, thread)),
                 isTerminated: Atomic(false),
                 isInstrumented: isInstrumented,
-                runsOnOwnThread: options.runsOn == .ownThread,
-                isReceiving: false,
-                needsAttention: false,
-                owesBatchEnd: false,
-                notesActivity: false,
-                isAwaiting: false
+                runsOnOwnThread: options.runsOn == .ownThread
             )
         )
         if options.intensity != .default { require().intensity = options.intensity }
         if let backoff = options.backoff { require().backoff = BackoffHistory(backoff) }
-        if options.runsOn == .ownThread {
-            require().ownQueue = DispatchQueue(label: "conclave.\(name ?? "actor")")
-        }
+        if options.runsOn == .ownThread { makeOwnQueue() }
         system._withUnsafeGuaranteedRef { $0.cellCount.add(1, thread) }
     }
 
@@ -136,10 +117,8 @@ final class ActorCell: @unchecked Sendable {
         owningSystem._withUnsafeGuaranteedRef { $0.cellCount.add(-1, thread) }
         // Avoids recursive release, because the error may refer to another failed actor.
         if case .failed = life.endReason { thread.release(life.endReason as Any) { life.releaseReason() } }
-        let layout = CellHeader.layout(with: header.pointee.runtime)
-        header.deinitialize(count: 1)
-        let memory = UnsafeMutableRawPointer(header)
-        NodePool.freeMemory(memory, layout.byteCount, alignment: layout.alignment, thread)
+        incarnation.free(thread)
+        NodePool.freeMemory(header.deinitialize(count: 1), MemoryLayout<CellHeader>.size, alignment: 8, thread)
         // Not recursive: this may be the last reference to a long chain of ended ancestors.
         var link = parentReference
         while let reference = link {
@@ -149,8 +128,8 @@ final class ActorCell: @unchecked Sendable {
         }
     }
 
-    /// Acquiring: senders read the memory without the scheduling right, and `abandonCode` may just have replaced it.
-    @inlinable var header: CellPointer { headerAddress.load(ordering: .acquiring) }
+    /// See `CellHeader.incarnation`.
+    var incarnation: IncarnationPointer { header.pointee.incarnation }
 
     /// Why the actor ended; nil while it lives. The caller must hold the scheduling right or have seen `hasEnded`.
     /// Reads only the two fields of `life` that are constant after termination.
@@ -178,6 +157,8 @@ final class ActorCell: @unchecked Sendable {
         relations = made
         return made
     }
+
+    func makeOwnQueue() { require().ownQueue = DispatchQueue(label: "conclave.\(name ?? "actor")") }
 
     var ownQueue: DispatchQueue {
         guard let queue = relations?.ownQueue else { preconditionFailure("\(path) has no thread of its own") }
@@ -207,8 +188,8 @@ final class ActorCell: @unchecked Sendable {
     func startFirst(_ make: UnsafeRawPointer?) throws {
         let thread = ThreadState.current
         let running = thread.pointee.running.load(ordering: .relaxed)
-        let memory = header
-        var frame = StartFrame(header: memory, outer: thread.pointee.starting, running: running)
+        let incarnation = incarnation
+        var frame = StartFrame(incarnation: incarnation, outer: thread.pointee.starting, running: running)
         // If an agent's action is spawning this actor, the actor's sends must not be held with the agent's.
         let held = thread.pointee.heldSends
         thread.pointee.heldSends = nil
@@ -221,7 +202,8 @@ final class ActorCell: @unchecked Sendable {
                 try start()
             }
         } catch is AbandonedStart {
-            memory.finishAbandonedStart(frame, thread)
+            _ = incarnation.finishIfAbandoned()
+            frame.end(thread)
             throw SpawnError.parentStopping
         } catch {
             life.beginEnding(.failed(error), isFinal: true)
@@ -235,14 +217,14 @@ final class ActorCell: @unchecked Sendable {
             }
             throw error
         }
-        if header.pointee.isAwaiting { return header.schedule(thread) }
+        if incarnation.pointee.isAwaiting { return header.schedule(thread) }
         // An actor that stopped itself in `started` ends here, without being scheduled or waiting for its parent.
-        if header.pointee.needsAttention {
+        if incarnation.pointee.needsAttention {
             guard attendInPassing() else { return }
             if life.phase == .terminated { return header.schedule(thread) }
         }
         let first = header.pointee.head.unsafelyUnwrapped
-        let isIdle = !header.pointee.needsAttention && header.becomeIdle(after: first)
+        let isIdle = !incarnation.pointee.needsAttention && header.becomeIdle(after: first)
         if isIdle { NodePool.free(first, thread) } else { header.schedule(thread) }
     }
 
@@ -250,28 +232,20 @@ final class ActorCell: @unchecked Sendable {
     private func attendInPassing() -> Bool {
         let thread = ThreadState.current
         let running = thread.pointee.running.load(ordering: .relaxed)
-        var frame = StartFrame(header: header, outer: thread.pointee.starting, running: running)
+        var frame = StartFrame(incarnation: incarnation, outer: thread.pointee.starting, running: running)
         defer {
-            thread.pointee.running.store(running, ordering: .relaxed)
-            frame.noteEnd(thread)
+            frame.end(thread)
             // `attend` overwrote `running`, so a check for overdue code may have missed the spawning actor.
             if running != ThreadState.job {
-                CellPointer(bitPattern: running)?.pointee.cell.expectEndOfHook(minimumWait: Self.graceNanoseconds)
+                IncarnationPointer(bitPattern: running)?.call {
+                    $0.expectEndOfHook(minimumWait: CodeDeadline.graceNanoseconds)
+                }
             }
         }
         return withUnsafeMutablePointer(to: &frame) { frame in
             thread.pointee.starting = frame
             defer { thread.pointee.starting = frame.pointee.outer }
-            return attend()
-        }
-    }
-
-    /// Marks the start of a hook. If another actor is spawning this one, a trap in the hook fails both.
-    func enterHook(_ thread: ThreadPointer) {
-        if let frame = thread.pointee.starting, frame.pointee.header == header {
-            thread.pointee.running.store(frame.pointee.running, ordering: .relaxed)
-        } else {
-            thread.enter(header)
+            return incarnation.attend()
         }
     }
 
@@ -283,32 +257,28 @@ final class ActorCell: @unchecked Sendable {
     private func start() throws {
         let thread = ThreadState.current
         let before = thread.pointee.current
-        let memory = header
-        thread.pointee.current = memory
+        let incarnation = incarnation
+        thread.pointee.current = incarnation
         defer { thread.pointee.current = before }
         // Relaxed: only messages that `started` itself sends must find the actor starting.
         isStarting.store(true, ordering: .relaxed)
         isPlain.store(false, ordering: .relaxed)
-        incarnation &+= 1
         if let backoff = relations?.backoff { backoff.noteStart(at: system.timers.now) }
-        memory.pointee.owesBatchEnd = false
-        memory.pointee.isInWrappedHook = false  // after a trap
+        incarnation.pointee.owesBatchEnd = false
+        incarnation.pointee.isInWrappedHook = false  // after a trap
         var failure: (any Error)?
         thread.enterCode()
-        do { try memory.pointee.runtime.startBehavior(RunnableCell(memory)) } catch { failure = error }
+        do { try header.pointee.runtime.startBehavior(RunnableCell(incarnation)) } catch { failure = error }
         thread.leaveCode()
-        guard memory == header else {
-            memory.pointee.cell.hasBehavior = failure == nil
-            throw AbandonedStart()
-        }
+        incarnation.pointee.hasBehavior = failure == nil
+        if incarnation.pointee.isAbandoned { throw AbandonedStart() }
         if let failure {
             startIsOver()
             throw failure
         }
-        hasBehavior = true
         life.start()
         // An asynchronous `started` may be suspended, or may have failed the actor.
-        if !memory.pointee.isAwaiting, life.endReason?.isNormal ?? true { finishStart() }
+        if !incarnation.pointee.isAwaiting, life.endReason?.isNormal ?? true { finishStart() }
         if restart == .temporary { factory = nil }
     }
 
@@ -317,7 +287,7 @@ final class ActorCell: @unchecked Sendable {
         startIsOver()
         showReservedNames()
         if header.pointee.isInstrumented {
-            instrument?.pointee.actorStarted(ActorInfo(self), incarnation: Int(incarnation))
+            instrument?.pointee.actorStarted(ActorInfo(self), incarnation: Int(life.incarnation))
         }
     }
 
@@ -334,13 +304,13 @@ final class ActorCell: @unchecked Sendable {
         // Not a failure: the runtime has cancelled the handler.
         if case .failed(let error) = reason, error is CancellationError, life.phase == .ending { return }
         life.requestEnd(reason)
-        header.pointee.needsAttention = true
+        incarnation.pointee.needsAttention = true
     }
 
     /// A handler dropped the token of an ask. The asker's error depends on whether the handler fails.
     func noteDropped(_ ask: AskPromise) {
         require().droppedAsks.append(ask)
-        header.pointee.needsAttention = true
+        incarnation.pointee.needsAttention = true
     }
 
     /// Fails asks whose tokens were dropped. Called when the handler returns, and before it awaits or blocks.
@@ -348,7 +318,7 @@ final class ActorCell: @unchecked Sendable {
         guard let relations, !relations.droppedAsks.isEmpty else { return }
         let failure: AskError =
             if let exitReason = exitReason {
-                .stopped(by: exitReason)  // abandoned code
+                .stopped(by: exitReason)
             } else if let endReason = life.endReason {
                 life.willRestart(after: endReason) ? .restarted(by: endReason) : .stopped(by: endReason)
             } else {
@@ -357,59 +327,38 @@ final class ActorCell: @unchecked Sendable {
         for ask in relations.takeDroppedAsks() { ask.fail(failure) }
     }
 
-    /// Handles everything but messages. Returns true if the caller keeps the scheduling right and must reschedule.
-    ///
-    /// No handler is running, so a dropped token fails its ask at once. May release the last reference to this actor.
-    func attend() -> Bool {
-        let thread = ThreadState.current
-        thread.leave()
-        let before = thread.pointee.current
-        thread.pointee.current = nil
-        defer { thread.pointee.current = before }
-        return withExtendedLifetime(self) {
-            if isAbandoned { return attendToAbandoned() }
-            let memory = header
-            switch attend(in: memory) {
-            case .goesOn: return true
-            case .isDone: return false
-            case .isAbandoned: return memory.pointee.cell.attendToAbandoned()
-            }
-        }
-    }
-
-    private enum Attended {
+    fileprivate enum Attended {
         /// The caller still has the scheduling right and must schedule the actor again.
         case goesOn
         /// The scheduling right has been released.
         case isDone
-        /// This thread's code was abandoned. The caller's scheduling right now covers only the abandoned memory.
+        /// Another thread has taken the scheduling right while this one ran the actor's code.
         case isAbandoned
     }
 
-    /// - Parameter memory: the actor's memory. It differs from `header` once code in it is abandoned.
-    private func attend(in memory: CellPointer) -> Attended {
+    fileprivate func attend(in incarnation: IncarnationPointer) -> Attended {
         while true {
             if isHandlerOver { attendToHandler() }
-            handleMail()
-            if memory != header { return .isAbandoned }
+            handleMail(in: incarnation)
+            if incarnation.pointee.isAbandoned { return .isAbandoned }
             if isHandlerOver { continue }  // `started` of a restart needs attention
             switch life.phase {
             case .starting: preconditionFailure("\(path) was scheduled before its start was over")
             case .running:
                 // System mail resumes a suspended handler. Yield to other actors even if mail is waiting.
-                return memory.pointee.isAwaiting && memory.park() ? .isDone : .goesOn
+                return incarnation.pointee.isAwaiting && header.park() ? .isDone : .goesOn
             case .ending:
                 let isAlone = isLastChildGone  // also stops children while a handler awaits
-                if memory.pointee.isAwaiting {
+                if incarnation.pointee.isAwaiting {
                     // A stop waits for the handler, which it has cancelled. A kill does not.
-                    guard case .killed = life.endReason else { return memory.park() ? .isDone : .goesOn }
+                    guard case .killed = life.endReason else { return header.park() ? .isDone : .goesOn }
                     abandonTask()
                     return .isDone
                 }
-                if isAlone { endIncarnation() } else if memory.park() { return .isDone }
-                if memory != header { return .isAbandoned }
+                if isAlone { endIncarnation() } else if header.park() { return .isDone }
+                if incarnation.pointee.isAbandoned { return .isAbandoned }
             case .suspended:
-                if memory.park() { return .isDone }
+                if header.park() { return .isDone }
             case .terminated:
                 // Access `isGone` before the drain releases the scheduling right. After the drain, another thread may
                 // already be handling a late order from the parent.
@@ -433,11 +382,30 @@ final class ActorCell: @unchecked Sendable {
         }
     }
 
+    /// Handles system mail. While one item runs actor code, which may be abandoned, the rest waits in `unreadMail`.
+    private func handleMail(in incarnation: IncarnationPointer) {
+        guard header.hasSystemMail || relations?.unreadMail.isEmpty == false else { return }
+        var mail = header.takeSystemMail()[...]
+        codeDeadline.receive(mail)
+        if let relations, !relations.unreadMail.isEmpty {
+            swap(&mail, &relations.unreadMail)
+            mail.append(contentsOf: relations.unreadMail)
+            relations.unreadMail = []
+        }
+        while let next = mail.popFirst() {
+            let keeper = next.runsCode && !mail.isEmpty ? require() : nil
+            if let keeper { swap(&mail, &keeper.unreadMail) }
+            handle(next)
+            if incarnation.pointee.isAbandoned { return }
+            if let keeper { swap(&mail, &keeper.unreadMail) }
+        }
+    }
+
     /// A handler has returned, failed or stopped the actor, and needs attention.
-    private var isHandlerOver: Bool { header.pointee.needsAttention && !header.pointee.isAwaiting }
+    private var isHandlerOver: Bool { incarnation.pointee.needsAttention && !incarnation.pointee.isAwaiting }
 
     private func attendToHandler() {
-        header.pointee.needsAttention = false
+        incarnation.pointee.needsAttention = false
         failDroppedAsks()
         if relations?.unstashes == true { restoreStash() }
         restoreSentInStart()
@@ -468,7 +436,7 @@ final class ActorCell: @unchecked Sendable {
         case .mailboxOverflowed: failOverOverflow()
         case .inspect(let inquiry): answer(inquiry)
         case .endBatch: break  // the batch is over already
-        case .job(let job): run(job)
+        case .job(let job): job.run(for: self)
         }
     }
 
@@ -493,7 +461,9 @@ final class ActorCell: @unchecked Sendable {
 
     /// Limits how long an ending actor waits for its children or for a handler that awaits.
     func startEndTimer(_ deadline: UInt64?) {
-        guard let deadline, let relations, relations.children?.last != nil || header.pointee.isAwaiting else { return }
+        guard let deadline, let relations, relations.children?.last != nil || incarnation.pointee.isAwaiting else {
+            return
+        }
         setEndTimer(deadline)
     }
 
@@ -501,7 +471,11 @@ final class ActorCell: @unchecked Sendable {
         let relations = require()
         // The entry captures `self` strongly and is dropped when the incarnation ends. A weak capture would permanently
         // move the reference count to a side table, which is several times slower.
-        let entry = TimerCallback { entry in self.header.post(.endTimeOver(entry)) }
+        let entry = TimerCallback { entry in
+            self.header.post(.endTimeOver(entry))
+            // An actor that finishes its mail may have begun a handler since the last check.
+            self.checkCode(after: deadline)
+        }
         if let earlier = relations.endTimer { system.timers.cancel(earlier) }
         relations.endTimer = entry
         system.timers.add(entry, deadline: deadline)
@@ -545,7 +519,7 @@ final class ActorCell: @unchecked Sendable {
         var isKilled = false
         if case .killed = life.endReason { isKilled = true }
         // A handler that is allowed to finish may still need the children. `isLastChildGone` stops them later.
-        if onStop == .finishHandler, header.pointee.isAwaiting, !isKilled { return }
+        if onStop == .finishHandler, incarnation.pointee.isAwaiting, !isKilled { return }
         children.stoppingChild = last
         for child in children.stopTogether ? children.all.reversed() : [last] {
             child.orderEnd(isFinal: true, kills: isKilled)
@@ -565,23 +539,24 @@ final class ActorCell: @unchecked Sendable {
 
     /// Returns early if `stopping` is suspended, and is called again when the hook has returned.
     private func endIncarnation() {
+        let incarnation = incarnation
         var reason = life.endReason ?? .shutdown
         var isSuspended = life.willRestart(after: reason)
-        let isThrown = parentReference == nil || (incarnation == 1 && !hasBehavior && life.isFinal)
+        let isThrown =
+            parentReference == nil || (life.incarnation == 1 && !incarnation.pointee.hasBehavior && life.isFinal)
         let thread = ThreadState.current
-        let memory = header
         thread.withAskFailure(isSuspended ? .restarted(by: reason) : .stopped(by: reason)) {
-            if hasBehavior {
-                hasBehavior = false
+            if incarnation.pointee.hasBehavior {
+                incarnation.pointee.hasBehavior = false
                 let reasonForHook = skipsStopping ? .killed : reason
                 expectEndOfHook()
-                enterHook(thread)
+                incarnation.enterHook(thread)
                 thread.enterCode()
-                memory.pointee.runtime.endBehavior(RunnableCell(memory), reasonForHook)
+                header.pointee.runtime.endBehavior(RunnableCell(incarnation), reasonForHook)
                 thread.leaveCode()
-                if memory != header { return }
+                if incarnation.pointee.isAbandoned { return }
                 thread.leave()
-                if memory.pointee.isAwaiting { return }
+                if incarnation.pointee.isAwaiting { return }
             }
             // After the `stopping` hook, which may have started timers and monitors.
             relations?.endActivities()
@@ -589,12 +564,12 @@ final class ActorCell: @unchecked Sendable {
             restoreSentInStart()
             relations?.clearTimers(system.timers)
         }
-        if memory != header { return }
-        if memory.pointee.isAwaiting { return watchStoppingHook(after: reason, isThrown: isThrown) }
+        if incarnation.pointee.isAbandoned { return }
+        if incarnation.pointee.isAwaiting { return watchStoppingHook(after: reason, isThrown: isThrown) }
         // Relaxed: see `start`.
         if isStarting.load(ordering: .relaxed) { startIsOver() }
         relations?.hasBegunStopping = false
-        header.pointee.needsAttention = false
+        incarnation.pointee.needsAttention = false
         // `stopping` may have thrown.
         if case .failed(let error) = life.endReason {
             reason = .failed(error)
@@ -639,13 +614,14 @@ final class ActorCell: @unchecked Sendable {
         guard life.phase == .suspended else { return }
         if onRestart == .discardMailbox { discardMessages() }
         life.restartIncarnation()
-        renewCodeLimit()
+        codeDeadline = CodeDeadline(unread: relations?.unreadMail ?? [])
+        expectEndOfHook()
         if let relations {
             relations.restartTimer = nil
             relations.children?.reopen(relations.intensity)
         }
         let thread = ThreadState.current
-        enterHook(thread)
+        incarnation.enterHook(thread)
         defer { thread.leave() }
         do {
             try start()
@@ -685,3 +661,24 @@ final class ActorCell: @unchecked Sendable {
         isPlain.store(false, ordering: .relaxed)
     }
 }
+
+extension UnsafeMutablePointer where Pointee == Incarnation {
+    /// Handles everything but messages. Returns true if the caller keeps the scheduling right and must reschedule.
+    ///
+    /// No handler is running, so a dropped token fails its ask at once. May release the last reference to the actor.
+    func attend() -> Bool {
+        if finishIfAbandoned() { return false }
+        let thread = ThreadState.current
+        thread.leave()
+        let before = thread.pointee.current.take()
+        defer { thread.pointee.current = before }
+        return withExtendedLifetime(pointee.cell) { cell in
+            let attended = cell.attend(in: self)
+            if attended == .isAbandoned { _ = finishIfAbandoned() }
+            return attended == .goesOn
+        }
+    }
+}
+
+/// Thrown when a start returns after it was abandoned.
+private struct AbandonedStart: Error {}

@@ -23,8 +23,8 @@ extension AsyncBehavior {
 
     @inlinable
     static func runBatch<Probe: BatchProbe>(_ runnable: RunnableCell, _ probe: Probe) -> BatchEnd {
-        let header = runnable.header
-        guard header.pointee.isReceiving, !header.pointee.needsAttention, !header.pointee.isAwaiting else {
+        let (incarnation, header) = (runnable.incarnation, runnable.header)
+        guard header.pointee.isReceiving, !incarnation.pointee.needsAttention, !incarnation.pointee.isAwaiting else {
             return .needsAttention
         }
         let thread = ThreadState.current
@@ -35,9 +35,9 @@ extension AsyncBehavior {
                 header.pointee.head = node
                 return .needsAttention
             }
-            if node.pointee.kind != .hollow || header.pointee.owesBatchEnd {
+            if node.pointee.kind != .hollow || incarnation.pointee.owesBatchEnd {
                 header.pointee.head = node
-                header.beginHandler { await serve(runnable, probe) }
+                incarnation.beginHandler { await serve(runnable, probe) }
                 return .needsAttention
             }
             let next = node.pointee.next.load(ordering: .acquiring)
@@ -51,7 +51,7 @@ extension AsyncBehavior {
                 NodePool.free(node, thread)
                 return .idle
             }
-            thread.enter(header)
+            thread.enter(incarnation)
             if node.pointee.next.load(ordering: .relaxed) == 0 {
                 header.pointee.head = node
                 return .yielded
@@ -62,42 +62,43 @@ extension AsyncBehavior {
     /// The task's body. It holds the scheduling right between two suspensions.
     @inlinable
     static func serve<Probe: BatchProbe>(_ runnable: RunnableCell, _ probe: Probe) async {
-        let header = runnable.header
-        let behavior = header.behavior(Self.self)
+        let (incarnation, header) = (runnable.incarnation, runnable.header)
+        let behavior = incarnation.behavior(Self.self)
         var received = 0
         // Timing starts before the first message, so the clock can be checked after just one message.
         var nextClockCheck = 1
         loop: while true {
             do {
-                switch nextStep(header, received, &nextClockCheck, probe) {
+                switch nextStep(incarnation, received, &nextClockCheck, probe) {
                 case .receive(let message):
                     received += 1
-                    try await behavior.pointee.receive(message, Context<Message>(header))
+                    try await behavior.pointee.receive(message, Context<Message>(incarnation))
                     probe.didReceive(header)
-                case .endBatch: try await behavior.pointee.batchEnded(Context<Message>(header))
+                case .endBatch: try await behavior.pointee.batchEnded(Context<Message>(incarnation))
                 case .finish: break loop
                 }
             } catch {
                 probe.didFail(header, error)
-                header.noteFailure(error)
+                incarnation.noteFailure(error)
             }
         }
-        header.endHandler()
+        incarnation.endHandler()
     }
 
     /// Never inlined: the task may resume on another thread, and the compiler must not reuse the old thread's state.
     @inlinable @inline(never)
     static func nextStep<Probe: BatchProbe>(
-        _ header: CellPointer,
+        _ incarnation: IncarnationPointer,
         _ received: Int,
         _ nextClockCheck: inout Int,
         _ probe: Probe
     ) -> AsyncStep<Message> {
         let thread = ThreadState.current
         thread.leaveCode()
+        let header = incarnation.pointee.header
         while true {
-            // Abandoned code also exits here.
-            if header.pointee.needsAttention || !header.pointee.isReceiving { return .finish }
+            // The header is read only after this check: see `Incarnation`.
+            if incarnation.pointee.needsAttention || !header.pointee.isReceiving { return .finish }
             // Relaxed: a hint, as in `Behavior.runBatch`.
             if header.pointee.systemLane.load(ordering: .relaxed) != 0 { return .finish }
             let node = header.pointee.head.unsafelyUnwrapped
@@ -106,12 +107,12 @@ extension AsyncBehavior {
                 NodePool.free(node, thread)
                 header.pointee.head = NodePointer.at(next)
             } else if node.pointee.kind == .hollow || isBatchOver(received, &nextClockCheck, thread) {
-                if !header.pointee.owesBatchEnd { return .finish }
-                header.pointee.owesBatchEnd = false
+                if !incarnation.pointee.owesBatchEnd { return .finish }
+                incarnation.pointee.owesBatchEnd = false
                 thread.enterCode()
                 return .endBatch
             } else {
-                header.pointee.owesBatchEnd = true
+                incarnation.pointee.owesBatchEnd = true
                 if let message = takeMessage(node, header, thread, probe) {
                     thread.enterCode()
                     return .receive(message)
@@ -153,7 +154,7 @@ extension AsyncBehavior {
         case .hollow: return nil
         case .message:
             var messages = 1
-            header.noteActivity(&messages)
+            header.pointee.incarnation.noteActivity(&messages)
             let mark = probe.mark(of: node, MessageLayout<Message>.markOffset)
             let message = node.payload.assumingMemoryBound(to: Message.self).move()
             node.pointee.kind = .hollow
@@ -172,85 +173,5 @@ extension AsyncBehavior {
             probe.willReceive(header, mark: InstrumentProbe.noMark)
             return slot.move()
         }
-    }
-}
-
-extension UnsafeMutablePointer where Pointee == CellHeader {
-    /// Starts a handler's task. The caller holds the scheduling right, and `attend` passes it to the task's first job.
-    @usableFromInline
-    func beginHandler(_ body: sending @escaping () async -> Void) { pointee.cell.beginHandler(body) }
-
-    /// Called by the last job of the handler's task.
-    @usableFromInline
-    func endHandler() { pointee.cell.endHandler() }
-}
-
-/// Runs the jobs of an incarnation's asynchronous handlers as system mail of the actor.
-final class HandlerExecutor: TaskExecutor, @unchecked Sendable {
-    // SAFETY: `header` is only posted to, which any thread may do. The handler's task keeps it alive. The variables
-    // change only on the thread that makes the task, before the first job runs and so before any other job exists.
-    private let header: CellPointer
-    private var keepsFirstJob: Bool
-    private var firstJob: UnownedJob?
-
-    /// - Parameter keepsFirstJob: the first job is not posted, but waits for `runFirstJob`.
-    init(_ header: CellPointer, keepsFirstJob: Bool = false) {
-        self.header = header
-        self.keepsFirstJob = keepsFirstJob
-    }
-
-    func runFirstJob() {
-        guard let job = firstJob.take() else { preconditionFailure("a new task has not enqueued its first job") }
-        job.runSynchronously(on: asUnownedTaskExecutor())
-    }
-
-    func enqueue(_ job: consuming ExecutorJob) {
-        let job = UnownedJob(job)
-        if keepsFirstJob {
-            keepsFirstJob = false
-            firstJob = job
-            return
-        }
-        // The job may end both the task and the actor before `post` returns.
-        withExtendedLifetime(header.pointee.cell) { header.post(.job(job)) }
-    }
-}
-
-extension ActorCell {
-    fileprivate func beginHandler(_ body: sending @escaping () async -> Void) {
-        header.pointee.isAwaiting = true
-        let relations = require()
-        let executor = relations.handlerExecutor ?? HandlerExecutor(header)
-        relations.handlerExecutor = executor
-        // The task retains the actor, because the parent may release the actor first. The task is detached, so that it
-        // inherits nothing from a task that has lent this thread.
-        relations.handler = Task.detached(executorPreference: executor) {
-            await body()
-            withExtendedLifetime((self, executor)) {}
-        }
-    }
-
-    fileprivate func endHandler() {
-        header.pointee.isAwaiting = false
-        relations?.handler = nil
-    }
-
-    func run(_ job: UnownedJob) {
-        // A hook that trapped before it was suspended has stored no executor, but may have left child tasks.
-        let executor = relations?.handlerExecutor ?? HandlerExecutor(header)
-        let thread = ThreadState.current
-        let memory = header
-        thread.withAskFailure(nil) {
-            thread.pointee.current = memory
-            thread.pointee.jobStart = 0
-            enterHook(thread)
-            expectEndOfHook()
-            thread.enterCode()
-            job.runSynchronously(on: executor.asUnownedTaskExecutor())
-            thread.leaveCode()
-            thread.leave()
-            thread.pointee.current = nil
-        }
-        if memory == header { failDroppedAsks() }
     }
 }

@@ -18,11 +18,9 @@ extension Context {
         _ work: @escaping @Sendable () async throws -> Value,
         then message: @escaping (Result<Value, any Error>) -> Message
     ) -> BackgroundWork {
-        call { cell in
-            let job = MessageWork(target: cell, makeMessage: message)
-            if !cell.isAbandoned { job.start(work) }
-            return BackgroundWork(job: job)
-        }
+        let job = MessageWork(target: cell, makeMessage: message)
+        call { _ in job.start(work) }
+        return BackgroundWork(job: job)
     }
 
     /// Cancels the task of `work`. Its result is not received, even if it is already in the mailbox.

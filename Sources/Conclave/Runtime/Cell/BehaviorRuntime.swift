@@ -60,9 +60,9 @@ struct Batch {
     @usableFromInline var start: UInt64 = 0
 
     @inlinable @inline(__always)
-    init(_ header: CellPointer, _ thread: ThreadPointer) {
+    init(_ incarnation: IncarnationPointer, _ header: CellPointer, _ thread: ThreadPointer) {
         node = header.pointee.head.unsafelyUnwrapped
-        isFlushed = !header.pointee.owesBatchEnd
+        isFlushed = !incarnation.pointee.owesBatchEnd
         nextClockCheck = thread.pointee.messagesToFirstCheck
         if header.pointee.isSlow { (nextClockCheck, start) = header.timeFromFirstMessage(thread) }
     }
@@ -75,15 +75,15 @@ struct Batch {
 
     /// Saves the position for the next holder of the scheduling right.
     @inlinable @inline(__always)
-    mutating func save(to header: CellPointer) {
-        header.pointee.head = node
-        pause(header)
+    mutating func save(to incarnation: IncarnationPointer) {
+        incarnation.pointee.header.pointee.head = node
+        pause(incarnation)
     }
 
     @inlinable @inline(__always)
-    mutating func pause(_ header: CellPointer) {
-        header.noteActivity(&messages)
-        header.pointee.owesBatchEnd = !isFlushed
+    mutating func pause(_ incarnation: IncarnationPointer) {
+        incarnation.noteActivity(&messages)
+        incarnation.pointee.owesBatchEnd = !isFlushed
     }
 
     /// Counts a message. Returns true if the actor should yield.
@@ -103,26 +103,27 @@ struct Batch {
 extension Behavior {
     /// The mailbox loop.
     @inlinable
-    public static func runBatch(_ runnable: RunnableCell) -> BatchEnd { runBatch(runnable.header, NoProbe()) }
+    public static func runBatch(_ runnable: RunnableCell) -> BatchEnd { runBatch(runnable.incarnation, NoProbe()) }
 
     /// The mailbox loop of a system with an instrument.
     @inlinable
     public static func runInstrumentedBatch(_ runnable: RunnableCell) -> BatchEnd {
-        runBatch(runnable.header, InstrumentProbe())
+        runBatch(runnable.incarnation, InstrumentProbe())
     }
 
     @inlinable @inline(__always)
-    static func runBatch<Probe: BatchProbe>(_ header: CellPointer, _ probe: Probe) -> BatchEnd {
-        guard header.pointee.isReceiving, !header.pointee.needsAttention else { return .needsAttention }
+    static func runBatch<Probe: BatchProbe>(_ incarnation: IncarnationPointer, _ probe: Probe) -> BatchEnd {
+        let header = incarnation.pointee.header
+        guard header.pointee.isReceiving, !incarnation.pointee.needsAttention else { return .needsAttention }
         let thread = ThreadState.current
-        let behavior = header.behavior(Self.self)
-        let context = Context<Message>(header)
-        var batch = Batch(header, thread)
+        let behavior = incarnation.behavior(Self.self)
+        let context = Context<Message>(incarnation)
+        var batch = Batch(incarnation, header, thread)
         while true {
             // Relaxed: only a hint; an acquiring exchange takes the mail. If this load misses mail, its sender also
             // enqueues a hollow node, so the mailbox cannot become idle before the mail is handled.
             if header.pointee.systemLane.load(ordering: .relaxed) != 0 {
-                batch.save(to: header)
+                batch.save(to: incarnation)
                 return .needsAttention
             }
             let next = batch.node.pointee.next.load(ordering: .acquiring)
@@ -139,24 +140,24 @@ extension Behavior {
                 if batch.node.pointee.kind == .message {
                     try receiveMessage(&batch, next, behavior, context, thread, probe)
                 } else {
-                    header.noteActivity(&batch.messages)
+                    incarnation.noteActivity(&batch.messages)
                     header.pointee.head = batch.node
                     if try receiveOther(batch.node, behavior, context, probe) { batch.messages += 1 }
                 }
             } catch {
                 probe.didFail(header, error)
-                header.noteFailure(error)
+                incarnation.noteFailure(error)
             }
-            // `head` is already up to date. Do not write it here, because the handler may have been abandoned.
-            if header.pointee.needsAttention {
-                batch.pause(header)
+            // `head` is already up to date. Do not write it here: see `Incarnation`.
+            if incarnation.pointee.needsAttention {
+                batch.pause(incarnation)
                 return .needsAttention
             }
             if batch.isOver(header, thread) {
                 batch.isFlushed = true
-                batch.pause(header)
+                batch.pause(incarnation)
                 endBatch(behavior, context, thread)
-                return header.pointee.needsAttention ? .needsAttention : .yielded
+                return incarnation.pointee.needsAttention ? .needsAttention : .yielded
             }
         }
     }
@@ -194,19 +195,19 @@ extension Behavior {
         _ context: borrowing Context<Message>,
         _ thread: ThreadPointer
     ) -> BatchEnd? {
-        let header = context.header
+        let (incarnation, header) = (context.incarnation, context.header)
         if !batch.isFlushed {
             batch.isFlushed = true
-            batch.save(to: header)
+            batch.save(to: incarnation)
             endBatch(behavior, context, thread)
-            if header.pointee.needsAttention { return .needsAttention }
+            if incarnation.pointee.needsAttention { return .needsAttention }
         }
         thread.leave()
         if header.becomeIdle(after: batch.node) {
             NodePool.free(batch.node, thread)
             return .idle
         }
-        thread.enter(header)
+        thread.enter(incarnation)
         if awaitLink(batch.node) { return nil }
         header.pointee.head = batch.node
         return .yielded
@@ -219,7 +220,7 @@ extension Behavior {
         _ thread: ThreadPointer
     ) {
         thread.enterCode()
-        do { try behavior.pointee.batchEnded(context) } catch { context.header.noteFailure(error) }
+        do { try behavior.pointee.batchEnded(context) } catch { context.incarnation.noteFailure(error) }
         thread.leaveCode()
     }
 
@@ -275,7 +276,7 @@ extension Behavior {
         if signal.isCode {
             probe.willReceive(context.header, mark: InstrumentProbe.noMark)
             ThreadState.current.enterCode()
-            try signal.run(on: UnsafeMutableRawPointer(behavior), context.header)
+            try signal.run(on: UnsafeMutableRawPointer(behavior), context.incarnation)
             ThreadState.current.leaveCode()
             probe.didReceive(context.header)
             return
@@ -297,14 +298,14 @@ extension Behavior {
 extension ActorBehavior {
     /// Makes the behaviour in the actor's memory and calls `started`.
     @inlinable
-    public static func startBehavior(_ runnable: RunnableCell) throws { try makeAndStart(runnable.header) }
+    public static func startBehavior(_ runnable: RunnableCell) throws { try makeAndStart(runnable.incarnation) }
 
     @inlinable @inline(__always)
-    static func makeAndStart(_ header: CellPointer) throws {
-        let behavior = UnsafeMutableRawPointer(header.behavior(Self.self)).bindMemory(to: Self.self, capacity: 1)
-        behavior.initialize(to: try header.makeBehavior())
+    static func makeAndStart(_ incarnation: IncarnationPointer) throws {
+        let behavior = UnsafeMutableRawPointer(incarnation.behavior(Self.self)).bindMemory(to: Self.self, capacity: 1)
+        behavior.initialize(to: try incarnation.makeBehavior())
         do {
-            try behavior.pointee.started(Context<Message>(header))
+            try behavior.pointee.started(Context<Message>(incarnation))
         } catch {
             behavior.deinitialize(count: 1)
             throw error
@@ -314,9 +315,9 @@ extension ActorBehavior {
     /// Calls `stopping`, unless `reason` is `killed`, and destroys the behaviour.
     @inlinable
     public static func endBehavior(_ runnable: RunnableCell, _ reason: ExitReason) {
-        let header = runnable.header
-        let behavior = header.behavior(Self.self)
-        if case .killed = reason {} else { behavior.pointee.runStopping(reason, header) }
+        let incarnation = runnable.incarnation
+        let behavior = incarnation.behavior(Self.self)
+        if case .killed = reason {} else { behavior.pointee.runStopping(reason, incarnation) }
         behavior.deinitialize(count: 1)
     }
 
@@ -353,7 +354,7 @@ struct FirstStart<Made: ActorBehavior> {
     @inlinable init(make: @escaping @Sendable () throws -> Made) { self.make = make }
 }
 
-extension UnsafeMutablePointer where Pointee == CellHeader {
+extension UnsafeMutablePointer where Pointee == Incarnation {
     /// Makes the behaviour of the incarnation that is starting.
     @inlinable
     func makeBehavior<Made: ActorBehavior>() throws -> Made {
@@ -362,5 +363,12 @@ extension UnsafeMutablePointer where Pointee == CellHeader {
         // Cleared before it is used, because making the behaviour may spawn actors.
         thread.pointee.firstStart = nil
         return try first.assumingMemoryBound(to: FirstStart<Made>.self).pointee.make()
+    }
+
+    @usableFromInline
+    func factory<Made: ActorBehavior>(of type: Made.Type) throws -> BehaviorFactory<Made> {
+        guard let factory = call({ $0.factory }) else { throw CancellationError() }
+        guard let factory else { preconditionFailure("a start after the last one") }
+        return unsafeDowncast(factory, to: BehaviorFactory<Made>.self)
     }
 }

@@ -48,11 +48,6 @@ final class CellRelations {
     var owesLastBatchEnd = false
     /// System mail that was taken out of its lane and waits until the running code returns.
     var unreadMail: ArraySlice<SystemMail> = []
-    /// In an abandoned cell, the actor that the code belonged to. Retained until the code returns.
-    var successor: Unmanaged<ActorCell>?
-    /// This actor's most recently abandoned cells. They stay alive because another thread may have loaded a pointer to
-    /// their memory just before it was abandoned. Such a thread retains only this actor.
-    var abandoned: [ActorCell] = []
     var ownQueue: DispatchQueue?
 
     func clearTimers(_ service: TimerService) {

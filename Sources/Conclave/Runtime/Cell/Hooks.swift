@@ -14,20 +14,20 @@ enum Hook: UInt8, Sendable {
 extension BehaviorRuntime {
     /// Calls the synchronous `stopping`. Only in this extension does the name mean the form that throws.
     @inlinable @inline(__always)
-    mutating func runStopping(_ reason: ExitReason, _ header: CellPointer) {
-        do { try stopping(reason, Context<Message>(header)) } catch { header.failStop(error) }
+    mutating func runStopping(_ reason: ExitReason, _ incarnation: IncarnationPointer) {
+        do { try stopping(reason, Context<Message>(incarnation)) } catch { incarnation.failStop(error) }
     }
 
     /// A generic behaviour that wraps this one reaches the default even if this one has a `stopping` that throws. So
     /// the default calls that form, once, because that form may be the default too.
     @inlinable
-    mutating func runDefaultStopping(_ reason: ExitReason, _ header: CellPointer) {
-        if header.pointee.runtime == Self.self {
-            header.pointee.defaultHook = .stopping
-        } else if !header.pointee.isInWrappedHook {
-            header.pointee.isInWrappedHook = true
-            runStopping(reason, header)
-            header.pointee.isInWrappedHook = false
+    mutating func runDefaultStopping(_ reason: ExitReason, _ incarnation: IncarnationPointer) {
+        if incarnation.pointee.header.pointee.runtime == Self.self {
+            incarnation.pointee.defaultHook = .stopping
+        } else if !incarnation.pointee.isInWrappedHook {
+            incarnation.pointee.isInWrappedHook = true
+            runStopping(reason, incarnation)
+            incarnation.pointee.isInWrappedHook = false
         }
     }
 }
@@ -36,61 +36,60 @@ extension AsyncBehavior {
     /// Makes the behaviour in the actor's memory and runs `started` until it returns or is suspended.
     @inlinable
     public static func startBehavior(_ runnable: RunnableCell) throws {
-        runnable.header.pointee.defaultHook = nil
-        try makeAndStart(runnable.header)
-        guard runnable.header.pointee.defaultHook == .started else { return }
+        runnable.incarnation.pointee.defaultHook = nil
+        try makeAndStart(runnable.incarnation)
+        guard runnable.incarnation.pointee.defaultHook == .started else { return }
         beginStarted(runnable)
     }
 
     /// Calls `stopping`, unless `reason` is `killed`, and destroys the behaviour unless the hook is suspended.
     @inlinable
     public static func endBehavior(_ runnable: RunnableCell, _ reason: ExitReason) {
-        let header = runnable.header
+        let incarnation = runnable.incarnation
         if case .killed = reason {
         } else {
-            header.pointee.defaultHook = nil
-            header.behavior(Self.self).pointee.runStopping(reason, header)
-            if header.pointee.defaultHook == .stopping, beginStopping(runnable, reason) { return }
+            incarnation.pointee.defaultHook = nil
+            incarnation.behavior(Self.self).pointee.runStopping(reason, incarnation)
+            if incarnation.pointee.defaultHook == .stopping, beginStopping(runnable, reason) { return }
         }
-        header.behavior(Self.self).deinitialize(count: 1)
+        incarnation.behavior(Self.self).deinitialize(count: 1)
     }
 
     // These two are not inlinable, because the asynchronous requirements are hidden from other modules.
 
     @usableFromInline
     static func beginStarted(_ runnable: RunnableCell) {
-        runnable.header.beginHook(.started) {
-            try await runnable.header.behavior(Self.self).pointee.started(Context<Message>(runnable.header))
+        runnable.incarnation.beginHook(.started) {
+            try await runnable.incarnation.behavior(Self.self).pointee.started(Context<Message>(runnable.incarnation))
         }
     }
 
     /// Returns true if the hook is suspended.
     @usableFromInline
     static func beginStopping(_ runnable: RunnableCell, _ reason: ExitReason) -> Bool {
-        runnable.header.beginHook(.stopping) {
-            try await runnable.header.behavior(Self.self).pointee.stopping(reason, Context<Message>(runnable.header))
+        runnable.incarnation.beginHook(.stopping) {
+            try await runnable.incarnation.behavior(Self.self).pointee.stopping(
+                reason,
+                Context<Message>(runnable.incarnation)
+            )
         }
     }
 }
 
-// Called in the actor's code, which may be abandoned at any time. So each step looks up the cell anew.
-extension UnsafeMutablePointer where Pointee == CellHeader {
+extension UnsafeMutablePointer where Pointee == Incarnation {
     /// Runs a hook on this thread until it returns or is suspended. Returns true if it is suspended.
     @usableFromInline @discardableResult
     func beginHook(_ hook: Hook, _ body: @escaping @Sendable () async throws -> Void) -> Bool {
         let thread = ThreadState.current
-        let (runnable, executor) = (RunnableCell(self), HandlerExecutor(self, keepsFirstJob: true))
-        let cell = thread.outsideOfCode {
-            pointee.isAwaiting = true
-            return pointee.cell
+        let (runnable, executor) = (RunnableCell(self), HandlerExecutor(pointee.header, keepsFirstJob: true))
+        let begun: Void? = call { cell in
+            cell.beginTask(on: executor) {
+                var failure: (any Error)?
+                do { try await body() } catch { failure = error }
+                runnable.incarnation.endHook(hook, failure)
+            }
         }
-        // As in `beginHandler`, the task inherits nothing and retains the actor.
-        let task = Task.detached(executorPreference: executor) {
-            var failure: (any Error)?
-            do { try await body() } catch { failure = error }
-            runnable.header.endHook(hook, failure)
-            withExtendedLifetime((cell, executor)) {}
-        }
+        if begun == nil { return false }
         // The spawner may be a task that can lend this thread. The hook's task must not use that permission.
         let (current, lendings) = (thread.pointee.current, thread.pointee.lendingsLeft)
         thread.pointee.current = self
@@ -98,10 +97,14 @@ extension UnsafeMutablePointer where Pointee == CellHeader {
         executor.runFirstJob()
         thread.pointee.current = current
         thread.pointee.lendingsLeft = lendings
-        return thread.outsideOfCode {
-            if pointee.isAwaiting { pointee.cell.awaitHook(hook, task, executor) }
-            return pointee.isAwaiting
+        guard pointee.isAwaiting else { return false }
+        // From now on, the hook is treated like a handler.
+        pointee.hasBehavior = true
+        call { cell in
+            cell.require().hasBegunStopping = hook == .stopping
+            cell.failDroppedAsks()
         }
+        return true
     }
 
     /// Never inlined: the task may have resumed on another thread.
@@ -110,8 +113,8 @@ extension UnsafeMutablePointer where Pointee == CellHeader {
         ThreadState.current.outsideOfCode {
             endHandler()
             switch (hook, failure) {
-            case (.started, nil): pointee.cell.finishAwaitedStart()
-            case (.started, let error?): pointee.cell.requestEnd(.failed(error))
+            case (.started, nil): call { $0.finishAwaitedStart() }
+            case (.started, let error?): call { $0.requestEnd(.failed(error)) }
             case (.stopping, nil): break
             case (.stopping, let error?): failStop(error)
             }
@@ -121,27 +124,11 @@ extension UnsafeMutablePointer where Pointee == CellHeader {
     /// `stopping` threw an error.
     @usableFromInline
     func failStop(_ error: any Error) {
-        ThreadState.current.outsideOfCode {
-            let cell = pointee.cell
-            if cell.isAbandoned { return }
-            if cell.life.failStop(error) { return }
-            cell.system.publishFailure(path: cell.path, error)
-        }
+        call { if !$0.life.failStop(error) { $0.system.publishFailure(path: $0.path, error) } }
     }
 }
 
 extension ActorCell {
-    /// Treats a suspended hook like a handler from now on.
-    fileprivate func awaitHook(_ hook: Hook, _ task: Task<Void, Never>, _ executor: HandlerExecutor) {
-        let relations = require()
-        relations.handlerExecutor = executor
-        relations.handler = task
-        relations.hasBegunStopping = hook == .stopping
-        hasBehavior = true
-        failDroppedAsks()
-        if isAbandoned { task.cancel() }
-    }
-
     fileprivate func finishAwaitedStart() {
         switch life.phase {
         case .running:
@@ -149,7 +136,7 @@ extension ActorCell {
             finishStart()
         case .ending: finishStart()
         case .starting: break  // the hook was never suspended, so `start` continues
-        case .suspended, .terminated: break  // abandoned code
+        case .suspended, .terminated: break
         }
     }
 
@@ -167,8 +154,8 @@ extension ActorCell {
         // The search for overdue code cannot find a suspended hook, so it needs a timer.
         guard relations.endTimer == nil else { return }
         let now = system.timers.now
-        // Relaxed: an order whose deadline this load misses is still unread, and starts the timer itself.
-        guard let wait = endDeadline.load(ordering: .relaxed).wait(at: now) ?? timeForStopping else { return }
+        // An order that is still unread starts the timer itself.
+        guard let wait = codeDeadline.wait(at: now) ?? timeForStopping else { return }
         startEndTimer(now.addingWithoutOverflow(wait))
     }
 

@@ -33,6 +33,8 @@ struct Lifecycle {
     /// When the parent restarts the actor. The root of a system has no parent and is temporary.
     let restart: RestartType
     private(set) var phase = Phase.starting
+    /// The number of the incarnation, from 1. Failed starts count too.
+    private(set) var incarnation: UInt32 = 1
     /// Why the incarnation or actor is ending. Nil until then.
     private(set) var endReason: ExitReason?
     /// The parent ordered this exit, so it is not reported to the parent as a failure.
@@ -76,7 +78,7 @@ struct Lifecycle {
         return true
     }
 
-    /// Ends the incarnation after the current handler. A failure overrides a normal exit. Ignores abandoned code.
+    /// Ends the incarnation after the current handler. A failure overrides a normal exit.
     mutating func requestEnd(_ reason: ExitReason) {
         if phase == .terminated { return }
         if endReason == nil || !reason.isNormal { endReason = reason }
@@ -129,6 +131,7 @@ struct Lifecycle {
     mutating func suspend() { phase = .suspended }
 
     mutating func restartIncarnation() {
+        incarnation &+= 1
         endReason = nil
         isEndOrdered = false
         isIgnored = false

@@ -33,8 +33,8 @@ private final class CodeSignal<Opened: OpenBehavior>: Signal {
 
     override var isCode: Bool { true }
 
-    override func run(on behavior: UnsafeMutableRawPointer, _ header: CellPointer) throws {
+    override func run(on behavior: UnsafeMutableRawPointer, _ incarnation: IncarnationPointer) throws {
         // SAFETY: `ActorRef.run` has checked that the actor's behaviour is an `Opened`, which never changes.
-        try code(&behavior.assumingMemoryBound(to: Opened.self).pointee, Context(header))
+        try code(&behavior.assumingMemoryBound(to: Opened.self).pointee, Context(incarnation))
     }
 }

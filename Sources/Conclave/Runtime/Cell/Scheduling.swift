@@ -127,11 +127,10 @@ extension UnsafeMutablePointer where Pointee == CellHeader {
     /// Makes the actor wait for system mail only. Returns false if mail is already waiting. The caller then keeps the
     /// scheduling right.
     func park() -> Bool {
-        let mark = pointee.systemLane.load(ordering: .relaxed) & CellHeader.abandoned
         // Releasing: the next holder of the scheduling right sees what this one wrote.
-        return pointee.systemLane.compareExchange(
-            expected: mark,
-            desired: mark | CellHeader.parked,
+        pointee.systemLane.compareExchange(
+            expected: 0,
+            desired: CellHeader.parked,
             successOrdering: .releasing,
             failureOrdering: .relaxed
         ).exchanged
@@ -153,7 +152,7 @@ extension Context {
     /// By default a woken actor runs next. An actor with many senders would then handle only one message per batch.
     package func runAfterReadyActors() {
         // Relaxed: see `wake`, which now takes its slow path.
-        header.pointee.workersID.store(0, ordering: .relaxed)
+        call { $0.header.pointee.workersID.store(0, ordering: .relaxed) }
     }
 }
 
@@ -162,9 +161,9 @@ extension RunnableCell {
     package func runBatch() -> Bool {
         let thread = ThreadState.current
         let before = thread.pointee.current
-        thread.pointee.current = header
+        thread.pointee.current = incarnation
         defer { thread.pointee.current = before }
-        thread.enter(header)
+        thread.enter(incarnation)
         let runtime = header.pointee.runtime
         switch header.pointee.isInstrumented ? runtime.runInstrumentedBatch(self) : runtime.runBatch(self) {
         case .idle: return false  // the loop has already called `thread.leave()`
@@ -173,7 +172,7 @@ extension RunnableCell {
             return true
         case .needsAttention:
             defer { thread.restoreDelivery() }
-            return header.pointee.cell.attend()
+            return incarnation.attend()
         }
     }
 }

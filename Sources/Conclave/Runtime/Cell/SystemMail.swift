@@ -7,7 +7,7 @@ enum SystemMail {
     /// An exit signal from outside: stop after the current message. The parent decides what follows.
     case stop
     /// Like `stop`, but without the `stopping` hook.
-    case kill
+    case kill(at: UInt64)
     case end(EndOrder)
     /// The time limit for stopping has passed.
     case endTimeOver(TimerEntry)
@@ -33,10 +33,16 @@ enum SystemMail {
     /// A message found the mailbox full, and the overflow policy is to fail the actor.
     case mailboxOverflowed
     /// The next job of the task that runs an asynchronous handler.
-    case job(UnownedJob)
+    case job(HandlerJob)
 
-    /// Whether the mail is for the handler that runs in this memory, not for the actor.
-    var isJob: Bool { if case .job = self { true } else { false } }
+    /// The time by which this mail requires the incarnation to end, if any.
+    var endTime: UInt64? {
+        switch self {
+        case .kill(let time): time
+        case .end(let order): order.kills ? order.time : order.deadline
+        default: nil
+        }
+    }
 
     /// Whether handling the mail runs the actor's code.
     var runsCode: Bool {
@@ -57,13 +63,15 @@ struct EndOrder {
     var deadline: UInt64?
     /// Whether the child first receives its waiting messages, unless it is killed or keeps them for a restart.
     var finishesMail = false
+    /// When the order was given.
+    var time: UInt64 = 0
 
     var reason: ExitReason { kills ? .killed : .shutdown }
 }
 
 extension CellHeader {
     /// The address of the newest message in a system lane, or 0 if there is no message.
-    static func firstMessage(_ lane: UInt) -> UInt { lane & ~(parked | abandoned) }
+    static func firstMessage(_ lane: UInt) -> UInt { lane & ~(parked | hasDeadline) }
 
     /// The mail taken out of a system lane, oldest first.
     static func read(_ lane: UInt) -> [SystemMail] {
@@ -90,43 +98,33 @@ final class SystemMessage {
 extension UnsafeMutablePointer where Pointee == CellHeader {
     /// Posts mail and wakes the actor. Safe on any thread, as long as the caller keeps the actor alive.
     func post(_ mail: SystemMail) {
-        // Acquiring: a thread that sees the `abandoned` bit also sees the actor's new memory. Load the cell before the
-        // lane, so that `cell` is the original actor whenever the bit is clear.
-        let cell = pointee.cellReference
-        var newest = pointee.systemLane.load(ordering: .acquiring)
-        if newest & CellHeader.abandoned == 0, cell.takeUnretainedValue().handleAfterEnd(mail) { return }
+        if pointee.cell.handleAfterEnd(mail) { return }
         // A stack overflow in here, before the actor is woken, would leave this mail unhandled.
         conclave_enter_section()
         defer { conclave_leave_section() }
         let message = SystemMessage(mail)
         let address = UInt(bitPattern: Unmanaged.passRetained(message).toOpaque())
+        let mark = mail.endTime == nil ? 0 : CellHeader.hasDeadline
+        // Relaxed: the exchange below decides.
+        var newest = pointee.systemLane.load(ordering: .relaxed)
         while true {
-            let mark = newest & CellHeader.abandoned
-            if mark != 0, !mail.isJob {
-                Unmanaged.passUnretained(message).release()
-                return pointee.cell.successor.header.post(mail)
-            }
             message.next = CellHeader.firstMessage(newest)
             // Releasing: the consumer sees the message. Acquiring: the scheduling right of a parked actor passes to
-            // this thread.
+            // this thread. Sequentially consistent: see `DispatchScheduler.expectEnd`.
             let (done, now) = pointee.systemLane.compareExchange(
                 expected: newest,
-                desired: address | mark,
-                successOrdering: .acquiringAndReleasing,
-                failureOrdering: .acquiring
+                desired: address | mark | newest & CellHeader.hasDeadline,
+                successOrdering: .sequentiallyConsistent,
+                failureOrdering: .relaxed
             )
             if done { break }
             newest = now
         }
         let thread = ThreadState.current
-        if newest & CellHeader.parked != 0 {
-            schedule(thread)
-        } else {
-            let wake = NodePool.allocate(0, thread)
-            wake.pointee.kind = .hollow
-            // Loaded again, because the memory may belong to abandoned code by now.
-            pointee.cell.enqueue(wake, thread)
-        }
+        if newest == CellHeader.parked { return schedule(thread) }
+        let wake = NodePool.allocate(0, thread)
+        wake.pointee.kind = .hollow
+        pointee.cell.enqueue(wake, thread)
     }
 
     /// Relaxed: only a hint. If this load misses mail, the actor still runs again, because `post` also enqueues a node.
@@ -135,7 +133,7 @@ extension UnsafeMutablePointer where Pointee == CellHeader {
     /// The mail in the system lane, newest first, without removing it. The caller has the scheduling right.
     func peekSystemMail() -> [SystemMail] {
         var mail: [SystemMail] = []
-        // Sequentially consistent: see `renewCodeLimit`.
+        // Sequentially consistent: see `DispatchScheduler.expectEnd`.
         var address = CellHeader.firstMessage(pointee.systemLane.load(ordering: .sequentiallyConsistent))
         while let opaque = UnsafeRawPointer(bitPattern: address) {
             // SAFETY: the lane retains its messages, and only the holder of the scheduling right removes them.
@@ -148,23 +146,7 @@ extension UnsafeMutablePointer where Pointee == CellHeader {
 
     /// Everything in the system lane, oldest first.
     func takeSystemMail() -> [SystemMail] {
-        // Relaxed: only a hint, because the exchange below decides. The mark changes only under the scheduling right.
-        let newest = pointee.systemLane.load(ordering: .relaxed)
-        guard CellHeader.firstMessage(newest) != 0 else { return [] }
-        return CellHeader.read(pointee.systemLane.exchange(newest & CellHeader.abandoned, ordering: .acquiring))
-    }
-
-    /// The actor's code threw an error. The incarnation fails after this message.
-    @usableFromInline @inline(never)
-    func noteFailure(_ error: any Error) {
-        ThreadState.current.leaveCode()
-        pointee.cell.requestEnd(.failed(error))
-    }
-
-    @usableFromInline
-    func factory<Made: ActorBehavior>(of type: Made.Type) -> BehaviorFactory<Made> {
-        let factory = ThreadState.current.outsideOfCode { pointee.cell.factory }
-        guard let factory else { preconditionFailure("a start after the last one") }
-        return unsafeDowncast(factory, to: BehaviorFactory<Made>.self)
+        // Acquiring: see `post`.
+        hasSystemMail ? CellHeader.read(pointee.systemLane.exchange(0, ordering: .acquiring)) : []
     }
 }

@@ -44,7 +44,7 @@ class Signal {
     /// Whether this is a closure for `run`. Discarding one produces a dead letter.
     @usableFromInline var isCode: Bool { false }
 
-    @usableFromInline func run(on behavior: UnsafeMutableRawPointer, _ header: CellPointer) throws {
+    @usableFromInline func run(on behavior: UnsafeMutableRawPointer, _ incarnation: IncarnationPointer) throws {
         fatalError("Signal.run is abstract")
     }
 

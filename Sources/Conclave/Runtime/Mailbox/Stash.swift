@@ -11,12 +11,13 @@ extension Context {
     /// - Throws: `StashFull`. The message is then lost.
     public func stash(_ message: consuming Message, limit: Int = 1000) throws(StashFull) {
         guard stashCount < limit else { throw StashFull(limit: limit) }
-        let thread = ThreadState.current
-        let node =
-            header.pointee.isInstrumented
-            ? ActorRef<Message>.makeNode(message, thread, mark: InstrumentProbe.noMark)
-            : ActorRef<Message>.makeNode(message, thread)
+        var message: Message? = message
         call { cell in
+            let (message, thread) = (message.take().unsafelyUnwrapped, ThreadState.current)
+            let node =
+                cell.header.pointee.isInstrumented
+                ? ActorRef<Message>.makeNode(message, thread, mark: InstrumentProbe.noMark)
+                : ActorRef<Message>.makeNode(message, thread)
             let relations = cell.require()
             relations.stash = (relations.stash ?? NodeChain()).appending(node)
         }
@@ -26,7 +27,7 @@ extension Context {
     public func unstash() { call { $0.unstash() } }
 
     /// The number of stashed messages.
-    public var stashCount: Int { call { $0.relations?.stash?.count ?? 0 } }
+    public var stashCount: Int { call { $0.relations?.stash?.count ?? 0 } ?? 0 }
 }
 
 /// The stash was full.
@@ -74,7 +75,7 @@ extension ActorCell {
     fileprivate func unstash() {
         guard relations?.stash != nil else { return }
         require().unstashes = true
-        header.pointee.needsAttention = true
+        incarnation.pointee.needsAttention = true
     }
 
     /// Puts stashed messages in front of the mailbox. Called outside the mailbox loop, with the scheduling right.
@@ -91,7 +92,7 @@ extension ActorCell {
         let ahead = relations.sentInStart ?? NodeChain()
         if let lane, ahead.count >= lane.capacity { return false }
         relations.sentInStart = ahead.appending(node)
-        header.pointee.needsAttention = true
+        incarnation.pointee.needsAttention = true
         return true
     }
 

@@ -8,7 +8,7 @@ extension DispatchScheduler {
             // Relaxed: the address is only compared with that of an actor that another reference keeps alive.
             let address = seat.thread?.pointee.running.load(ordering: .relaxed) ?? 0
             guard address != ThreadState.job else { return nil }
-            return CellPointer(bitPattern: address).map { RunnableCell($0) }
+            return IncarnationPointer(bitPattern: address).map { RunnableCell($0) }
         }
     }
 }

@@ -28,12 +28,10 @@ extension Context {
 /// `Context.blocking` for code without a context. On a thread that is not a worker, it just runs `body`.
 package func runBlocking<Result>(_ body: () throws -> Result) throws -> Result {
     let thread = ThreadState.current
-    if let header = thread.pointee.current {
-        thread.outsideOfCode {
-            if header.pointee.needsAttention { header.pointee.cell.failDroppedAsks() }
-            header.pointee.cell.refuseTaskThreads()
-            thread.pointee.loanStart.store(0, ordering: .relaxed)  // nothing to report
-        }
+    thread.pointee.current?.call { cell in
+        if cell.incarnation.pointee.needsAttention { cell.failDroppedAsks() }
+        cell.refuseTaskThreads()
+        thread.pointee.loanStart.store(0, ordering: .relaxed)  // nothing to report
     }
     guard let worker = thread.pointee.worker else { return try body() }
     try worker.pointee.scheduler.beginBlocking(worker)
@@ -52,31 +50,19 @@ extension DispatchScheduler {
         guard ThreadBudget.take() else { throw .tooManyThreads(limit: ThreadBudget.limit) }
         shareItems(of: worker)
         lock.lock()
-        let seat = seats[worker.pointee.index]
-        if seat.occupancy == .running {  // otherwise it was replaced: its handler had run for too long
-            seat.occupancy = .blocked
-            awake.subtract(1, ordering: .sequentiallyConsistent)
-            handOnPolling()
-        }
-        // The seat already has a reservation if it was replaced, or has blocked earlier in this batch.
-        let hasTwo = seat.holdsBudget
-        seat.holdsBudget = true
+        updateSeating { $0.block(worker.pointee.index) }
+        handOnPolling()
         lock.unlock()
-        if hasTwo { ThreadBudget.giveBack() }
         if isWorkQueued { notifyOfWork() }
     }
 
     /// Called when the thread resumes. If it was replaced and is now surplus, it parks after the batch.
     fileprivate func endBlocking(_ worker: WorkerPointer) {
         lock.lock()
-        let seat = seats[worker.pointee.index]
-        guard seat.occupancy == .blocked else { return lock.unlock() }
-        let mustWatch = beginRunning(seat)
-        if awake.load(ordering: .relaxed) > workerCount {
+        if updateSeating({ $0.unblock(worker.pointee.index) }) {
             worker.pointee.needsCheckIn.store(true, ordering: .relaxed)
-        } else {
-            seat.releaseBudget()
         }
+        let mustWatch = watch.begin()
         lock.unlock()
         if mustWatch { scheduleCheck() }
     }

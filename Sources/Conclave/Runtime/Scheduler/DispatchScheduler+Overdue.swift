@@ -22,8 +22,8 @@ extension DispatchScheduler {
     }
 
     package func expectEnd(by deadline: UInt64) {
-        // Sequentially consistent, like the preceding store of the deadline. A check resets this value before it reads
-        // the actors' deadlines. So either the check sees our deadline, or we see the reset and schedule another check.
+        // Sequentially consistent, like the preceding post of the order. A check resets this value before it reads
+        // the actors' system lanes. So either the check sees our deadline, or we see the reset and schedule another check.
         var next = nextOverdueCheck.load(ordering: .sequentiallyConsistent)
         while deadline < next {
             let (done, now) = nextOverdueCheck.compareExchange(
@@ -86,7 +86,7 @@ extension DispatchScheduler {
         visitorLeft()
         if !missed.isEmpty { checkAgain(missed) }
         // A job of an abandoned task may hang at any time.
-        if lock.withLock({ isAwaited }) { next = min(next, now + ActorCell.graceNanoseconds) }
+        if lock.withLock({ isAwaited }) { next = min(next, now + CodeDeadline.graceNanoseconds) }
         if next != .max { expectEnd(by: next) }
     }
 
@@ -105,36 +105,36 @@ extension DispatchScheduler {
     /// - Returns: when to check again.
     private func abandonIfOverdue(_ thread: ThreadPointer, _ now: UInt64, _ found: inout [Found]) -> UInt64 {
         // Innermost first: the actors being started, then the actor whose handler starts them.
-        var cells: [(header: CellPointer, isFirstStart: Bool)] = []
+        var nested: [(incarnation: IncarnationPointer, isFirstStart: Bool)] = []
         var start = thread.pointee.starting
-        while let frame = start {
-            if cells.last?.header != frame.pointee.header { cells.append((frame.pointee.header, true)) }
-            start = frame.pointee.outer
+        while let frame = start?.pointee {
+            if nested.last?.incarnation != frame.incarnation { nested.append((frame.incarnation, true)) }
+            start = frame.outer
         }
-        let running = thread.pointee.running.load(ordering: .relaxed)
-        if running != ThreadState.job, let header = CellPointer(bitPattern: running), cells.last?.header != header {
-            cells.append((header, false))
+        let address = thread.pointee.running.load(ordering: .relaxed)
+        if address != ThreadState.job, let running = IncarnationPointer(bitPattern: address),
+            nested.last?.incarnation != running
+        {
+            nested.append((running, false))
         }
-        guard let outermost = cells.last, outermost.header.pointee.cell.system.scheduler === self else {
+        guard let outermost = nested.last?.incarnation, outermost.pointee.cell.system.scheduler === self else {
             return .max
         }
-        let actor = outermost.header.pointee.cell
-        if actor.isAbandoned {
+        if outermost.pointee.isAbandoned {
             // A job of an abandoned task. Only the system's shutdown waits for it.
-            guard lock.withLock({ isAwaited }) else { return .max }
-            _ = giveUp(thread, outermost.header)
+            if lock.withLock({ isAwaited }) { _ = giveUp(thread, outermost) }
             return .max
         }
-        // Sequentially consistent: see `expectEnd`.
-        guard let wait = actor.endDeadline.load(ordering: .sequentiallyConsistent).wait(at: now) else { return .max }
+        let actor = outermost.pointee.cell
+        guard let wait = actor.latestCodeDeadline.wait(at: now) else { return .max }
         if wait > 0 { return now + wait }
-        guard giveUp(thread, outermost.header) else {
+        guard giveUp(thread, outermost) else {
             found.append(Found(actor: actor, isFirstStart: false, task: nil, isAbandoned: false))
-            return now + 10 * ActorCell.graceNanoseconds
+            return now + 10 * CodeDeadline.graceNanoseconds
         }
         thread.cutOff()
-        for (header, isFirstStart) in cells {
-            let actor = header.pointee.cell
+        for (incarnation, isFirstStart) in nested {
+            let actor = incarnation.pointee.cell
             let task = actor.abandonCode()
             found.append(Found(actor: actor, isFirstStart: isFirstStart, task: task, isAbandoned: true))
         }
@@ -142,25 +142,23 @@ extension DispatchScheduler {
     }
 
     /// Stops waiting for the thread and lets another one do its work. Returns false if too many threads are abandoned.
-    private func giveUp(_ thread: ThreadPointer, _ header: CellPointer) -> Bool {
+    private func giveUp(_ thread: ThreadPointer, _ incarnation: IncarnationPointer) -> Bool {
         lock.lock()
         defer { lock.unlock() }
-        let count = abandonedOwnThreads.count + seats.count { $0.isAbandoned }
+        let limit = Self.abandonedLimit
         if let seat = seats.first(where: { $0.thread == thread }) {
-            if seat.isAbandoned { return true }
-            guard count < Self.abandonedLimit, seat.occupancy != .running || replace(seat) else { return false }
-            seat.occupancy = .stuck
-            seat.isAbandoned = true
-            seat.worker.pointee.needsCheckIn.store(true, ordering: .relaxed)
+            if seating[seat.index] == .abandoned { return true }
+            guard replace(seat, by: { $0.abandon(seat.index, limit: limit, reserve: ThreadBudget.take) }) else {
+                return false
+            }
             lock.unlock()
             conclave_patient_fence()  // see `wakeNext`
             lock.lock()
             shareItems(of: seat.worker)
-        } else if header.pointee.runsOnOwnThread,
-            thread.pointee.running.load(ordering: .relaxed) == UInt(bitPattern: header)
+        } else if incarnation.pointee.header.pointee.runsOnOwnThread,
+            thread.pointee.running.load(ordering: .relaxed) == UInt(bitPattern: incarnation)
         {
-            guard count < Self.abandonedLimit else { return false }
-            abandonedOwnThreads.insert(UInt(bitPattern: thread))
+            return updateSeating { $0.abandonOwnThread(UInt(bitPattern: thread), limit: limit) }
         }
         // Any other thread belongs to the host program, and is starting an actor or was lent to one.
         return true

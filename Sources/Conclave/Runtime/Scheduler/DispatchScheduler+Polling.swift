@@ -78,7 +78,7 @@ extension DispatchScheduler {
         var hasEvents = false
         // An interrupt may be stale: it was meant for the previous polling thread.
         while !hasEvents, isParked(seat) { hasEvents = poller.wait() }
-        if unpark(seat, to: .running) {
+        if unpark(seat) {
             searching.add(1, ordering: .sequentiallyConsistent)
         } else if isParked(seat) {
             return leaveEvents(seat, poller)
@@ -88,7 +88,7 @@ extension DispatchScheduler {
         return true
     }
 
-    private func isParked(_ seat: Seat) -> Bool { lock.withLock { seat.occupancy == .parked } }
+    private func isParked(_ seat: Seat) -> Bool { lock.withLock { seating[seat.index] == .parked } }
 
     /// Delivers events without unparking, because enough workers are awake. Those workers run the woken actors, and
     /// poll for later events between their batches.
@@ -101,7 +101,7 @@ extension DispatchScheduler {
         returnPolling()
         requirePolling()
         // If the seat is no longer parked, another thread woke it through the poller, and it counts as searching.
-        let isParked = seat.occupancy == .parked
+        let isParked = seating[seat.index] == .parked
         lock.unlock()
         guard isParked else { return true }
         notifyOfWork()

@@ -83,7 +83,7 @@ extension DispatchScheduler {
     /// The caller holds the lock. Otherwise this could cancel the check of a worker that has just become busy.
     func cancelCheckIfIdle() {
         guard awake.load(ordering: .relaxed) == 0, let alarm = polling.poller?.watchdogAlarm,
-            !seats.contains(where: { $0.occupancy == .stuck }), watch.endEarly(now: MonotonicClock.now)
+            !seating.seats.contains(.stuck), watch.endEarly(now: MonotonicClock.now)
         else { return }
         alarm.setAlarm(at: nil) {}
     }
@@ -100,33 +100,34 @@ extension DispatchScheduler {
         var found: [(actor: ActorCell?, isReplaced: Bool)] = []
         var rescued = false
         lock.lock()
-        let othersAreStuck = seats.contains { $0.occupancy == .stuck && !$0.isAbandoned }
-        for seat in seats where !seat.isAbandoned {
-            switch seat.occupancy {
+        let othersAreStuck = seating.seats.contains(.stuck)
+        for seat in seats {
+            switch seating[seat.index] {
             case .running:
                 // Relaxed: only tells whether the thread runs anything.
                 guard let thread = seat.thread, thread.pointee.running.load(ordering: .relaxed) != 0 else {
-                    watch.detector.forget(seat.worker.pointee.index)
+                    watch.detector.forget(seat.index)
                     continue
                 }
                 let batches = seat.worker.pointee.batches.load(ordering: .relaxed)
-                let index = seat.worker.pointee.index
-                guard watch.detector.isStuck(index, batches: batches, othersAreStuck: othersAreStuck) else { continue }
+                guard watch.detector.isStuck(seat.index, batches: batches, othersAreStuck: othersAreStuck) else {
+                    continue
+                }
                 observe(thread) { actor in
                     // The worker may have started another batch in the meantime.
                     guard seat.worker.pointee.batches.load(ordering: .relaxed) == batches else { return }
-                    found.append((actor, replace(seat)))
+                    found.append((actor, replace(seat) { $0.replace(seat.index, reserve: ThreadBudget.take) }))
                 }
             case .stuck: break
-            case .absent, .parked, .blocked:
-                watch.detector.forget(seat.worker.pointee.index)
+            default:
+                watch.detector.forget(seat.index)
                 continue
             }
             // This cannot race with `takeNext`: the stuck thread must first check in under the lock.
-            if seat.occupancy == .stuck, shareItems(of: seat.worker) { rescued = true }
+            if seating[seat.index] == .stuck, shareItems(of: seat.worker) { rescued = true }
         }
-        let isWave = seats.contains { $0.occupancy == .stuck && !$0.isAbandoned }
-        let goesOn = isWave || seats.contains { $0.occupancy == .running }
+        let isWave = seating.seats.contains(.stuck)
+        let goesOn = isWave || seating.awake > 0
         if goesOn { requirePollingIfUnused() } else { watch.end() }
         let onBlocked = watch.onBlocked
         let isVisitor = !found.isEmpty
@@ -148,12 +149,9 @@ extension DispatchScheduler {
         return isVisitor
     }
 
-    /// Lets another worker take this one's place. Returns false if no thread is left. The caller holds the lock.
-    func replace(_ seat: Seat) -> Bool {
-        guard seat.holdsBudget || ThreadBudget.take() else { return false }
-        seat.holdsBudget = true
-        seat.occupancy = .stuck
-        awake.subtract(1, ordering: .sequentiallyConsistent)
+    /// Lets another worker take this one's place, unless `change` refuses. The caller holds the lock.
+    func replace(_ seat: Seat, by change: (inout Seating) -> Bool) -> Bool {
+        guard updateSeating(change) else { return false }
         handOnPolling()
         seat.worker.pointee.needsCheckIn.store(true, ordering: .relaxed)
         return true
@@ -172,8 +170,8 @@ extension DispatchScheduler {
         conclave_heavy_fence()
         let address = thread.pointee.running.load(ordering: .acquiring)
         if address != 0 {
-            let header = address == ThreadState.job ? nil : CellPointer(bitPattern: address)
-            body(header?.pointee.cell)
+            let incarnation = address == ThreadState.job ? nil : IncarnationPointer(bitPattern: address)
+            body(incarnation?.pointee.cell)
         }
         // Releasing: the thread continues only after `body` has retained the actor, and sees what `body` wrote.
         thread.pointee.isObserved.store(false, ordering: .releasing)

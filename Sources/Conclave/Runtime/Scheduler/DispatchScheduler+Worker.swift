@@ -135,17 +135,13 @@ extension DispatchScheduler {
     /// thread must go back to Dispatch.
     private func park(_ seat: Seat) -> Bool {
         lock.lock()
-        // Happens only if threads cannot be observed: the worker was replaced after its handler had returned, too late
-        // for `checkIn`.
-        if seat.occupancy == .stuck { resumeStuck(seat) }
-        seat.occupancy = .parked
-        parked.append(seat)
+        seat.worker.pointee.needsCheckIn.store(false, ordering: .relaxed)
+        updateSeating { $0.park(seat.index) }
         let poller = claimPolling(seat)
-        awake.subtract(1, ordering: .sequentiallyConsistent)
         cancelCheckIfIdle()
         lock.unlock()
         searching.subtract(1, ordering: .sequentiallyConsistent)
-        if isWorkQueued, unpark(seat, to: .running) {
+        if isWorkQueued, unpark(seat) {
             searching.add(1, ordering: .sequentiallyConsistent)
             if poller != nil { lock.withLock { returnPolling() } }
             return true
@@ -157,7 +153,7 @@ extension DispatchScheduler {
     func waitParked(_ seat: Seat) -> Bool {
         let mayLinger = lock.withLock { !isStopping }
         if mayLinger, seat.wakeUp.wait(timeout: .now() + Self.linger) == .success { return true }
-        if unpark(seat, to: .absent) {
+        if leave(seat) {
             reportIfStopped()
             return false
         }
@@ -166,54 +162,36 @@ extension DispatchScheduler {
     }
 
     /// Returns false if another thread is already waking the seat, or if enough workers are awake.
-    func unpark(_ seat: Seat, to occupancy: Seat.Occupancy) -> Bool {
+    func unpark(_ seat: Seat) -> Bool {
         lock.lock()
-        let mayRun = occupancy != .running || awake.load(ordering: .relaxed) < workerCount
-        guard mayRun, let position = parked.firstIndex(where: { $0 === seat }) else {
-            lock.unlock()
-            return false
-        }
-        parked.remove(at: position)
-        var mustWatch = false
-        if occupancy == .running {
-            mustWatch = beginRunning(seat)
-        } else {
-            seat.occupancy = occupancy
-            seat.thread = nil
-        }
+        let runs = updateSeating { $0.unpark(seat.index) }
+        let mustWatch = runs && watch.begin()
         lock.unlock()
         if mustWatch { scheduleCheck() }
-        return true
+        return runs
+    }
+
+    /// Returns false if another thread is already waking the seat.
+    private func leave(_ seat: Seat) -> Bool {
+        lock.withLock {
+            guard updateSeating({ $0.leave(seat.index) }) else { return false }
+            seat.thread = nil
+            return true
+        }
     }
 
     /// Called after a blocking handler returns. Parks the seat and returns false if enough other workers are awake.
     private func checkIn(_ seat: Seat) -> Bool {
         lock.lock()
         seat.worker.pointee.needsCheckIn.store(false, ordering: .relaxed)
-        // The watchdog is already running unless the code was abandoned. See `resumeStuck`.
-        let mustWatch = seat.occupancy == .stuck && beginRunning(seat)
-        seat.isAbandoned = false
-        let isSurplus = awake.load(ordering: .relaxed) > workerCount
-        if !isSurplus { seat.releaseBudget() }
+        let isSurplus = updateSeating { $0.resume(seat.index) }
+        let mustWatch = watch.begin()
         lock.unlock()
         if mustWatch { scheduleCheck() }
         if !isSurplus { return true }
         shareItems(of: seat.worker)
-        lock.lock()
-        defer { lock.unlock() }
-        seat.releaseBudget()
-        // Decide under the lock, so that another worker is still awake. It checks the shared queue before it parks.
-        guard awake.load(ordering: .relaxed) > workerCount else { return true }
-        seat.occupancy = .parked
-        parked.insert(seat, at: 0)
-        awake.subtract(1, ordering: .sequentiallyConsistent)
-        return false
-    }
-
-    /// The caller holds the lock. The watchdog is already on, because it runs as long as a worker is stuck.
-    private func resumeStuck(_ seat: Seat) {
-        _ = beginRunning(seat)
-        seat.worker.pointee.needsCheckIn.store(false, ordering: .relaxed)
-        seat.releaseBudget()
+        // Decide again under the lock, so that another worker is still awake. It checks the shared queue before it
+        // parks.
+        return !lock.withLock { updateSeating { $0.retire(seat.index) } }
     }
 }

@@ -12,14 +12,13 @@ internal import Synchronization
 ///
 /// A thread blocked in a handler does not count. Another thread, with its own seat, replaces it once there is work.
 package final class DispatchScheduler: Scheduler, @unchecked Sendable {
-    // SAFETY: `seats`, their contents, `parked`, `polling`, `isStopping`, `stopWaiters`, `ownThreads`,
-    // `abandonedOwnThreads`, `visitors` and `watch` are only accessed under `lock`, and the shared queue under
+    // SAFETY: the variables and the contents of `seats` are only accessed under `lock`, and the shared queue under
     // `sharedLock`. A slot of `workers` is written once, before `seatCount` includes it. The rest is constant or
     // atomic.
     let lock = SpinLock()
     /// Never shrinks: another worker may steal from any worker at any time.
     private(set) var seats: [Seat] = []
-    var parked: [Seat] = []
+    private(set) var seating: Seating
     var polling = Polling()
     /// Whether `polling.poller` is set, as a hint for workers between two batches.
     let hasPoller = Atomic<Bool>(false)
@@ -27,10 +26,6 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
     let isPollingDue = Atomic<Bool>(false)
     var isStopping = false
     private var stopWaiters: [CheckedContinuation<Void, Never>] = []
-    /// Running or waiting activations of actors that have their own thread.
-    var ownThreads = 0
-    /// The `ThreadState` addresses of actors' own threads whose code was abandoned.
-    var abandonedOwnThreads: Set<UInt> = []
     /// When to check for overdue code next. `.max` if no check is scheduled.
     let nextOverdueCheck = Atomic<UInt64>(.max)
     /// Outside threads that briefly retain one of this scheduler's actors: the watchdog and trap clean-up.
@@ -54,7 +49,7 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
     let workerCount: Int
     /// The number of workers that search for work. While it is above 0, no other worker needs waking.
     let searching = Atomic<Int>(0)
-    /// The number of `running` seats, as a hint for the fast path.
+    /// A copy of `seating.awake`, as a hint for the fast path.
     let awake = Atomic<Int>(0)
 
     /// - Parameters:
@@ -63,6 +58,7 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
     package init(workerCount: Int, patience: Duration? = nil, trapIsolation: TrapIsolation = .off) {
         precondition(workerCount > 0, "an actor system needs at least one worker")
         self.workerCount = workerCount
+        seating = Seating(workerCount: workerCount)
         seatLimit = workerCount + ThreadBudget.limit
         workers = .allocate(capacity: seatLimit)
         watch = Watch(patience: patience)
@@ -78,8 +74,7 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
     }
 
     /// The caller holds the lock, except in the initialiser.
-    @discardableResult
-    private func addSeat() -> Seat {
+    private func addSeat() {
         let index = seats.count
         precondition(index < seatLimit, "more seats than the thread budget allows")
         let seat = Seat(index: index, scheduler: self)
@@ -87,7 +82,18 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
         (workers + index).initialize(to: seat.worker)
         // Releasing: a thread that reads the new count sees the worker.
         seatCount.store(index + 1, ordering: .releasing)
-        return seat
+    }
+
+    /// Changes the seating and carries out what follows from it. The caller holds the lock.
+    @discardableResult
+    func updateSeating<Result>(_ change: (inout Seating) -> Result) -> Result {
+        let before = seating.awake
+        let result = change(&seating)
+        if seating.seats.count > seats.count { addSeat() }
+        // Sequentially consistent: see `notifyOfWork`.
+        if seating.awake != before { awake.store(seating.awake, ordering: .sequentiallyConsistent) }
+        for _ in 0..<seating.takeFreedReservations() { ThreadBudget.giveBack() }
+        return result
     }
 
     func worker(_ index: Int) -> WorkerPointer { workers[index] }
@@ -162,33 +168,25 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
     /// Wakes or starts a worker, which inherits the caller's `searching` count. Returns false if enough are awake.
     private func wakeWorker() -> Bool {
         lock.lock()
-        guard awake.load(ordering: .relaxed) < workerCount else {
+        // Prefer the polling worker: it ran last, and the others can then release their threads.
+        let preferred = polling.seat?.index
+        guard let (index, hasThread) = updateSeating({ $0.wake(preferring: preferred) }) else {
             lock.unlock()
             return false
         }
-        // Prefer the polling worker: it ran last, and the others can then release their threads.
-        let poller = polling.seat?.occupancy == .parked ? polling.poller : nil
-        let waiting = poller == nil ? parked.last : polling.seat
-        if let waiting { parked.removeAll { $0 === waiting } }
-        let seat = waiting ?? seats.first { $0.occupancy == .absent } ?? addSeat()
-        let mustWatch = beginRunning(seat)
+        let seat = seats[index]
+        let poller = hasThread && index == preferred ? polling.poller : nil
+        let mustWatch = watch.begin()
         lock.unlock()
         if let poller {
             poller.interrupt()
-        } else if waiting != nil {
+        } else if hasThread {
             seat.wakeUp.signal()
         } else {
             seat.queue.async { self.run(seat) }
         }
         if mustWatch { scheduleCheck() }
         return true
-    }
-
-    /// Returns true if the caller, which holds the lock, must schedule the watchdog's next check.
-    func beginRunning(_ seat: Seat) -> Bool {
-        seat.occupancy = .running
-        awake.add(1, ordering: .relaxed)
-        return watch.begin()
     }
 
     /// Whether any queue holds work. Called after a worker has stopped searching or parked.
@@ -206,16 +204,13 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
 
     package func scheduleOnOwnThread(_ runnable: RunnableCell) {
         let cell = runnable.header.pointee.cell
-        lock.withLock { ownThreads += 1 }
+        lock.withLock { updateSeating { $0.beginOwnThread() } }
         ThreadBudget.whenTaken { [self] in
             cell.ownQueue.async { [self] in
                 traps.isolate { if runnable.runBatch() { scheduleOnOwnThread(runnable) } }
                 ThreadBudget.giveBack()
                 let thread = UInt(bitPattern: ThreadState.current)
-                lock.withLock {
-                    ownThreads -= 1
-                    abandonedOwnThreads.remove(thread)
-                }
+                lock.withLock { updateSeating { $0.endOwnThread(thread) } }
                 reportIfStopped()
             }
         }
@@ -229,18 +224,15 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
             isStopping = true
             stopWaiters.append(waiter)
             isPollingDue.store(false, ordering: .relaxed)  // no worker polls from now on
-            let idle = parked
-            parked = []
-            for seat in idle {
-                _ = beginRunning(seat)  // the worker wakes only to exit, so it needs no watchdog
-                searching.add(1, ordering: .sequentiallyConsistent)
-            }
+            // The workers wake only to exit, so they need no watchdog.
+            let idle = updateSeating { $0.wakeAll() }.map { seats[$0] }
+            searching.add(idle.count, ordering: .sequentiallyConsistent)
             let (poller, pollingSeat) = (polling.poller, polling.seat)
             lock.unlock()
             for seat in idle { if seat === pollingSeat { poller?.interrupt() } else { seat.wakeUp.signal() } }
             reportIfStopped()
-            // An abandoned task may be occupying a thread by now.
-            expectEnd(by: MonotonicClock.now + ActorCell.graceNanoseconds)
+            // The task of a killed actor may be occupying a thread by now.
+            expectEnd(by: MonotonicClock.now + CodeDeadline.graceNanoseconds)
         }
     }
 
@@ -253,11 +245,8 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
     func reportIfStopped() {
         lock.lock()
         var waiters: [CheckedContinuation<Void, Never>] = []
-        let isIdle =
-            ownThreads == abandonedOwnThreads.count && visitors == 0
-            && seats.allSatisfy { $0.occupancy == .absent || $0.isAbandoned }
         var poller: (any ReadinessPoller)?
-        if isStopping, isIdle {
+        if isStopping, seating.isVacant, visitors == 0 {
             swap(&waiters, &stopWaiters)
             swap(&poller, &polling.poller)
         }
@@ -271,7 +260,7 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
 
     /// The number of threads in use, for tests and snapshots.
     package var threadCount: Int {
-        lock.withLock { seats.count { $0.occupancy != .absent } + ownThreads }
+        lock.withLock { seating.threadCount }
     }
     /// The number of workers that count as awake. 0 if there are no threads. For tests.
     package var awakeCount: Int { awake.load(ordering: .relaxed) }

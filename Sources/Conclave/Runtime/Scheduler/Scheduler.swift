@@ -10,7 +10,7 @@ package protocol Scheduler: TaskExecutor {
     func schedule(_ job: RunnableJob)
     /// The actors currently running on workers. For comparison only: callers must not access them.
     func runningCells() -> [RunnableCell]
-    /// Abandons an actor's code if it has not returned by `deadline`.
+    /// Checks at `deadline` for code that has overrun its `CodeDeadline`.
     func expectEnd(by deadline: UInt64)
     /// In a simulation, called on a non-simulated thread before its message is delivered.
     var onOutsider: (@Sendable () -> Void)? { get }
@@ -19,7 +19,7 @@ package protocol Scheduler: TaskExecutor {
     var allowsTaskThreads: Bool { get }
     /// Called on a task's thread before an actor borrows it.
     func watchLoan()
-    /// Waits for all threads except those running abandoned code. Called when no actor is left.
+    /// Waits for all threads except those that overdue code keeps. Called when no actor is left.
     func shutdown() async
 }
 

@@ -10,7 +10,7 @@ public import Synchronization
 /// Thread-local runtime state. Only the owning thread accesses the non-atomic fields.
 @usableFromInline
 struct ThreadState: ~Copyable {
-    /// The address of the actor that this thread runs, `job` while it runs a job of a task, or 0. Other threads may
+    /// The address of the incarnation that this thread runs, `job` while it runs a job of a task, or 0. Other threads may
     /// read it: see `leave`. Must be the first word: trap isolation's signal handler reads it.
     @usableFromInline let running = Atomic<UInt>(0)
     /// Whether another thread is about to access the actor in `running`.
@@ -26,8 +26,8 @@ struct ThreadState: ~Copyable {
     /// `SizeClass.count` lists of free mailbox nodes.
     @usableFromInline let freeLists: UnsafeMutablePointer<FreeList>
     @usableFromInline var worker: WorkerPointer?
-    /// The actor whose handler runs on this thread, if any.
-    @usableFromInline var current: CellPointer?
+    /// The incarnation whose handler runs on this thread, if any.
+    @usableFromInline var current: IncarnationPointer?
     /// The `FirstStart` of the actor that is being spawned, until its behaviour is made.
     @usableFromInline var firstStart: UnsafeRawPointer?
     /// The actors that this thread is spawning, innermost first. See `StartFrame`.
@@ -138,7 +138,8 @@ struct ThreadState: ~Copyable {
                 // See `leave`: the thread does not release its actor until `isObserved` is cleared.
                 state.pointee.isObserved.store(true, ordering: .sequentiallyConsistent)
                 conclave_heavy_fence()
-                if let header = CellPointer(bitPattern: state.pointee.running.load(ordering: .acquiring)),
+                let running = IncarnationPointer(bitPattern: state.pointee.running.load(ordering: .acquiring))
+                if let header = running?.pointee.header,
                     header.pointee.workersID.load(ordering: .relaxed) == schedulerID
                 {
                     found.append(Loan(actor: header.pointee.cell, thread: address, start: start))
@@ -182,10 +183,16 @@ struct ThreadState: ~Copyable {
 
 /// An actor that is in its first start or in `attendInPassing`. Lives on the stack of the spawning thread.
 struct StartFrame {
-    let header: CellPointer
+    let incarnation: IncarnationPointer
     let outer: UnsafeMutablePointer<StartFrame>?
     /// The value of `running` for the spawning thread.
     let running: UInt
+
+    /// Returns to the code that called `spawn`. If that is no actor's code, any abandoned code has returned.
+    func end(_ thread: ThreadPointer) {
+        thread.pointee.running.store(running, ordering: .relaxed)
+        if outer == nil, running <= ThreadState.job { thread.restoreDelivery() }
+    }
 }
 
 @usableFromInline typealias ThreadPointer = UnsafeMutablePointer<ThreadState>
@@ -203,7 +210,9 @@ extension UnsafeMutablePointer where Pointee == ThreadState {
     ///
     /// Releasing: a watchdog that sees the actor also sees the new batch count and the emptied next-slot.
     @inlinable
-    func enter(_ header: CellPointer) { pointee.running.store(UInt(bitPattern: header), ordering: .releasing) }
+    func enter(_ incarnation: IncarnationPointer) {
+        pointee.running.store(UInt(bitPattern: incarnation), ordering: .releasing)
+    }
 
     /// Whether a batch must end even though its time is not up. Read whenever the clock is checked.
     @usableFromInline @inline(never)

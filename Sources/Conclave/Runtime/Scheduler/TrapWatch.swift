@@ -44,7 +44,7 @@ final class TrapWatch: @unchecked Sendable {
         var areSurvived: Bool { domain != nil }
 
         /// Calls `handler` for each thread that trapped. Such a thread never runs again.
-        func begin(_ handler: @escaping @Sendable (ThreadPointer, CellPointer, TrapSignal) -> Void) {
+        func begin(_ handler: @escaping @Sendable (ThreadPointer, IncarnationPointer, TrapSignal) -> Void) {
             guard let domain else { return }
             let descriptor = conclave_trap_domain_descriptor(domain)
             let source = DispatchSource.makeReadSource(fileDescriptor: descriptor, queue: queue)
@@ -52,10 +52,11 @@ final class TrapWatch: @unchecked Sendable {
                 conclave_eventfd_clear(descriptor)
                 var trap = conclave_trap()
                 while conclave_trap_domain_take(self.domain, &trap) != 0 {
-                    guard let state = trap.thread_state, let header = CellPointer(bitPattern: UInt(trap.actor)) else {
+                    guard let state = trap.thread_state, let actor = IncarnationPointer(bitPattern: UInt(trap.actor))
+                    else {
                         preconditionFailure("a trap without a thread or an actor")
                     }
-                    handler(state.assumingMemoryBound(to: ThreadState.self), header, TrapSignal(number: trap.signal))
+                    handler(state.assumingMemoryBound(to: ThreadState.self), actor, TrapSignal(number: trap.signal))
                 }
             }
             source.setCancelHandler { [self] in conclave_trap_domain_destroy(self.domain) }
@@ -79,7 +80,7 @@ final class TrapWatch: @unchecked Sendable {
     #else
         init(_ isolation: TrapIsolation) {}
         var areSurvived: Bool { false }
-        func begin(_ handler: @escaping @Sendable (ThreadPointer, CellPointer, TrapSignal) -> Void) {}
+        func begin(_ handler: @escaping @Sendable (ThreadPointer, IncarnationPointer, TrapSignal) -> Void) {}
         func end() {}
         func isolate(_ body: () -> Void) { body() }
     #endif
@@ -87,38 +88,33 @@ final class TrapWatch: @unchecked Sendable {
 
 extension DispatchScheduler {
     /// Takes over the scheduling right from a thread that trapped, and frees its seat, if any, for another thread.
-    func handleTrap(_ thread: ThreadPointer, _ header: CellPointer, _ signal: TrapSignal) {
+    func handleTrap(_ thread: ThreadPointer, _ incarnation: IncarnationPointer, _ signal: TrapSignal) {
         lock.lock()
         visitors += 1
         if let seat = seats.first(where: { $0.thread == thread }) {
-            if seat.occupancy == .running { awake.subtract(1, ordering: .sequentiallyConsistent) }
-            handOnPolling()
-            seat.occupancy = .absent
-            seat.isAbandoned = false
-            seat.thread = nil
             // Count the worker's thread as lost forever. An actor's own thread (the other branch) is already counted.
             ThreadBudget.takeBeyondLimit()
-            seat.releaseBudget()
+            updateSeating { $0.lose(seat.index) }
+            handOnPolling()
+            seat.thread = nil
             seat.worker.pointee.needsCheckIn.store(false, ordering: .relaxed)
             seat.renewQueue()
             shareItems(of: seat.worker)
         } else {
-            ownThreads -= 1
-            abandonedOwnThreads.remove(UInt(bitPattern: thread))
-            header.pointee.cell.renewOwnQueue()
+            updateSeating { $0.endOwnThread(UInt(bitPattern: thread)) }
         }
         lock.unlock()
         let reason = ExitReason.failed(ActorTrap.trapped(signal))
         // Fail the actors that the handler was starting, innermost first.
         var start = thread.pointee.starting
         while let frame = start {
-            frame.pointee.header.pointee.cell.loseCode(reason, isFirstStart: true)
+            frame.pointee.incarnation.loseThread(reason, isFirstStart: true)
             start = frame.pointee.outer
         }
         // The search for overdue code must find nothing on this thread.
         thread.pointee.running.store(0, ordering: .relaxed)
         thread.pointee.runsCode.store(false, ordering: .relaxed)
-        header.pointee.cell.loseCode(reason, isFirstStart: false)
+        incarnation.loseThread(reason, isFirstStart: false)
         notifyOfWork()
         visitorLeft()
     }

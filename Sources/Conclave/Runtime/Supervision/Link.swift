@@ -91,7 +91,7 @@ extension Context {
     /// incarnations, so a restart counts as an end. If `other` had already ended, the exit has the reason `noProcess`.
     public func link<Other>(_ other: ActorRef<Other>) {
         call { cell in
-            guard other.cell !== cell, !cell.isAbandoned else { return }
+            guard other.cell !== cell else { return }
             let relations = cell.require()
             guard relations.links[ObjectIdentifier(other.cell)]?.contains(where: \.isActive) != true else { return }
             let link = Link(from: cell, to: other.cell)

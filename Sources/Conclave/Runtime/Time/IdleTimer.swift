@@ -6,10 +6,9 @@ extension Context {
     public func receiveTimeout(after delay: Duration, send message: @escaping () -> Message) {
         call { cell in
             cell.relations?.idleTimer?.cancel()
-            if cell.isAbandoned { return }
             let timer = IdleTimer(target: cell, delay: delay, makeMessage: message)
             cell.require().idleTimer = timer
-            header.pointee.notesActivity = true
+            incarnation.pointee.notesActivity = true
             timer.noteActivity()
         }
     }
@@ -50,7 +49,7 @@ class AnyIdleTimer: @unchecked Sendable {
         entry = nil
         if target.relations?.idleTimer === self {
             target.relations?.idleTimer = nil
-            target.header.pointee.notesActivity = false
+            target.incarnation.pointee.notesActivity = false
         }
     }
 
@@ -103,7 +102,7 @@ private final class IdleSignal<Message>: Signal {
     }
 }
 
-extension CellPointer {
+extension IncarnationPointer {
     /// Notifies the idle timer, if any, of messages received since the last call.
     @inlinable @inline(__always)
     func noteActivity(_ messages: inout Int) {

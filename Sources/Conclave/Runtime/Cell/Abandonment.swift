@@ -1,0 +1,144 @@
+// Handlers and hooks that never return, because they trapped or overran the actor's deadline.
+
+internal import Synchronization
+
+extension ActorCell {
+    /// Gives the actor a new incarnation, and leaves the old one to the code that still uses it.
+    ///
+    /// The caller has the scheduling right, or holds the thread that has it: see `ThreadPointer.leaveCode`.
+    ///
+    /// - Parameter isSuspended: no thread runs the code, because it is a task that awaits.
+    /// - Returns: the task of an asynchronous handler, which must be cancelled.
+    func abandonCode(isSuspended: Bool = false) -> Task<Void, Never>? {
+        let old = incarnation
+        let code = AbandonedCode(old, of: self, isRunning: !isSuspended)
+        old.pointee.abandoned = code
+        old.pointee.isAbandoned = true
+        // The mailbox loop then returns without touching the actor.
+        old.pointee.needsAttention = true
+        old.pointee.notesActivity = false
+        let new = IncarnationPointer.make(header.pointee.runtime, header, ThreadState.current)
+        // Relaxed: see `CellHeader.incarnation`.
+        header.pointee.incarnationAddress.store(new, ordering: .relaxed)
+        _ = relations?.handlerExecutor.take()?.abandoned.storeIfNil(code)
+        return relations?.handler.take()
+    }
+
+    /// The actor was killed while its handler awaits. Releases the scheduling right.
+    func abandonTask() {
+        abandonCode(isSuspended: true)?.cancel()
+        publishAbandonment(isAbandoned: true)
+        header.schedule(ThreadState.current)
+    }
+
+    func publishAbandonment(isAbandoned: Bool) {
+        system.publishAndPrint(
+            .handlerOverdue(
+                OverdueHandler(actor: path, messageType: header.pointee.runtime.messageType, isAbandoned: isAbandoned)
+            )
+        )
+    }
+
+    /// Ends the incarnation after the thread that ran it was lost. Releases the scheduling right.
+    ///
+    /// - Parameter isFirstStart: the lost code was the actor's first start, so there will be no other incarnation.
+    func loseCode(_ reason: ExitReason, isFirstStart: Bool) {
+        incarnation.pointee.hasBehavior = false  // a trapped frame may have left it half changed
+        incarnation.pointee.isAwaiting = false
+        relations?.handler = nil
+        if header.pointee.runsOnOwnThread { makeOwnQueue() }  // the lost thread blocks the old one
+        switch life.phase {
+        case .starting:
+            isStarting.store(false, ordering: .relaxed)
+            if isFirstStart {
+                releaseName()
+                withdrawReservedNames()
+            }
+            beginEnding(reason, isFinal: isFirstStart)
+        case .running: requestEnd(reason)
+        case .ending: life.beginEnding(reason)
+        case .suspended, .terminated: break
+        }
+        // The caller's thread is not one of the scheduler's workers.
+        header.schedule(ThreadState.current)
+    }
+}
+
+extension UnsafeMutablePointer where Pointee == Incarnation {
+    /// The thread that ran this incarnation has trapped, and never runs again.
+    func loseThread(_ reason: ExitReason, isFirstStart: Bool) {
+        guard pointee.isAbandoned else { return pointee.cell.loseCode(reason, isFirstStart: isFirstStart) }
+        withExtendedLifetime(pointee.cell) { free(ThreadState.current) }
+    }
+
+    /// Cleans up if the code that has just returned was abandoned. Returns true in that case: the caller has lost the
+    /// scheduling right, and must not touch this memory or the actor.
+    func finishIfAbandoned() -> Bool {
+        guard pointee.isAbandoned else { return false }
+        pointee.abandoned?.proceed()
+        return true
+    }
+}
+
+/// Owns an incarnation whose actor has continued without it, until its code returns.
+///
+/// The code can change nothing: `call` ignores it, and its thread is cut off. The jobs of its task run one at a time,
+/// beside the actor, and the last one destroys the behaviour.
+final class AbandonedCode: @unchecked Sendable {
+    // SAFETY: only the thread that has the turn uses `incarnation`.
+    private struct Turn {
+        var isTaken: Bool
+        var waiting = Ring<HandlerJob>()
+    }
+
+    private let incarnation: IncarnationPointer
+    /// Keeps the header alive.
+    private let cell: ActorCell
+    private let turn: Guarded<Turn>
+
+    fileprivate init(_ incarnation: IncarnationPointer, of cell: ActorCell, isRunning: Bool) {
+        self.incarnation = incarnation
+        self.cell = cell
+        turn = Guarded(Turn(isTaken: isRunning))
+    }
+
+    func enqueue(_ job: HandlerJob) {
+        let wasTaken = turn.withLock { turn in
+            turn.waiting.append(job)
+            defer { turn.isTaken = true }
+            return turn.isTaken
+        }
+        if !wasTaken { Task.detached(executorPreference: cell.system.scheduler) { self.proceedInTask() } }
+    }
+
+    private func proceedInTask() {
+        let thread = ThreadState.current
+        thread.pointee.lendingsLeft = 0
+        // The code of an actor with its own thread may block.
+        if !cell.header.pointee.runsOnOwnThread || (try? runBlocking(proceed)) == nil { proceed() }
+        thread.restoreDelivery()
+    }
+
+    /// Runs the waiting jobs, and cleans up after the last one. The caller has the turn, which this releases.
+    fileprivate func proceed() {
+        let thread = ThreadState.current
+        thread.leave()
+        thread.cutOff()
+        let before = thread.pointee.current.take()
+        defer { thread.pointee.current = before }
+        while incarnation.pointee.isAwaiting {
+            let job = turn.withLock { turn in
+                turn.isTaken = !turn.waiting.isEmpty
+                return turn.waiting.popFirst()
+            }
+            guard let job else { return }
+            job.run(in: incarnation)
+        }
+        if incarnation.pointee.hasBehavior {
+            thread.withAskFailure(.stopped(.killed)) {
+                cell.header.pointee.runtime.endBehavior(RunnableCell(incarnation), .killed)
+            }
+        }
+        withExtendedLifetime(self) { incarnation.free(thread) }
+    }
+}

@@ -1,0 +1,103 @@
+// The part of an actor that its own code uses, kept in raw memory to avoid reference counting.
+
+internal import Synchronization
+
+/// The state of one behaviour value, which follows in the same allocation. `Context` refers to it.
+///
+/// A restart uses the memory again. If a handler does not return, the actor continues with other memory, and the
+/// handler keeps this one: see `AbandonedCode`. That can happen at any time while the actor's code runs. So that code
+/// reaches the mutable state of its actor only through `call`.
+@usableFromInline
+struct Incarnation: ~Copyable {
+    @usableFromInline let header: CellPointer
+    /// Not nil if `isAbandoned`.
+    var abandoned: AbandonedCode?
+    /// The actor has continued without this incarnation. Read it only outside of the actor's code.
+    @usableFromInline var isAbandoned = false
+    /// The behaviour exists: from a successful start to the end of the incarnation.
+    var hasBehavior = false
+    /// The handler asked to stop, failed, dropped a reply token or was abandoned. Checked after each message.
+    @usableFromInline var needsAttention = false
+    /// A batch was interrupted after it had received messages. The next one must call `batchEnded` for them.
+    @usableFromInline var owesBatchEnd = false
+    /// There is an idle timer, which must be notified when messages were received.
+    @usableFromInline var notesActivity = false
+    /// An asynchronous handler or hook has not returned. Messages wait for it.
+    @usableFromInline var isAwaiting = false
+    /// The hook of the actor's own behaviour whose empty default ran last: see `Hook`.
+    @usableFromInline var defaultHook: Hook? = nil
+    /// See `runDefaultStopping`.
+    @usableFromInline var isInWrappedHook = false
+
+    /// Use this only to access constant and atomic fields. Use `call` for the others.
+    @inlinable var cell: ActorCell { header.pointee.cell }
+
+    /// The offset of a behaviour with this alignment, in bytes.
+    @inlinable
+    static func behaviorOffset(_ alignment: Int) -> Int {
+        (MemoryLayout<Incarnation>.size + alignment - 1) / alignment * alignment
+    }
+
+    /// The size and alignment of an incarnation with its behaviour, in bytes.
+    fileprivate static func layout(with runtime: any BehaviorRuntime.Type) -> (byteCount: Int, alignment: Int) {
+        let (size, alignment) = runtime.behaviorLayout
+        // The smallest size class would put the behaviour on a cache line with messages that other threads write.
+        return (max(64, behaviorOffset(alignment) + size), max(alignment, MemoryLayout<Incarnation>.alignment))
+    }
+}
+
+@usableFromInline typealias IncarnationPointer = UnsafeMutablePointer<Incarnation>
+
+extension UnsafeMutablePointer where Pointee == Incarnation {
+    /// Makes an incarnation without a behaviour. `header` need not be initialised yet.
+    static func make(_ runtime: any BehaviorRuntime.Type, _ header: CellPointer, _ thread: ThreadPointer) -> Self {
+        let layout = Incarnation.layout(with: runtime)
+        let made = NodePool.allocateMemory(layout.byteCount, alignment: layout.alignment, thread)
+            .bindMemory(to: Incarnation.self, capacity: 1)
+        made.initialize(to: Incarnation(header: header))
+        return made
+    }
+
+    /// Frees an incarnation without a behaviour.
+    func free(_ thread: ThreadPointer) {
+        let layout = Incarnation.layout(with: pointee.header.pointee.runtime)
+        NodePool.freeMemory(deinitialize(count: 1), layout.byteCount, alignment: layout.alignment, thread)
+    }
+
+    /// Initialised while `hasBehavior` is true.
+    @inlinable
+    func behavior<Held: ActorBehavior>(_ type: Held.Type) -> UnsafeMutablePointer<Held> {
+        (UnsafeMutableRawPointer(self) + Incarnation.behaviorOffset(MemoryLayout<Held>.alignment))
+            .assumingMemoryBound(to: Held.self)
+    }
+
+    /// Runs runtime code that changes the actor, for the actor's own code. Returns nil without running `body` if the
+    /// actor has continued without this incarnation. That cannot happen during `body`: see `leaveCode`.
+    @inlinable @discardableResult
+    func call<Result>(_ body: (ActorCell) throws -> Result) rethrows -> Result? {
+        try ThreadState.current.outsideOfCode {
+            // Not retained: the code that calls keeps its actor alive.
+            pointee.isAbandoned ? nil : try pointee.header.pointee.cellReference._withUnsafeGuaranteedRef(body)
+        }
+    }
+
+    /// Ends the incarnation normally after the current handler.
+    @usableFromInline
+    func requestNormalEnd() { call { $0.requestEnd(.normal) } }
+
+    /// The actor's code threw an error. The incarnation fails after this message.
+    @usableFromInline @inline(never)
+    func noteFailure(_ error: any Error) {
+        ThreadState.current.leaveCode()
+        call { $0.requestEnd(.failed(error)) }
+    }
+
+    /// Marks the start of a hook. If another actor is spawning this one, a trap in the hook fails both.
+    func enterHook(_ thread: ThreadPointer) {
+        if let frame = thread.pointee.starting, frame.pointee.incarnation == self {
+            thread.pointee.running.store(frame.pointee.running, ordering: .relaxed)
+        } else {
+            thread.enter(self)
+        }
+    }
+}

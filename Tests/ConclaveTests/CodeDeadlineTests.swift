@@ -1,0 +1,88 @@
+import Testing
+
+@testable import Conclave
+
+@Suite struct CodeDeadlineTests {
+    private static let second: UInt64 = 1_000_000_000
+
+    /// Three threads each post one order. The actor takes mail, handles it and restarts. Each step is atomic.
+    private struct World: Hashable {
+        /// An order is the second at which the actor must end. 0 stands for the parent's order to restart.
+        var unsent: Set<UInt64> = [0, 1, 5, 9]
+        var lane: [UInt64] = []
+        var unread: [UInt64] = []
+        /// The orders that this incarnation has handled.
+        var handled: [UInt64] = []
+        var deadline = CodeDeadline()
+
+        static func mail(_ order: UInt64) -> SystemMail {
+            switch order {
+            case 0: .restart(notBefore: 0, isAnswered: false)
+            case 1: .kill(at: second)
+            default: .end(EndOrder(isFinal: false, kills: false, deadline: order * second))
+            }
+        }
+
+        var next: [World] {
+            var worlds = unsent.map { order in
+                var world = self
+                world.unsent.remove(order)
+                world.lane.append(order)
+                return world
+            }
+            var world = self
+            if let order = unread.first {
+                world.unread.removeFirst()
+                world.handled = order == 0 ? [] : handled + [order]
+                if order == 0 { world.deadline = CodeDeadline(unread: world.unread.map(Self.mail)) }
+            } else {
+                world.deadline.receive(lane.map(Self.mail))
+                (world.unread, world.lane) = (lane, [])
+            }
+            if world != self { worlds.append(world) }
+            return worlds
+        }
+    }
+
+    @Test("in every interleaving, the earliest order that applies to an incarnation counts")
+    func interleavings() {
+        let (_, ends) = explore(from: World()) { world in
+            var seen = world.deadline
+            seen.receive(world.lane.map(World.mail))
+            let earliest = (world.handled + world.unread + world.lane).filter { $0 != 0 }.min()
+            let expected = earliest.map { $0 * Self.second + CodeDeadline.graceNanoseconds }
+            #expect(seen.wait(at: 0) == expected, "\(world)")
+            return world.next
+        }
+        // The last incarnation has each of the three deadlines, or none.
+        #expect(Set(ends.map(\.deadline)).count == 4)
+    }
+
+    @Test("a kill applies to the next incarnation if it is posted after the restart", arguments: [false, true])
+    func killAndRestart(isAfter: Bool) async throws {
+        let world = SteppedWorld()
+        let waits = Journal<UInt64?>()
+        let actor = try world.system.spawn(options: .permanent) {
+            Puppet(starting: { waits.note($0.cell.latestCodeDeadline.wait(at: world.time.now)) })
+        }
+        actor.act { _ in throw Planned() }
+        world.scheduler.step()
+        if !isAfter { actor.kill() }
+        world.scheduler.step()  // the parent orders the restart
+        if isAfter { actor.kill() }
+        world.settle()
+        #expect(waits.entries == (isAfter ? [nil, CodeDeadline.graceNanoseconds, nil] : [nil, nil]))
+        await world.shutdown()
+    }
+
+    @Test("a later order does not extend the deadline of a kill", arguments: [false, true])
+    func shortestWins(killsFirst: Bool) async throws {
+        let world = SteppedWorld()
+        let actor = try world.system.spawn { Puppet() }
+        if killsFirst { actor.kill() }
+        world.system.stop(actor)
+        if !killsFirst { actor.kill() }
+        #expect(actor.cell.latestCodeDeadline.wait(at: world.time.now) == CodeDeadline.graceNanoseconds)
+        await world.shutdown()
+    }
+}
