@@ -45,7 +45,7 @@ extension Context {
         _ request: (Reply<Value>) -> sending Other,
         _ message: @escaping (Result<Value, any Error>) -> Message
     ) -> PendingAsk {
-        let (asker, incarnation) = (cell, call { $0.life.incarnation })
+        let (asker, incarnation) = (cell, self.incarnation.number)
         let promise = PipedAsk<Value, Message>(asker: asker, incarnation, asking: target.cell, makeMessage: message)
         if target.cell === asker {
             promise.fail(.selfCall)

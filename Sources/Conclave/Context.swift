@@ -10,7 +10,7 @@ public struct Context<Message>: ~Copyable {
     @inlinable var cell: ActorCell { header.pointee.cell }
 
     /// Runs runtime code that changes this actor. Returns nil if the calling incarnation may no longer do that.
-    @inlinable @discardableResult
+    @inlinable @inline(__always) @discardableResult
     func call<Result>(_ body: (ActorCell) throws -> Result) rethrows -> Result? { try incarnation.call(body) }
 
     /// This actor's own reference.
