@@ -70,8 +70,49 @@ import Testing
         if !isAfter { actor.kill() }
         world.scheduler.step()  // the parent orders the restart
         if isAfter { actor.kill() }
+        world.time.advance(by: .seconds(1))  // the actor waits for a worker
         world.settle()
         #expect(waits.entries == (isAfter ? [nil, CodeDeadline.graceNanoseconds, nil] : [nil, nil]))
+        await world.shutdown()
+    }
+
+    @Test("a later order does not give an awaiting handler more time")
+    func awaitingHandler() async throws {
+        let world = SteppedWorld()
+        let gate = AsyncGate()
+        let actor = try world.system.spawn(options: SpawnOptions(shutdown: .timeout(.seconds(5)))) { AsyncPuppet() }
+        actor.act { _ in await gate.wait() }
+        world.settle()
+        for wait in [4, 1] {
+            world.system.stop(actor)
+            world.settle()
+            #expect(!actor.cell.isKnownToHaveEnded)
+            world.advance(by: .seconds(wait))
+        }
+        #expect(actor.cell.isKnownToHaveEnded)
+        gate.open()
+        await world.shutdown()
+    }
+
+    @Test("a check is scheduled for code that begins after the check for its order has passed")
+    func checksAgain() async throws {
+        let world = SteppedWorld()
+        let grace = CodeDeadline.graceNanoseconds
+        let killed = try world.system.spawn { Puppet() }
+        killed.kill()
+        world.time.advance(by: .seconds(1))
+        killed.cell.expectEndOfHook()
+        #expect(world.scheduler.checks.entries.last == world.time.now + grace)
+        world.settle()
+
+        var options = SpawnOptions(shutdown: .timeout(.seconds(5)))
+        options.stopsAfterMail = true
+        let finishing = try world.system.spawn(options: options) { Puppet() }
+        world.system.stop(finishing)
+        world.scheduler.step()
+        let before = world.scheduler.checks.entries.count
+        world.time.advance(by: .seconds(5))
+        #expect(Array(world.scheduler.checks.entries[before...]) == [world.time.now + grace])
         await world.shutdown()
     }
 

@@ -194,7 +194,7 @@ import Testing
         world.settle()
         pool.ref.kill()
         world.settle()
-        try await waitUntil { world.system.liveTimerCount == 0 }
+        #expect(world.system.liveTimerCount == 0)
         await world.shutdown()
         try await waitUntil { kept == nil }
     }

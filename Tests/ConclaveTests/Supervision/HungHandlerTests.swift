@@ -256,7 +256,7 @@ import Testing
     }
 
     /// A sender may stall for any time between reading the address of the mailbox and using it.
-    @Test("the mailbox stays where it is, however many handlers are abandoned")
+    @Test("a mailbox stays usable, however many handlers are abandoned")
     func stableMailbox() async throws {
         let world = SteppedWorld(restartIntensity: RestartIntensity(1000, per: .seconds(1)))
         let (gate, ended) = (AsyncGate(), Journal<Int>())
@@ -272,12 +272,33 @@ import Testing
             world.settle()
         }
         #expect(world.system.counts.restarts == 100)
-        #expect(actor.cell.header == header)
         gate.open()
-        #expect(await ended.first(100).count == 100)
+        world.settle()
+        #expect(ended.entries.count == 100)
         header.post(.stop)
         world.settle()
         #expect(world.system.counts.restarts == 101)
+        await world.shutdown()
+    }
+
+    @Test("the asks of an abandoned handler do not wake the next incarnation")
+    func lateAsk() async throws {
+        let world = SteppedWorld()
+        let (gate, done) = (AsyncGate(), Journal<Int>())
+        let other = try world.system.spawn { Puppet() }
+        let actor = try world.system.spawn(options: .permanent) { AsyncPuppet() }
+        actor.act { context in
+            await gate.wait()
+            context.ask(other, { .count($0) }, { _ in .act { _ in } })
+            done.note(1)
+        }
+        world.settle()
+        actor.kill()
+        world.settle()
+        gate.open()
+        world.scheduler.step()
+        #expect(done.entries == [1])
+        #expect(!world.scheduler.step())
         await world.shutdown()
     }
 

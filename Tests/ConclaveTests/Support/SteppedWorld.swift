@@ -4,21 +4,29 @@ import Dispatch
 /// Runs actors on the test's thread, one batch for each step.
 final class SteppedScheduler: Scheduler {
     private struct State {
-        var ready: [RunnableCell] = []
+        var ready: [@Sendable () -> Void] = []
         var isFree = false
     }
     private let state = Guarded(State())
     private let queue = DispatchQueue(label: "stepped")
     /// Notes when an actor becomes ready, for tests with tasks that send.
     let becameReady = Journal<Int>()
+    /// The times for which a check for overdue code was requested.
+    let checks = Journal<UInt64>()
 
-    func schedule(_ cell: RunnableCell) {
+    func expectEnd(by deadline: UInt64) { checks.note(deadline) }
+
+    func schedule(_ cell: RunnableCell) { add { if cell.runBatch() { self.schedule(cell) } } }
+
+    func schedule(mayBlock: Bool, _ code: @escaping @Sendable () -> Void) { add(code) }
+
+    private func add(_ step: @escaping @Sendable () -> Void) {
         defer { becameReady.note(1) }
         let isFree = state.withLock { state in
-            if !state.isFree { state.ready.append(cell) }
+            if !state.isFree { state.ready.append(step) }
             return state.isFree
         }
-        if isFree { queue.async { if cell.runBatch() { self.schedule(cell) } } }
+        if isFree { queue.async(execute: step) }
     }
 
     func scheduleOnOwnThread(_ cell: RunnableCell) { schedule(cell) }
@@ -31,8 +39,8 @@ final class SteppedScheduler: Scheduler {
     /// Runs one batch of the actor that has waited longest. Returns false if none is ready.
     @discardableResult
     func step() -> Bool {
-        guard let cell = state.withLock({ $0.ready.isEmpty ? nil : $0.ready.removeFirst() }) else { return false }
-        if cell.runBatch() { schedule(cell) }
+        guard let step = state.withLock({ $0.ready.isEmpty ? nil : $0.ready.removeFirst() }) else { return false }
+        step()
         return true
     }
 
@@ -41,15 +49,15 @@ final class SteppedScheduler: Scheduler {
 
     /// Like `settle`, but the newest ready actor runs first.
     func runNewestFirst() {
-        while let cell = state.withLock({ $0.ready.popLast() }) {
-            if cell.runBatch() { schedule(cell) }
+        while let step = state.withLock({ $0.ready.popLast() }) {
+            step()
         }
     }
 
     /// Runs one batch of the newest ready actor.
     func stepNewest() {
-        guard let cell = state.withLock({ $0.ready.popLast() }) else { return }
-        if cell.runBatch() { schedule(cell) }
+        guard let step = state.withLock({ $0.ready.popLast() }) else { return }
+        step()
     }
 
     /// From now on actors run without steps. For the end of a test.
@@ -59,7 +67,7 @@ final class SteppedScheduler: Scheduler {
             defer { state.ready = [] }
             return state.ready
         }
-        for cell in ready { schedule(cell) }
+        for step in ready { add(step) }
     }
 }
 

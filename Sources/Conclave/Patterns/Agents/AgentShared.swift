@@ -71,7 +71,7 @@ final class Published<Value: Sendable>: @unchecked Sendable {
         var previous: Value? = value
         let thread = ThreadState.current
         lock.lock()
-        // Checked under the lock, so that abandoned code cannot overwrite the next incarnation's value.
+        // Checked under the lock, so that a thread that is cut off cannot overwrite the next incarnation's value.
         if !thread.isDiscarding { swap(&current, &previous) }
         lock.unlock()
         // The previous value is destroyed here, outside the lock: its `deinit` may run any code.

@@ -10,7 +10,7 @@ final class PipedAsk<Value, Message>: AskPromise, WithdrawableAsk, @unchecked Se
     // SAFETY: `request` is set before another thread can settle the ask. `isWithdrawn` and `makeMessage` are only used
     // by the asking actor, except that `deinit` clears `makeMessage`. The rest is constant.
     private let asker: ActorCell
-    /// Nil if the asking incarnation was already over.
+    /// Nil if the asking incarnation was already over. The ask then has no effect on the actor.
     private let incarnation: UInt32?
     private var makeMessage: ((Result<Value, any Error>) -> Message)?
     private var isWithdrawn = false
@@ -26,7 +26,7 @@ final class PipedAsk<Value, Message>: AskPromise, WithdrawableAsk, @unchecked Se
         self.asker = asker
         self.makeMessage = makeMessage
         self.incarnation = incarnation
-        asker.lane?.pendingAsks.add(1, ordering: .relaxed)
+        if incarnation != nil { asker.lane?.pendingAsks.add(1, ordering: .relaxed) }
         super.init(asking: asked)
     }
 
@@ -45,13 +45,13 @@ final class PipedAsk<Value, Message>: AskPromise, WithdrawableAsk, @unchecked Se
             case .value(let node): .success(NodePool.take(Value.self, node))
             case .failure(let error): .failure(error)
             }
-        asker.deliver(AskResultSignal(promise: self, result: result))
+        if incarnation != nil { asker.deliver(AskResultSignal(promise: self, result: result)) }
     }
 
     func withdraw() {
         isWithdrawn = true
         guard settle() != nil else { return }
-        asker.lane?.pendingAsks.subtract(1, ordering: .relaxed)
+        if incarnation != nil { asker.lane?.pendingAsks.subtract(1, ordering: .relaxed) }
         clear()
     }
 

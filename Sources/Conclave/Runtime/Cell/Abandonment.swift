@@ -45,6 +45,7 @@ extension ActorCell {
     func loseCode(_ reason: ExitReason, isFirstStart: Bool) {
         incarnation.pointee.hasBehavior = false  // a trapped frame may have left it half changed
         incarnation.pointee.isAwaiting = false
+        incarnation.pointee.needsAttention = true  // the code may have dropped reply tokens
         relations?.handler = nil
         if header.pointee.runsOnOwnThread { makeOwnQueue() }  // the lost thread blocks the old one
         switch life.phase {
@@ -108,15 +109,12 @@ final class AbandonedCode: @unchecked Sendable {
             defer { turn.isTaken = true }
             return turn.isTaken
         }
-        if !wasTaken { Task.detached(executorPreference: cell.system.scheduler) { self.proceedInTask() } }
-    }
-
-    private func proceedInTask() {
-        let thread = ThreadState.current
-        thread.pointee.lendingsLeft = 0
-        // The code of an actor with its own thread may block.
-        if !cell.header.pointee.runsOnOwnThread || (try? runBlocking(proceed)) == nil { proceed() }
-        thread.restoreDelivery()
+        if wasTaken { return }
+        cell.system.scheduler.schedule(mayBlock: cell.header.pointee.runsOnOwnThread) {
+            ThreadState.current.pointee.lendingsLeft = 0
+            self.proceed()
+            ThreadState.current.restoreDelivery()
+        }
     }
 
     /// Runs the waiting jobs, and cleans up after the last one. The caller has the turn, which this releases.

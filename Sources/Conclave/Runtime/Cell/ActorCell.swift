@@ -469,6 +469,7 @@ final class ActorCell: @unchecked Sendable {
 
     private func setEndTimer(_ deadline: UInt64) {
         let relations = require()
+        if let earlier = relations.endTimer, earlier.deadline <= deadline { return }
         // The entry captures `self` strongly and is dropped when the incarnation ends. A weak capture would permanently
         // move the reference count to a side table, which is several times slower.
         let entry = TimerCallback { entry in
@@ -615,6 +616,7 @@ final class ActorCell: @unchecked Sendable {
         if onRestart == .discardMailbox { discardMessages() }
         life.restartIncarnation()
         codeDeadline = CodeDeadline(unread: relations?.unreadMail ?? [])
+        if codeDeadline.isSet { codeDeadline.allowGrace(from: system.timers.now) }
         expectEndOfHook()
         if let relations {
             relations.restartTimer = nil
@@ -667,11 +669,11 @@ extension UnsafeMutablePointer where Pointee == Incarnation {
     ///
     /// No handler is running, so a dropped token fails its ask at once. May release the last reference to the actor.
     func attend() -> Bool {
-        if finishIfAbandoned() { return false }
         let thread = ThreadState.current
         thread.leave()
         let before = thread.pointee.current.take()
         defer { thread.pointee.current = before }
+        if finishIfAbandoned() { return false }
         return withExtendedLifetime(pointee.cell) { cell in
             let attended = cell.attend(in: self)
             if attended == .isAbandoned { _ = finishIfAbandoned() }

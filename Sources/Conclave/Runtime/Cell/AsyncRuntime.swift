@@ -97,7 +97,7 @@ extension AsyncBehavior {
         thread.leaveCode()
         let header = incarnation.pointee.header
         while true {
-            // The header is read only after this check: see `Incarnation`.
+            // `needsAttention` comes first, because the actor may have continued without this incarnation.
             if incarnation.pointee.needsAttention || !header.pointee.isReceiving { return .finish }
             // Relaxed: a hint, as in `Behavior.runBatch`.
             if header.pointee.systemLane.load(ordering: .relaxed) != 0 { return .finish }

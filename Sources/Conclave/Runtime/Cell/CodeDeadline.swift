@@ -23,6 +23,9 @@ struct CodeDeadline: Hashable {
         }
     }
 
+    /// Gives code that begins at `now` the whole grace period, however long its actor has waited for a worker.
+    mutating func allowGrace(from now: UInt64) { time = max(time, now.addingWithoutOverflow(Self.graceNanoseconds)) }
+
     var isSet: Bool { time != .max }
 
     /// Nanoseconds from `now`, or 0 if the time has passed. Nil means never.

@@ -72,7 +72,7 @@ extension UnsafeMutablePointer where Pointee == Incarnation {
     }
 
     /// Runs runtime code that changes the actor, for the actor's own code. Returns nil without running `body` if the
-    /// actor has continued without this incarnation. That cannot happen during `body`: see `leaveCode`.
+    /// actor has continued without this incarnation. That can happen during `body` only if it starts a child.
     @inlinable @discardableResult
     func call<Result>(_ body: (ActorCell) throws -> Result) rethrows -> Result? {
         try ThreadState.current.outsideOfCode {

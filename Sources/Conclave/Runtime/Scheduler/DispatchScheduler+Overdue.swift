@@ -22,8 +22,8 @@ extension DispatchScheduler {
     }
 
     package func expectEnd(by deadline: UInt64) {
-        // Sequentially consistent, like the preceding post of the order. A check resets this value before it reads
-        // the actors' system lanes. So either the check sees our deadline, or we see the reset and schedule another check.
+        // Sequentially consistent, like the preceding post of the order. A check resets this value before it reads the
+        // system lanes. So either the check sees our deadline, or we see the reset and schedule another check.
         var next = nextOverdueCheck.load(ordering: .sequentiallyConsistent)
         while deadline < next {
             let (done, now) = nextOverdueCheck.compareExchange(

@@ -203,11 +203,20 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
     // MARK: Actors with a thread of their own
 
     package func scheduleOnOwnThread(_ runnable: RunnableCell) {
-        let cell = runnable.header.pointee.cell
+        runOnOwnThread(runnable.header.pointee.cell.ownQueue) { [self] in
+            if runnable.runBatch() { scheduleOnOwnThread(runnable) }
+        }
+    }
+
+    package func schedule(mayBlock: Bool, _ code: @escaping @Sendable () -> Void) {
+        if mayBlock { runOnOwnThread(DispatchQueue(label: "conclave.code"), code) } else { scheduleAsTask(code) }
+    }
+
+    private func runOnOwnThread(_ queue: DispatchQueue, _ code: @escaping @Sendable () -> Void) {
         lock.withLock { updateSeating { $0.beginOwnThread() } }
         ThreadBudget.whenTaken { [self] in
-            cell.ownQueue.async { [self] in
-                traps.isolate { if runnable.runBatch() { scheduleOnOwnThread(runnable) } }
+            queue.async { [self] in
+                traps.isolate(code)
                 ThreadBudget.giveBack()
                 let thread = UInt(bitPattern: ThreadState.current)
                 lock.withLock { updateSeating { $0.endOwnThread(thread) } }

@@ -8,6 +8,8 @@ package protocol Scheduler: TaskExecutor {
     func scheduleOnOwnThread(_ actor: RunnableCell)
     /// Runs a job of a task soon. May be called from any thread, and after `shutdown` too: a task is never lost.
     func schedule(_ job: RunnableJob)
+    /// Runs code that has no actor's scheduling right, soon. If it may block, it must not delay actors.
+    func schedule(mayBlock: Bool, _ code: @escaping @Sendable () -> Void)
     /// The actors currently running on workers. For comparison only: callers must not access them.
     func runningCells() -> [RunnableCell]
     /// Checks at `deadline` for code that has overrun its `CodeDeadline`.
@@ -26,6 +28,10 @@ package protocol Scheduler: TaskExecutor {
 extension Scheduler {
     /// Does nothing: if time does not pass while code runs, no code is overdue.
     package func expectEnd(by deadline: UInt64) {}
+
+    package func schedule(mayBlock: Bool, _ code: @escaping @Sendable () -> Void) { scheduleAsTask(code) }
+
+    func scheduleAsTask(_ code: @escaping @Sendable () -> Void) { Task.detached(executorPreference: self) { code() } }
 
     package var onOutsider: (@Sendable () -> Void)? { nil }
     package var allowsTaskThreads: Bool { false }

@@ -93,10 +93,10 @@ struct Seating: Hashable {
 
     // MARK: Handlers that keep their thread
 
-    /// A handler begins to block. The caller has taken a reservation, which is freed if the seat has one.
+    /// A handler begins to block. The caller has taken a reservation, which is freed if the seat already has one.
     mutating func block(_ seat: Int) {
         if !reserving.insert(seat).inserted { freedReservations += 1 }
-        // Otherwise it was replaced, because its handler had run for too long.
+        // A seat that was replaced stays as it is.
         if seats[seat] == .running { move(seat, to: .blocked) }
     }
 

@@ -10,7 +10,7 @@ public import Synchronization
 /// Thread-local runtime state. Only the owning thread accesses the non-atomic fields.
 @usableFromInline
 struct ThreadState: ~Copyable {
-    /// The address of the incarnation that this thread runs, `job` while it runs a job of a task, or 0. Other threads may
+    /// The address of the incarnation that this thread runs, `job` while it runs a job of a task, or 0. Others may
     /// read it: see `leave`. Must be the first word: trap isolation's signal handler reads it.
     @usableFromInline let running = Atomic<UInt>(0)
     /// Whether another thread is about to access the actor in `running`.
