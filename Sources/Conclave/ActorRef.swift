@@ -27,18 +27,23 @@ public struct ActorRef<Message>: Sendable {
     @inlinable @inline(never)
     func sendSpecially(_ message: consuming sending Message) { cell.send(makeNode(message)) }
 
-    /// Makes a node with `message`, and with a mark if the system has an instrument.
+    /// Makes a node with `message`, and with a mark and baggage if the system has an instrument.
     @inlinable
     func makeNode(_ message: consuming sending Message) -> NodePointer {
         guard cell.header.pointee.isInstrumented else { return Self.makeNode(message, ThreadState.current) }
-        let mark = cell.makeMark()  // first: instruments may send
-        return Self.makeNode(message, ThreadState.current, mark: mark)
+        return makeNode(message, in: Envelope(baggage: cell.packBaggage()))
     }
 
     @inlinable @inline(never)
-    static func makeNode(_ message: consuming Message, _ thread: ThreadPointer, mark: UInt64) -> NodePointer {
+    static func makeNode(_ message: consuming Message, _ thread: ThreadPointer, mark: UInt64, _ envelope: Envelope)
+        -> NodePointer
+    {
         let offset = MessageLayout<Message>.markOffset
-        let node = allocateNode(payloadBytes: offset + MemoryLayout<UInt64>.size, thread)
+        let bytes = offset + MemoryLayout<UInt64>.size
+        let node =
+            envelope.isEmpty
+            ? allocateNode(payloadBytes: bytes, thread) : NodePool.allocateUnpooled(payloadBytes: bytes, in: envelope)
+        node.pointee.kind = .message
         node.payload.bindMemory(to: Message.self, capacity: 1).initialize(to: message)
         (node.payload + offset).storeBytes(of: mark, as: UInt64.self)
         return node

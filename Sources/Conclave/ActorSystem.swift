@@ -25,6 +25,7 @@ public final class ActorSystem: @unchecked Sendable {
     let borrowsTaskThreads: Bool
     /// Called for each message. Never copied, because all threads would contend for its reference count.
     let instrument: UnsafePointer<any Instrument>?
+    let carriedValues: [CarriedValue]
     let inquiries = Inquiries()
     private let rootLock = SpinLock()
     /// Nil once the root has ended. Actors refer to their system, so this reference keeps an idle system alive.
@@ -129,6 +130,7 @@ public final class ActorSystem: @unchecked Sendable {
         self.scheduler = scheduler
         onOutsider = scheduler.onOutsider
         self.borrowsTaskThreads = borrowsTaskThreads
+        carriedValues = instrument?.carriedValues ?? []
         self.instrument = instrument.map { instrument in
             let memory = UnsafeMutablePointer<any Instrument>.allocate(capacity: 1)
             memory.initialize(to: instrument)

@@ -7,9 +7,9 @@ extension ActorRef {
     /// - Parameters:
     ///   - timeout: how long to wait.
     ///   - request: makes the message with the token that the actor replies through.
-    /// - Throws: what the actor replied with `reply(throwing:)`; `AskError`; `CancellationError` if the task is
-    ///   cancelled. After `timeout`, `restarted` or a cancellation the outcome is unknown: the actor may have handled
-    ///   the request, or may still do so.
+    /// - Throws: what the actor replied with `reply(throwing:)`; `AskError`; `AskCycle` if handlers await each
+    ///   other; `CancellationError` if the task is cancelled. After `timeout`, `restarted` or a cancellation the
+    ///   outcome is unknown: the actor may have handled the request, or may still do so.
     @inlinable
     nonisolated(nonsending) public func ask<Value>(
         timeout: Duration = .seconds(5),
@@ -17,10 +17,13 @@ extension ActorRef {
     ) async throws -> sending Value {
         let promise = try AwaitedAsk.begin(asking: cell)
         if cell.canBorrowThread {
+            promise.timeoutAfterLoan = timeout
             cell.sendLendingThread(Self.makeNode(request(Reply(promise)), ThreadState.current))
             if !promise.isConcluded { await promise.wait(timeout) { _ in } }
         } else {
-            await promise.wait(timeout) { $0.send(makeNode(request(Reply($0)))) }
+            await promise.wait(timeout) {
+                if $0.isFromActor { sendFromHandler($0, request) } else { $0.send(makeNode(request(Reply($0)))) }
+            }
         }
         return Transferred(try promise.take(Value.self)).value
     }

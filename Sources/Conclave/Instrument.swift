@@ -4,7 +4,11 @@
 ///
 /// A mark is a number that the instrument chooses, such as a time. It travels with the message. <doc:Observability> has
 /// an example.
+///
+/// Write `ActorInstrument` in your code, because swift-distributed-tracing also declares an `Instrument`.
 public protocol Instrument: Sendable {
+    /// The task-local values that follow each message to its handler. Read once, when the system is made.
+    var carriedValues: [CarriedValue] { get }
     /// Returns the mark for a message that is about to be sent, by `sender` if it comes from an actor.
     func messageSent(to actor: ActorInfo, from sender: ActorInfo?) -> UInt64
     /// Called on a handler's thread before the handler runs. `mark` is nil for DOWNs, timers, replies and stashed
@@ -18,7 +22,12 @@ public protocol Instrument: Sendable {
     func actorEnded(_ actor: ActorInfo, reason: ExitReason)
 }
 
+/// A name for `Instrument` that does not clash with `import Tracing`.
+public typealias ActorInstrument = Instrument
+
 extension Instrument {
+    /// None.
+    public var carriedValues: [CarriedValue] { [] }
     /// Returns 0.
     public func messageSent(to actor: ActorInfo, from sender: ActorInfo?) -> UInt64 { 0 }
     /// Does nothing.
@@ -39,6 +48,8 @@ public struct ActorInfo: Sendable, Hashable {
 
     /// The actor's place in its system's tree.
     public var path: String { cell.path }
+    /// The name of the behaviour's type, without its module. Unlike `path`, it has few values, as a metric label must.
+    public var behaviorName: String { _typeName(cell.header.pointee.runtime, qualified: false) }
     /// The messages that the actor takes.
     public var messageType: Any.Type { cell.header.pointee.runtime.messageType }
 

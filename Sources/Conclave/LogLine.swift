@@ -28,10 +28,20 @@ public struct LogLine: Hashable, Sendable {
     public let level: Level
     /// A sentence for people to read. The wording may change in any version.
     public let text: String
+    /// The same facts for a structured log. Each line has `system` and `event`: <doc:Hosting> lists the others.
+    public private(set) var fields: [String: String]
 
-    package init(_ level: Level, _ text: String) {
+    package init(_ level: Level, _ text: String, event: String, _ fields: [String: String] = [:]) {
         self.level = level
         self.text = text
+        self.fields = fields
+        self.fields["event"] = event
+    }
+
+    fileprivate func from(system name: String) -> LogLine {
+        var line = self
+        line.fields["system"] = name
+        return line
     }
 }
 
@@ -46,19 +56,46 @@ extension ActorSystem {
     ///   - handler: runs on the thread where the event happens, possibly on several at once. It must not block.
     public func onLog(from level: LogLine.Level = .info, _ handler: @escaping @Sendable (LogLine) -> Void) {
         let quota = ShutdownQuota()
-        onEvent { [endReport] event in
+        onEvent { [endReport, name] event in
             if event.level >= level, event.level == .debug || !endReport.isShuttingDown || quota.admit() {
-                handler(LogLine(event.level, "\(event)"))
+                let (kind, fields) = event.facts
+                handler(LogLine(event.level, "\(event)", event: kind, fields).from(system: name))
             }
             if case .actorStopped(path: "/", _) = event, let text = quota.summary {
-                handler(LogLine(max(level, .warning), text))
+                handler(LogLine(max(level, .warning), text, event: "linesOmitted").from(system: name))
             }
         }
-        logLines.observe { if $0.level >= level { handler($0) } }
+        logLines.observe { [name] in if $0.level >= level { handler($0.from(system: name)) } }
     }
 }
 
 extension SystemEvent {
+    fileprivate var facts: (event: String, fields: [String: String]) {
+        switch self {
+        case .deadLetter(let letter):
+            let fields = [
+                "actor": letter.recipient, "messageType": "\(letter.messageType)", "reason": "\(letter.reason)",
+                "sender": letter.sender,
+            ]
+            return ("deadLetter", fields.compactMapValues { $0 })
+        case .actorFailed(let path, let error): return ("actorFailed", ["actor": path, "error": "\(error)"])
+        case .actorRestarted(let path, let count): return ("actorRestarted", ["actor": path, "count": "\(count)"])
+        case .restartDelayed(let path, let delay):
+            return ("restartDelayed", ["actor": path, "milliseconds": "\(delay.nanoseconds / 1_000_000)"])
+        case .actorStopped(let path, let reason): return ("actorStopped", ["actor": path, "reason": "\(reason)"])
+        case .mailboxOverflowed(let path, let rule, let count):
+            return ("mailboxOverflowed", ["actor": path, "reason": "\(rule)", "count": "\(count)"])
+        case .workerBlocked(let worker): return ("workerBlocked", worker.actor.map { ["actor": $0] } ?? [:])
+        case .restartsNearlyUsedUp(let path, let child, let left):
+            return ("restartsNearlyUsedUp", ["actor": path, "child": child, "count": "\(left)"])
+        case .restartsUsedUp(let path, let child): return ("restartsUsedUp", ["actor": path, "child": child])
+        case .restartIntensityExceeded(let path, let child):
+            return ("restartIntensityExceeded", ["actor": path, "child": child])
+        case .handlerOverdue(let handler):
+            return ("handlerOverdue", ["actor": handler.actor, "abandoned": "\(handler.isAbandoned)"])
+        }
+    }
+
     fileprivate var level: LogLine.Level {
         switch self {
         case .deadLetter, .actorStopped, .mailboxOverflowed: .debug

@@ -38,6 +38,11 @@ public struct Reply<Value>: Sendable {
 
     /// Whether the asker is still waiting: false after a reply, a timeout or a cancellation.
     public var isAwaited: Bool { token.promise.isPending }
+
+    /// The time until the ask times out, on the asked actor's clock. Zero if the asker is no longer waiting.
+    ///
+    /// Pass it as the `timeout` of an ask that this reply depends on. That ask then ends when its result is useless.
+    public var remainingTime: Duration { token.promise.remainingTime }
 }
 
 extension Reply where Value == Void {

@@ -109,7 +109,9 @@ import Testing
         try file.write(contentsOf: [~bytes[last]])
         try file.close()
         let note = try #require(try start(in: second, .directory(directory.path)).recoveryNotes.first)
-        #expect(lines.withLock { $0 }.contains(LogLine(.warning, "n1: \(note)")))
+        let line = lines.withLock { $0 }.first { $0.text == "n1: \(note)" }
+        #expect(line?.level == .warning)
+        #expect(line?.fields["node"] == "n1")
         await second.shutdown()
     }
 }

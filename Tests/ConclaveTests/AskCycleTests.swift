@@ -2,8 +2,211 @@ import Conclave
 import TestSupport
 import Testing
 
-/// Two handlers that await each other are not always in a deadlock.
-@Suite(.timeLimit(.minutes(2))) struct AskCycleTests {
+private typealias Awaiting = ActorRef<AsyncPuppet.Message>
+
+extension ActorRef<AsyncPuppet.Message> {
+    /// Asks this actor to run `answer` with the token.
+    fileprivate func call(_ answer: @escaping @Sendable (Reply<Int>) async throws -> Void) async -> String {
+        await outcome {
+            try await ask(timeout: .seconds(600)) { (reply: Reply<Int>) in .act { _ in try await answer(reply) } }
+        }
+    }
+
+    fileprivate func call() async -> String { await call { $0(1) } }
+}
+
+private func outcome(_ body: () async throws -> Int) async -> String {
+    do { return "\(try await body())" } catch let cycle as AskCycle {
+        return cycle.actors.joined(separator: " ")
+    } catch { return describe(Result<Int, any Error>.failure(error)) }
+}
+
+/// Handlers that await each other. Virtual time does not pass, so no ask here ends by a timeout unless a test says so.
+@Suite(.timeLimit(.minutes(1))) struct AskCycleTests {
+    private let world = SteppedWorld()
+    private let results = Journal<String>()
+    private let a: Awaiting
+    private let b: Awaiting
+
+    init() throws {
+        a = try world.system.spawn("a") { AsyncPuppet() }
+        b = try world.system.spawn("b") { AsyncPuppet() }
+    }
+
+    private func expect(_ expected: [String], sourceLocation: SourceLocation = #_sourceLocation) async {
+        world.settle()
+        #expect(results.entries == expected, sourceLocation: sourceLocation)
+        await world.shutdown()
+    }
+
+    /// `a` awaits `b`, which runs `before` with the token and then awaits `a`.
+    private func askBack(after before: @escaping @Sendable (Reply<Int>) async throws -> Void) {
+        a.act { _ in
+            let result = await b.call { reply in
+                try await before(reply)
+                results.note(await a.call())
+                reply(2)
+            }
+            results.note(result)
+        }
+    }
+
+    @Test("a handler that holds a token and awaits its asker fails at once, with the cycle")
+    func nested() async {
+        askBack { _ in }
+        await expect(["/b /a", "2"])
+    }
+
+    @Test("of two handlers that ask each other at the same time, the second fails")
+    func simultaneous() async {
+        for (asker, asked) in [(a, b), (b, a)] {
+            asker.act { context in
+                try await context.sleep(for: asker == a ? .seconds(1) : .seconds(2))
+                results.note(await asked.call())
+            }
+        }
+        world.settle()
+        for _ in 0..<2 { world.advance(by: .seconds(1)) }
+        await expect(["/b /a", "1"])
+    }
+
+    @Test("a longer cycle is named in order, also through another system")
+    func longer() async throws {
+        let other = ActorSystem("other")
+        let c = try other.spawn("c") { AsyncPuppet() }
+        a.act { _ in
+            _ = await b.call { held in
+                _ = await c.call { last in
+                    results.note(await a.call())
+                    last(0)
+                }
+                held(0)
+            }
+        }
+        world.settle()
+        #expect(await results.first(1) == ["/c /a /b"])
+        await other.shutdown()
+        await world.shutdown()
+    }
+
+    @Test("a cycle prints as a sentence")
+    func text() async {
+        a.act { _ in
+            _ = await b.call { held in
+                do { try await a.settle() } catch { results.note("\(error)") }
+                held(0)
+            }
+        }
+        let text = "/b awaits /a, which awaits /b. Use context.ask, which does not wait"
+        await expect(["the ask can never be answered: \(text)"])
+    }
+
+    private struct Greeting: AsyncBehavior {
+        let greet: @Sendable (Awaiting) async -> Void
+
+        mutating func started(_ context: borrowing Context<AsyncPuppet.Message>) async { await greet(context.myself) }
+        mutating func receive(_ message: consuming AsyncPuppet.Message, _ context: borrowing Context<Message>) {}
+    }
+
+    @Test("a hook that awaits is part of a cycle")
+    func hook() async throws {
+        let greet: @Sendable (Awaiting) async -> Void = { myself in
+            _ = await b.call { held in
+                results.note(await myself.call())
+                held(0)
+            }
+        }
+        try world.system.spawn("new") { Greeting(greet: greet) }
+        await expect(["/b /new"])
+    }
+
+    @Test("a handler that has replied can await its asker")
+    func answered() async {
+        askBack { $0(7) }
+        await expect(["7", "1"])
+    }
+
+    @Test("a handler that has sent its token to another actor can await its asker")
+    func sentOn() async throws {
+        let third = try world.system.spawn { Puppet() }
+        askBack { third.send(.count($0)) }
+        await expect(["1", "1"])
+    }
+
+    @Test("a handler that has awaited since the request is not taken to hold the token")
+    func awaited() async throws {
+        let kept = Journal<Reply<Int>>()
+        askBack { [system = world.system] reply in
+            try await system.clock.sleep(for: .seconds(1))
+            kept.note(reply)
+        }
+        world.settle()
+        world.advance(by: .seconds(1))
+        kept.clear { $0.first?(7) }
+        await expect(["7", "1"])
+    }
+
+    @Test("a child task can answer while its handler awaits the asker")
+    func childAnswers() async {
+        a.act { _ in
+            let result = await b.call { reply in
+                async let answered: Void = reply(7)
+                results.note(await a.call())
+                await answered
+            }
+            results.note(result)
+        }
+        await expect(["7", "1"])
+    }
+
+    @Test("an ask in a child task is no part of a cycle: its handler may cancel it")
+    func childAsks() async {
+        a.act { context in
+            async let _ = b.call { reply in
+                results.note(await a.call())
+                reply(2)
+            }
+            try await context.sleep(for: .seconds(1))
+        }
+        world.settle()
+        world.advance(by: .seconds(1))
+        await expect(["1"])
+    }
+
+    @Test("a token that the request's own closure sends elsewhere is no part of a cycle")
+    func divertedToken() async throws {
+        let third = try world.system.spawn { Puppet() }
+        a.act { _ in
+            let result = await outcome {
+                try await b.ask { (reply: Reply<Int>) in
+                    third.act { $0.after(.seconds(1), send: .count(reply)) }
+                    return .act { _ in results.note(await a.call()) }
+                }
+            }
+            results.note(result)
+        }
+        world.settle()
+        world.advance(by: .seconds(1))
+        await expect(["2", "1"])
+    }
+
+    @Test("an ask can inherit the remaining time of the ask that it answers")
+    func remainingTime() async throws {
+        let silent = try world.system.spawn { Puppet() }
+        a.act { [clock = world.system.clock] _ in
+            _ = await b.call { reply in
+                try await clock.sleep(for: .seconds(2))
+                results.note("\(reply.remainingTime)")
+                results.note(await outcome { try await silent.ask(timeout: reply.remainingTime) { .keep($0) } })
+                results.note("\(reply.remainingTime)")
+            }
+        }
+        world.settle()
+        world.advance(by: .seconds(2))
+        world.advance(by: .seconds(598))
+        await expect(["598.0 seconds", "timeout", "0.0 seconds"])
+    }
+
     @Test("a handler that has passed its token on can await the actor that awaits it")
     func passedOn() async throws {
         let system = ActorSystem("cycle")
@@ -31,5 +234,6 @@ import Testing
         }
         #expect(await results.first(2) == ["answered: 7", "answered: 2"])
         await system.shutdown()
+        await world.shutdown()
     }
 }

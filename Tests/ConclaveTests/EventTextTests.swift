@@ -43,4 +43,19 @@ import Testing
         #expect(all.entries == [.error, .info, .debug])
         await world.shutdown()
     }
+
+    @Test("a log line has its facts as fields")
+    func fields() async throws {
+        let world = SteppedWorld()
+        let lines = Journal<[String: String]>()
+        world.system.onLog { lines.note($0.fields) }
+        let actor = try world.system.spawn("a") { Puppet() }
+        actor.act { _ in throw Planned() }
+        actor.send(.note("left"))
+        world.settle()
+        let failed = ["system": "stepped", "event": "actorFailed", "actor": "/a", "error": "Planned()"]
+        let dropped = ["system": "stepped", "event": "messagesDropped", "actor": "/a", "count": "1"]
+        #expect(lines.entries == [failed, dropped])
+        await world.shutdown()
+    }
 }

@@ -255,6 +255,26 @@ import Testing
         await world.shutdown()
     }
 
+    private struct ThrowingWrapper<Inner: Behavior>: Behavior {
+        var inner: Inner
+
+        mutating func receive(_ message: consuming Inner.Message, _ context: borrowing Context<Inner.Message>) {}
+        mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Inner.Message>) throws {
+            inner.stopping(reason, context)
+        }
+    }
+
+    @Test("a stopping that throws is reached through nested wrappers")
+    func nestedWrappers() async throws {
+        try world.system.spawn("a") {
+            Wrapper(inner: ThrowingWrapper(inner: ThrowingWrapper(inner: Diary())), journal: journal)
+        }.stop()
+        try world.system.spawn("b") { Wrapper(inner: ThrowingWrapper(inner: Bare()), journal: journal) }.stop()
+        world.settle()
+        #expect(events.entries == ["/a failed: DiskFull()", "/a ended: failed(DiskFull())", "/b ended: shutdown"])
+        await world.shutdown()
+    }
+
     /// Compiles with 0.1.0, and so must compile with each later release.
     private struct Resetting<Inner: AsyncBehavior>: AsyncBehavior where Inner.Message == Int {
         var inner: Inner

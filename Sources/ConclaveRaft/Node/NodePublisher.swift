@@ -17,7 +17,9 @@ final class NodePublisher: Sendable {
         lines = system.logLines
     }
 
-    func log(_ level: LogLine.Level, _ text: String) { lines.publish(LogLine(level, "\(id): \(text)")) }
+    func log(_ level: LogLine.Level, _ text: String) {
+        lines.publish(LogLine(level, "\(id): \(text)", event: "raft", ["node": "\(id)"]))
+    }
 
     func publish(_ event: RaftNodeEvent) {
         log(event.level, "\(event)")

@@ -313,7 +313,7 @@ enum ObservabilityArticle {
         func debug(_ line: String) { lines.note(line) }
     }
 
-    struct Waits: Instrument {
+    struct Waits: ActorInstrument {
         let record: @Sendable (_ actor: String, _ wait: UInt64) -> Void
         func messageSent(to actor: ActorInfo, from sender: ActorInfo?) -> UInt64 {
             DispatchTime.now().uptimeNanoseconds

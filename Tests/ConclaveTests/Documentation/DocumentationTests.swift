@@ -27,7 +27,7 @@ import Testing
     func examplesAreCompiled() throws {
         let snippets = try [
             "ConclaveTests/Documentation/DocumentationSnippets", "ConclaveTests/Documentation/HostingSnippets",
-            "ConclaveSimulationTests/DocumentationSnippets",
+            "ConclaveTests/Documentation/BridgeSnippets", "ConclaveSimulationTests/DocumentationSnippets",
         ].map { try Self.text(Self.root.appending(path: "Tests/\($0).swift")).meaningfulLines }
         var count = 0
         for article in try Self.articles() {
@@ -70,6 +70,7 @@ import Testing
         try await MessageExamples.run()
         try await HostingArticle.run()
         try await ServiceExamples.run()
+        try await BridgeExamples.run()
         #if os(Linux)
             await #expect(processExitsWith: .success) { try await SurvivingTraps.run() }
         #endif
@@ -78,7 +79,7 @@ import Testing
     @Test("each name in double backticks exists in the library")
     func symbols() throws {
         let source = try Self.swiftFiles("Sources/Conclave").joined(separator: "\n")
-        let kinds: Set<Substring> = ["struct", "enum", "class", "protocol", "func", "var", "case", "let"]
+        let kinds: Set<Substring> = ["struct", "enum", "class", "protocol", "func", "var", "case", "let", "typealias"]
         let words = source.split { $0 == " " || $0 == "\n" }
         let declared = Set(
             zip(words, words.dropFirst()).filter { kinds.contains($0.0) }

@@ -8,7 +8,8 @@ enum HostingArticle {
     struct Logger {
         enum Level: String { case debug, info, warning, error }
         let label: String
-        func log(level: Level, _ message: String) {}
+        enum MetadataValue { case string(String) }
+        func log(level: Level, _ message: String, metadata: [String: MetadataValue]) {}
     }
 
     /// Stands for the protocol of swift-service-lifecycle.
@@ -26,7 +27,8 @@ enum HostingArticle {
         let logger = Logger(label: "conclave")
         let system = ActorSystem("shop", failureOutput: .none)
         system.onLog { line in
-            logger.log(level: Logger.Level(rawValue: line.level.rawValue) ?? .info, "\(line.text)")
+            let level = Logger.Level(rawValue: line.level.rawValue) ?? .info
+            logger.log(level: level, "\(line.text)", metadata: line.fields.mapValues { .string($0) })
         }
         let forActors = SpawnOptions(shutdown: .timeout(.seconds(20)), onStop: .finishHandler)
         let forPools = PoolOptions(shutdown: .timeout(.seconds(20)))

@@ -63,6 +63,7 @@ extension Channel {
 
     private func sendAtOnce(_ value: Element) throws(ChannelError) -> Bool {
         if ThreadState.current.isDiscarding { throw .closed }
+        ThreadState.current.noteHandOff()
         lock.lock()
         let action = offer(value)
         lock.unlock()

@@ -7,6 +7,8 @@ struct PooledJob<Job: Sendable, Output: Sendable>: Sendable {
     var askDeadline: UInt64?
     /// Set by the pool.
     var running: RunningJobs?
+    /// The submitter's. Set by the pool, which may start the job while it handles another message.
+    var baggage: Baggage?
 
     /// Reports a result to the pool, and to the submitter unless the job is retried.
     ///
@@ -95,6 +97,7 @@ struct PoolBehavior<Job: Sendable, Output: Sendable>: Behavior {
         case .submit(var job, let timeout):
             job.retriesLeft = options.retries
             job.running = running
+            job.baggage = context.cell.packBaggage()
             if let timeout, options.cancelsJobWhenCallerGivesUp {
                 // Strictly later than the ask's own deadline, so that the ask's timer fires first.
                 job.askDeadline = context.system.timers.deadline(after: timeout).addingWithoutOverflow(1)
@@ -157,7 +160,7 @@ struct PoolBehavior<Job: Sendable, Output: Sendable>: Behavior {
             }
         }
         running.start(job.reply.token.promise, attempt, on: worker, at: context.now.nanoseconds)
-        workers[worker].send(.perform(job, assignment: assignment, attempt))
+        workers[worker].send(.perform(job, assignment: assignment, attempt), with: job.baggage)
     }
 
     /// Ends an assignment and returns its job. Returns nil if `assignment` is not the worker's current one.

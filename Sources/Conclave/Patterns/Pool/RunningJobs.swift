@@ -103,6 +103,9 @@ final class RunningJobs: Sendable {
         let text =
             "the pool \(pool.path) is stuck: \(workers) finished no job for \(stall.nanoseconds / 1_000_000) ms, "
             + "and callers have given up. Limit the jobs with PoolOptions.jobTimeLimit, or add workers."
-        pool.system.logLines.publish(LogLine(.warning, text))
+        let fields = [
+            "actor": pool.path, "count": "\(stall.workers)", "milliseconds": "\(stall.nanoseconds / 1_000_000)",
+        ]
+        pool.system.logLines.publish(LogLine(.warning, text, event: "poolStuck", fields))
     }
 }

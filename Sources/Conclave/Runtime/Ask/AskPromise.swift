@@ -64,6 +64,14 @@ class AskPromise: TimerEntry, @unchecked Sendable {
         }
     }
 
+    /// The time until the timeout; zero once the ask is settled.
+    final var remainingTime: Duration {
+        guard isPending else { return .zero }
+        let timers = asked.system.timers
+        guard let deadline = timers.deadline(of: self) else { return (self as? AwaitedAsk)?.timeoutAfterLoan ?? .zero }
+        return .nanoseconds(deadline - min(deadline, timers.now))
+    }
+
     final func cancelTimer() { _ = asked.owningSystem._withUnsafeGuaranteedRef { $0.timers.cancel(self) } }
 
     @usableFromInline

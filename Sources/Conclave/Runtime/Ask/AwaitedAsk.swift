@@ -5,20 +5,29 @@ internal import Synchronization
 final class AwaitedAsk: AskPromise, @unchecked Sendable {
     // SAFETY: `continuation` is written before `beginAwaiting` and read by the thread that settles the ask. That thread
     // writes `value` and `error` before it concludes, and the asking task reads them after that. `request` belongs to
-    // the asking task until it is suspended, then to the thread that settles.
+    // the asking task until it is suspended, then to the thread that settles. Only the asking task uses
+    // `isFromActor` and `handlerWait`. It writes `timeoutAfterLoan` before it sends the request.
     private var continuation: UnsafeContinuation<Void, Never>?
     private var value: NodePointer?
     private var error: (any Error)?
     /// The request, if it may have to wait for room in a bounded mailbox.
     private var request: WaitingRequest?
+    /// The asking task runs as an actor's code.
+    @exclusivity(unchecked) @usableFromInline private(set) var isFromActor = false
+    @exclusivity(unchecked) var handlerWait: HandlerWait?
+    /// The timeout of an ask that lends its thread. Its timer starts only when the loan is over.
+    @exclusivity(unchecked) @usableFromInline var timeoutAfterLoan = Duration.zero
 
     /// - Throws: `AskError.selfCall`, or `CancellationError` if the task is already cancelled.
     @usableFromInline
     static func begin(asking asked: ActorCell) throws -> AwaitedAsk {
         // Only an asynchronous handler can ask its own actor here. The actor's mailbox waits for that handler.
-        if ThreadState.current.pointee.current?.pointee.header == asked.header { throw AskError.selfCall }
+        let current = ThreadState.current.pointee.current
+        if current?.pointee.header == asked.header { throw AskError.selfCall }
         if Task.isCancelled { throw CancellationError() }
-        return AwaitedAsk(asking: asked)
+        let promise = AwaitedAsk(asking: asked)
+        promise.isFromActor = current != nil
+        return promise
     }
 
     override func conclude(_ outcome: AskOutcome, isAwaited: Bool) {
@@ -76,6 +85,7 @@ final class AwaitedAsk: AskPromise, @unchecked Sendable {
     @usableFromInline
     func takeValue() throws -> NodePointer {
         precondition(isConcluded, "the outcome of an ask was read before it was settled")
+        if isFromActor { handlerWait.take()?.end() }
         if let value { return value }
         guard let error else { preconditionFailure("an ask was settled without an outcome") }
         throw error

@@ -14,6 +14,8 @@ final class PipedAsk<Value, Message>: AskPromise, WithdrawableAsk, @unchecked Se
     private let incarnation: UInt32?
     private var makeMessage: ((Result<Value, any Error>) -> Message)?
     private var isWithdrawn = false
+    /// The asker's, for the handler of the reply.
+    fileprivate let baggage: Baggage?
     /// The request, if it may have to wait for room in a bounded mailbox.
     private(set) var request: WaitingRequest?
 
@@ -27,6 +29,7 @@ final class PipedAsk<Value, Message>: AskPromise, WithdrawableAsk, @unchecked Se
         self.makeMessage = makeMessage
         self.incarnation = incarnation
         if incarnation != nil { asker.lane?.pendingAsks.add(1, ordering: .relaxed) }
+        baggage = asker.packBaggage()
         super.init(asking: asked)
     }
 
@@ -75,6 +78,8 @@ private final class AskResultSignal<Value, Message>: Signal {
         self.promise = promise
         self.result = result
     }
+
+    override var baggage: Baggage? { promise.baggage }
 
     override func makeMessage(at destination: UnsafeMutableRawPointer) -> Bool {
         guard let message = promise.message(result) else { return false }

@@ -265,7 +265,6 @@ final class ActorCell: @unchecked Sendable {
         isPlain.store(false, ordering: .relaxed)
         if let backoff = relations?.backoff { backoff.noteStart(at: system.timers.now) }
         incarnation.pointee.owesBatchEnd = false
-        incarnation.pointee.isInWrappedHook = false  // after a trap
         var failure: (any Error)?
         thread.enterCode()
         do { try header.pointee.runtime.startBehavior(RunnableCell(incarnation)) } catch { failure = error }

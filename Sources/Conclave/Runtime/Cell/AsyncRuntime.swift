@@ -67,12 +67,17 @@ extension AsyncBehavior {
         var received = 0
         // Timing starts before the first message, so the clock can be checked after just one message.
         var nextClockCheck = 1
+        var baggage: Baggage?
         loop: while true {
             do {
-                switch nextStep(incarnation, received, &nextClockCheck, probe) {
+                switch nextStep(incarnation, received, &nextClockCheck, &baggage, probe) {
                 case .receive(let message):
                     received += 1
-                    try await behavior.pointee.receive(message, Context<Message>(incarnation))
+                    if let baggage = baggage.take() {
+                        try await behavior.pointee.receive(message, Context<Message>(incarnation), with: baggage)
+                    } else {
+                        try await behavior.pointee.receive(message, Context<Message>(incarnation))
+                    }
                     probe.didReceive(header)
                 case .endBatch: try await behavior.pointee.batchEnded(Context<Message>(incarnation))
                 case .finish: break loop
@@ -91,6 +96,7 @@ extension AsyncBehavior {
         _ incarnation: IncarnationPointer,
         _ received: Int,
         _ nextClockCheck: inout Int,
+        _ baggage: inout Baggage?,
         _ probe: Probe
     ) -> AsyncStep<Message> {
         let thread = ThreadState.current
@@ -113,7 +119,7 @@ extension AsyncBehavior {
                 return .endBatch
             } else {
                 incarnation.pointee.owesBatchEnd = true
-                if let message = takeMessage(node, header, thread, probe) {
+                if let message = takeMessage(node, header, thread, &baggage, probe) {
                     thread.enterCode()
                     return .receive(message)
                 }
@@ -148,6 +154,7 @@ extension AsyncBehavior {
         _ node: NodePointer,
         _ header: CellPointer,
         _ thread: ThreadPointer,
+        _ baggage: inout Baggage?,
         _ probe: Probe
     ) -> Message? {
         switch node.pointee.kind {
@@ -159,11 +166,12 @@ extension AsyncBehavior {
             let message = node.payload.assumingMemoryBound(to: Message.self).move()
             node.pointee.kind = .hollow
             probe.willReceive(header, mark: mark)
+            if node.pointee.hasEnvelope { baggage = node.openEnvelope() }
             return message
         case .doorbell:
             guard let waiting = header.takeWaiting(behind: node) else { return nil }
             defer { NodePool.free(waiting, thread) }
-            return takeMessage(waiting, header, thread, probe)
+            return takeMessage(waiting, header, thread, &baggage, probe)
         case .signal:
             let signal = node.payload.assumingMemoryBound(to: Unmanaged<Signal>.self).move().takeRetainedValue()
             node.pointee.kind = .hollow
@@ -171,6 +179,7 @@ extension AsyncBehavior {
             defer { slot.deallocate() }
             guard signal.makeMessage(at: UnsafeMutableRawPointer(slot)) else { return nil }
             probe.willReceive(header, mark: InstrumentProbe.noMark)
+            baggage = probe.baggage(of: signal)
             return slot.move()
         }
     }

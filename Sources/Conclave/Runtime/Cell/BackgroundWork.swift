@@ -58,9 +58,11 @@ class AnyMessageWork: @unchecked Sendable {
 private final class MessageWork<Value: Sendable, Message>: AnyMessageWork, @unchecked Sendable {
     // SAFETY: `makeMessage` is only called by the owning actor.
     private var makeMessage: ((Result<Value, any Error>) -> Message)?
+    fileprivate let baggage: Baggage?
 
     init(target: ActorCell, makeMessage: @escaping (Result<Value, any Error>) -> Message) {
         self.makeMessage = makeMessage
+        baggage = target.packBaggage()
         super.init(target: target)
     }
 
@@ -77,11 +79,15 @@ private final class MessageWork<Value: Sendable, Message>: AnyMessageWork, @unch
         place = target.require().work.join(self)
         // Detached, so that it inherits nothing from a task that has lent this thread.
         task = Task.detached(executorPreference: target.system.executorOfWork) { [self] in
-            let result: Result<Value, any Error>
-            do { result = .success(try await work()) } catch { result = .failure(error) }
-            target.deliver(WorkSignal(work: self, result: result))
+            do {
+                try await baggage.bindAwaiting { finish(.success(try await work())) }
+            } catch {
+                finish(.failure(error))
+            }
         }
     }
+
+    private func finish(_ result: Result<Value, any Error>) { target.deliver(WorkSignal(work: self, result: result)) }
 
     fileprivate func message(_ result: Result<Value, any Error>) -> Message? {
         if isCancelled { return nil }
@@ -98,6 +104,8 @@ private final class WorkSignal<Value: Sendable, Message>: Signal {
         self.work = work
         self.result = result
     }
+
+    override var baggage: Baggage? { work.baggage }
 
     override func makeMessage(at destination: UnsafeMutableRawPointer) -> Bool {
         guard let message = work.message(result) else { return false }

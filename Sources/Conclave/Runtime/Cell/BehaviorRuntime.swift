@@ -174,6 +174,7 @@ extension Behavior {
     ) throws {
         let header = context.header
         let mark = probe.mark(of: batch.node, MessageLayout<Message>.markOffset)
+        let baggage = probe.baggage(of: batch.node)
         let message = batch.node.payload.assumingMemoryBound(to: Message.self).move()
         batch.node.pointee.kind = .hollow
         if next != 0 { batch.advance(to: next, thread) }
@@ -182,7 +183,7 @@ extension Behavior {
         batch.messages += 1
         probe.willReceive(header, mark: mark)
         thread.enterCode()
-        try behavior.pointee.receive(consume message, context)
+        try behavior.pointee.receive(consume message, context, with: baggage)
         thread.leaveCode()
         probe.didReceive(header)
     }
@@ -249,12 +250,13 @@ extension Behavior {
         guard let waiting = context.header.takeWaiting(behind: node) else { return false }
         if waiting.pointee.kind == .message {
             let mark = probe.mark(of: waiting, MessageLayout<Message>.markOffset)
+            let baggage = probe.baggage(of: waiting)
             let message = waiting.payload.assumingMemoryBound(to: Message.self).move()
             waiting.pointee.kind = .hollow
             NodePool.free(waiting, ThreadState.current)
             probe.willReceive(context.header, mark: mark)
             ThreadState.current.enterCode()
-            try behavior.pointee.receive(message, context)
+            try behavior.pointee.receive(message, context, with: baggage)
             ThreadState.current.leaveCode()
             probe.didReceive(context.header)
             return true
@@ -286,7 +288,7 @@ extension Behavior {
         if signal.makeMessage(at: UnsafeMutableRawPointer(slot)) {
             probe.willReceive(context.header, mark: InstrumentProbe.noMark)
             ThreadState.current.enterCode()
-            try behavior.pointee.receive(slot.move(), context)
+            try behavior.pointee.receive(slot.move(), context, with: probe.baggage(of: signal))
             ThreadState.current.leaveCode()
             probe.didReceive(context.header)
         } else if context.header.takeLastBatchEnd() {

@@ -24,10 +24,20 @@ extension BehaviorRuntime {
     mutating func runDefaultStopping(_ reason: ExitReason, _ incarnation: IncarnationPointer) {
         if incarnation.pointee.header.pointee.runtime == Self.self {
             incarnation.pointee.defaultHook = .stopping
-        } else if !incarnation.pointee.isInWrappedHook {
-            incarnation.pointee.isInWrappedHook = true
-            runStopping(reason, incarnation)
-            incarnation.pointee.isInWrappedHook = false
+        } else {
+            Hook.unlessEntered(Self.self) { runStopping(reason, incarnation) }
+        }
+    }
+}
+
+extension Hook {
+    /// The innermost wrapped behaviour whose default `stopping` is running. A trap or a restart cannot leave it set.
+    private static let entered = TaskLocal<ObjectIdentifier?>(wrappedValue: nil)
+
+    @usableFromInline
+    static func unlessEntered(_ behavior: Any.Type, _ body: () -> Void) {
+        if entered.get() != ObjectIdentifier(behavior) {
+            entered.withValue(ObjectIdentifier(behavior), operation: body)
         }
     }
 }
@@ -83,9 +93,10 @@ extension UnsafeMutablePointer where Pointee == Incarnation {
         let thread = ThreadState.current
         let (runnable, executor) = (RunnableCell(self), HandlerExecutor(pointee.header, keepsFirstJob: true))
         let begun: Void? = call { cell in
+            let baggage = cell.packBaggage()
             cell.beginTask(on: executor) {
                 var failure: (any Error)?
-                do { try await body() } catch { failure = error }
+                do { try await baggage.bindAwaiting(body) } catch { failure = error }
                 runnable.incarnation.endHook(hook, failure)
             }
         }

@@ -26,8 +26,6 @@ struct Incarnation: ~Copyable {
     @usableFromInline var isAwaiting = false
     /// The hook of the actor's own behaviour whose empty default ran last: see `Hook`.
     @usableFromInline var defaultHook: Hook? = nil
-    /// See `runDefaultStopping`.
-    @usableFromInline var isInWrappedHook = false
 
     /// Use this only to access constant and atomic fields. Use `call` for the others.
     @inlinable var cell: ActorCell { header.pointee.cell }

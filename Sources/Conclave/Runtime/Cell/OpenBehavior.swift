@@ -20,21 +20,26 @@ extension ActorRef {
             cell.header.pointee.runtime == Opened.self,
             "\(path) was sent code for a \(Opened.self), but it is a \(cell.header.pointee.runtime)"
         )
-        cell.send(CodeSignal(code))
+        cell.send(CodeSignal(code, cell.packBaggage()))
     }
 }
 
 private final class CodeSignal<Opened: OpenBehavior>: Signal {
     private let code: @Sendable (inout Opened, borrowing Context<Opened.Message>) throws -> Void
+    private let packed: Baggage?
 
-    init(_ code: @escaping @Sendable (inout Opened, borrowing Context<Opened.Message>) throws -> Void) {
+    init(
+        _ code: @escaping @Sendable (inout Opened, borrowing Context<Opened.Message>) throws -> Void,
+        _ baggage: Baggage?
+    ) {
         self.code = code
+        packed = baggage
     }
 
     override var isCode: Bool { true }
 
     override func run(on behavior: UnsafeMutableRawPointer, _ incarnation: IncarnationPointer) throws {
         // SAFETY: `ActorRef.run` has checked that the actor's behaviour is an `Opened`, which never changes.
-        try code(&behavior.assumingMemoryBound(to: Opened.self).pointee, Context(incarnation))
+        try packed.bind { try code(&behavior.assumingMemoryBound(to: Opened.self).pointee, Context(incarnation)) }
     }
 }

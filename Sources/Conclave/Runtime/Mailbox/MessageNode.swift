@@ -8,6 +8,8 @@ struct NodeHeader: ~Copyable {
     /// In a mailbox: the next node's address, 0 until its sender has linked it. In a pool: the next free node.
     @usableFromInline let next: Atomic<UInt>
     @usableFromInline var kind: NodeKind
+    /// An `Envelope` lies in front of this node, which is unpooled.
+    @usableFromInline var hasEnvelope = false
     @usableFromInline var sizeClass: UInt32
 
     @inlinable static var payloadOffset: Int { 16 }
@@ -43,6 +45,9 @@ class Signal {
 
     /// Whether this is a closure for `run`. Discarding one produces a dead letter.
     @usableFromInline var isCode: Bool { false }
+
+    /// What to bind around the handler.
+    @usableFromInline var baggage: Baggage? { nil }
 
     @usableFromInline func run(on behavior: UnsafeMutableRawPointer, _ incarnation: IncarnationPointer) throws {
         fatalError("Signal.run is abstract")

@@ -42,6 +42,7 @@ enum NodePool {
         let node = NodePointer.at(list.pointee.first)
         list.pointee.first = node.pointee.next.load(ordering: .relaxed)
         list.pointee.count &-= 1
+        thread.noteHandOff()
         node.pointee.next.store(0, ordering: .relaxed)
         return node
     }
@@ -61,19 +62,26 @@ enum NodePool {
     }
 
     @usableFromInline
-    static func allocateUnpooled(payloadBytes: Int) -> NodePointer {
+    static func allocateUnpooled(payloadBytes: Int, in envelope: Envelope? = nil) -> NodePointer {
         unpooled.add(1, ThreadState.current)
+        ThreadState.current.noteHandOff()
+        let prefix = envelope == nil ? 0 : Envelope.prefixBytes
         let memory = UnsafeMutableRawPointer.allocate(
-            byteCount: NodeHeader.payloadOffset + payloadBytes,
+            byteCount: prefix + NodeHeader.payloadOffset + payloadBytes,
             alignment: NodeHeader.payloadOffset
         )
-        return initializeNode(memory, SizeClass.unpooled)
+        let node = initializeNode(memory + prefix, SizeClass.unpooled)
+        if let envelope {
+            memory.initializeMemory(as: Envelope.self, to: envelope)
+            node.pointee.hasEnvelope = true
+        }
+        return node
     }
 
     @usableFromInline
     static func deallocateUnpooled(_ node: NodePointer) {
         unpooled.add(-1, ThreadState.current)
-        UnsafeMutableRawPointer(node).deallocate()
+        (node.pointee.hasEnvelope ? node.envelope.deinitialize(count: 1) : UnsafeMutableRawPointer(node)).deallocate()
     }
 
     /// Allocates memory for an actor's header and behaviour from the same pools. It holds no node header while in use.

@@ -14,9 +14,10 @@ extension Context {
         var message: Message? = message
         call { cell in
             let (message, thread) = (message.take().unsafelyUnwrapped, ThreadState.current)
+            let envelope = Envelope(baggage: cell.packBaggage())
             let node =
                 cell.header.pointee.isInstrumented
-                ? ActorRef<Message>.makeNode(message, thread, mark: InstrumentProbe.noMark)
+                ? ActorRef<Message>.makeNode(message, thread, mark: InstrumentProbe.noMark, envelope)
                 : ActorRef<Message>.makeNode(message, thread)
             let relations = cell.require()
             relations.stash = (relations.stash ?? NodeChain()).appending(node)

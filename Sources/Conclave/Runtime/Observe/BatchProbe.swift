@@ -4,6 +4,9 @@
 protocol BatchProbe: Sendable {
     /// The mark of a message, `markOffset` bytes after the start of its payload; `noMark` if it has none.
     func mark(of node: NodePointer, _ markOffset: Int) -> UInt64
+    /// Takes the baggage of a message that is about to be received.
+    func baggage(of node: NodePointer) -> Baggage?
+    func baggage(of signal: Signal) -> Baggage?
     /// Called after the message has left the mailbox, so that a trap in the instrument cannot deliver it twice.
     func willReceive(_ header: CellPointer, mark: UInt64)
     func didReceive(_ header: CellPointer)
@@ -14,6 +17,8 @@ protocol BatchProbe: Sendable {
 struct NoProbe: BatchProbe {
     @inlinable init() {}
     @inlinable @inline(__always) func mark(of node: NodePointer, _ markOffset: Int) -> UInt64 { InstrumentProbe.noMark }
+    @inlinable @inline(__always) func baggage(of node: NodePointer) -> Baggage? { nil }
+    @inlinable @inline(__always) func baggage(of signal: Signal) -> Baggage? { nil }
     @inlinable @inline(__always) func willReceive(_ header: CellPointer, mark: UInt64) {}
     @inlinable @inline(__always) func didReceive(_ header: CellPointer) {}
     @inlinable @inline(__always) func didFail(_ header: CellPointer, _ error: any Error) {}
@@ -27,6 +32,10 @@ struct InstrumentProbe: BatchProbe {
     func mark(of node: NodePointer, _ markOffset: Int) -> UInt64 {
         (node.payload + markOffset).load(as: UInt64.self)
     }
+
+    @usableFromInline func baggage(of node: NodePointer) -> Baggage? { node.takeEnvelope().baggage }
+
+    @usableFromInline func baggage(of signal: Signal) -> Baggage? { signal.baggage }
 
     @usableFromInline
     func willReceive(_ header: CellPointer, mark: UInt64) {
@@ -59,8 +68,8 @@ extension ActorCell {
 
     @usableFromInline @inline(never)
     func makeMark() -> UInt64 {
+        guard let instrument else { return InstrumentProbe.noMark }
         let sender = ThreadState.current.pointee.current.map { ActorInfo($0.pointee.cell) }
-        let mark = instrument?.pointee.messageSent(to: ActorInfo(self), from: sender)
-        return mark ?? InstrumentProbe.noMark
+        return instrument.pointee.messageSent(to: ActorInfo(self), from: sender)
     }
 }

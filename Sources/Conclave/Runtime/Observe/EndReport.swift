@@ -42,8 +42,11 @@ final class EndReport: Sendable {
             return dropped
         }
         if count == 0 { return nil }
-        if count == 1 { return LogLine(.warning, "a message for \(recipient) was dropped \(occasion)") }
-        return LogLine(.warning, "\(count) messages were dropped \(occasion), the first for \(recipient)")
+        let text =
+            count == 1
+            ? "a message for \(recipient) was dropped \(occasion)"
+            : "\(count) messages were dropped \(occasion), the first for \(recipient)"
+        return LogLine(.warning, text, event: "messagesDropped", ["actor": recipient, "count": "\(count)"])
     }
 }
 

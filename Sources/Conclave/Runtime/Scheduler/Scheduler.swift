@@ -39,7 +39,10 @@ extension Scheduler {
 
     package func runningCells() -> [RunnableCell] { [] }
 
-    package func enqueue(_ job: consuming ExecutorJob) { schedule(RunnableJob(UnownedJob(job), on: self)) }
+    package func enqueue(_ job: consuming ExecutorJob) {
+        ThreadState.current.noteHandOff()
+        schedule(RunnableJob(UnownedJob(job), on: self))
+    }
 }
 
 /// A job of a task: its code from one suspension to the next.

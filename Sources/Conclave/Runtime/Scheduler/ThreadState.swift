@@ -25,6 +25,8 @@ struct ThreadState: ~Copyable {
     fileprivate let senderSlot = conclave_own_sender_slot()!
     /// `SizeClass.count` lists of free mailbox nodes.
     @usableFromInline let freeLists: UnsafeMutablePointer<FreeList>
+    /// See `HandlerProgress`.
+    @usableFromInline var handOffs: UInt = 0
     @usableFromInline var worker: WorkerPointer?
     /// The incarnation whose handler runs on this thread, if any.
     @usableFromInline var current: IncarnationPointer?

@@ -25,6 +25,11 @@ final class TimerService: Sendable {
         return overflow ? .max : deadline
     }
 
+    /// Nil if the timer was never added.
+    func deadline(of entry: TimerEntry) -> UInt64? {
+        state.withLock { _ in entry.deadline == 0 ? nil : entry.deadline }
+    }
+
     func add(_ entry: TimerEntry, deadline: UInt64) {
         let alarm: UInt64? = state.withLock { state in
             state.heap.insert(entry, deadline: deadline)

@@ -1,0 +1,60 @@
+internal import Synchronization
+
+/// What travels with a message besides its mark. Most messages have none, and pay nothing for it.
+///
+/// An envelope lies in front of an unpooled node and is destroyed when the node is freed. So no way to discard a
+/// message can leak it.
+@usableFromInline
+struct Envelope {
+    @usableFromInline var baggage: Baggage?
+    /// Set if the message is a request that an asynchronous handler awaits.
+    @usableFromInline var wait: HandlerWait?
+
+    @inlinable
+    init(baggage: Baggage? = nil, wait: HandlerWait? = nil) {
+        self.baggage = baggage
+        self.wait = wait
+    }
+
+    @inlinable var isEmpty: Bool { baggage == nil && wait == nil }
+
+    /// The bytes in front of the node: a multiple of the node's alignment that holds an envelope.
+    static var prefixBytes: Int { NodeHeader.payloadOffset }
+}
+
+extension UnsafeMutablePointer where Pointee == NodeHeader {
+    /// Requires `hasEnvelope`.
+    var envelope: UnsafeMutablePointer<Envelope> {
+        (UnsafeMutableRawPointer(self) - Envelope.prefixBytes).assumingMemoryBound(to: Envelope.self)
+    }
+
+    /// Takes the envelope out of this node, whose message is sent again.
+    func takeEnvelope() -> Envelope {
+        guard pointee.hasEnvelope else { return Envelope() }
+        defer { envelope.pointee = Envelope() }
+        return envelope.pointee
+    }
+
+    /// Notes that the running handler receives this node's message, and returns its baggage.
+    @usableFromInline
+    func openEnvelope() -> Baggage? {
+        let envelope = takeEnvelope()
+        envelope.wait?.noteReceipt()
+        return envelope.baggage
+    }
+}
+
+extension ActorRef {
+    /// Makes a node with `message`, a mark and `envelope`. The baggage of the calling code is not added.
+    @inlinable @inline(never)
+    func makeNode(_ message: consuming Message, in envelope: Envelope) -> NodePointer {
+        let mark = cell.makeMark()  // first: instruments may send
+        return Self.makeNode(message, ThreadState.current, mark: mark, envelope)
+    }
+
+    /// Like `send`, for a message that was held back. It gets `baggage` instead of the calling code's.
+    func send(_ message: consuming sending Message, with baggage: Baggage?) {
+        guard cell.header.pointee.isInstrumented else { return send(message) }
+        cell.send(makeNode(message, in: Envelope(baggage: baggage)))
+    }
+}

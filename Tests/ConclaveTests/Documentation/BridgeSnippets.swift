@@ -1,0 +1,61 @@
+// More examples of the articles: see DocumentationSnippets.swift.
+
+import Conclave
+import Dispatch
+import Testing
+
+enum BridgeExamples {
+    /// Stands for the type of swift-distributed-tracing.
+    struct ServiceContext { @TaskLocal static var current: ServiceContext? }
+
+    /// These stand for the types of swift-metrics.
+    enum Metrics {
+        struct Timer {
+            let label: String
+            let dimensions: [(String, String)]
+            func recordNanoseconds(_ duration: UInt64) {}
+        }
+    }
+    struct Counter {
+        let label: String
+        let dimensions: [(String, String)]
+        func increment() {}
+    }
+
+    struct Traces: ActorInstrument {
+        let carriedValues = [CarriedValue(ServiceContext.$current)]
+    }
+
+    struct ActorMetrics: ActorInstrument {
+        func messageSent(to actor: ActorInfo, from sender: ActorInfo?) -> UInt64 {
+            DispatchTime.now().uptimeNanoseconds
+        }
+        func handlerBegins(in actor: ActorInfo, mark: UInt64?) {
+            guard let mark else { return }
+            Metrics.Timer(label: "actor_mailbox_wait", dimensions: [("behavior", actor.behaviorName)])
+                .recordNanoseconds(DispatchTime.now().uptimeNanoseconds - mark)
+        }
+        func handlerEnded(in actor: ActorInfo, error: (any Error)?) {
+            let outcome = error == nil ? "handled" : "failed"
+            Counter(label: "actor_messages", dimensions: [("behavior", actor.behaviorName), ("outcome", outcome)])
+                .increment()
+        }
+    }
+
+    private struct Teller: AsyncBehavior {
+        let account: ActorRef<GettingStarted.Account.Message>
+
+        mutating func receive(_ reply: consuming Reply<Int>, _ context: borrowing Context<Reply<Int>>) async throws {
+            reply(try await account.ask(timeout: reply.remainingTime) { .balance($0) })
+        }
+    }
+
+    static func run() async throws {
+        let system = ActorSystem("shop", instrument: Traces())
+        for system in [system, ActorSystem("measured", instrument: ActorMetrics())] {
+            let account = try system.spawn { GettingStarted.Account() }
+            #expect(try await system.spawn { Teller(account: account) }.ask { $0 } == 0)
+            await system.shutdown()
+        }
+    }
+}
