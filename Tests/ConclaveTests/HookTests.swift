@@ -183,7 +183,7 @@ import Testing
         #expect(journal.entries == ["loaded"])
         if kills { cart.kill() }
         world.advance(by: .seconds(kills ? 0 : 2))
-        #expect(journal.entries == ["loaded", "cancelled", "saved"])
+        #expect(await journal.first(3) == ["loaded", "cancelled", "saved"])
         #expect(events.entries == ["/cart ended: killed"])
         await world.shutdown()
     }
