@@ -152,27 +152,27 @@ import Testing
     }
 
     // In a separate process, because other tests share the thread limit.
-    @Test("context.blocking throws a typed error if no thread is left")
-    func refusal() async {
+    @Test("at the thread limit, blocking code runs and is replaced when a thread is free")
+    func atTheLimit() async {
         await #expect(processExitsWith: .success) {
-            let system = ActorSystem("refusal", workers: 1)
+            let system = ActorSystem("limit", workers: 1, watchdog: nil)
             let actor = try system.spawn { Puppet() }
             while ThreadBudget.take() {}
             let journal = Journal<String>()
+            let gate = DispatchSemaphore(value: 0)
             actor.act { context in
-                do {
-                    try context.blocking { journal.note("ran") }
-                } catch BlockingError.tooManyThreads(let limit) {
-                    journal.note(limit == ThreadBudget.limit ? "refused" : "wrong limit")
+                try context.blocking { journal.note("returns") }
+                try context.blocking {
+                    journal.note("waits")
+                    gate.wait()
                 }
             }
-            #expect(await journal.first(1) == ["refused"])
+            #expect(await journal.first(2) == ["returns", "waits"])
+            try system.spawn { Puppet() }.act { _ in gate.signal() }
             ThreadBudget.giveBack()
-            actor.act { try $0.blocking { journal.note("ran") } }
-            #expect(await journal.first(2).last == "ran")
-            try await actor.settle()  // the handler has returned
-            #expect(ThreadBudget.inUse == ThreadBudget.limit - 1)
+            try await actor.settle()
             await system.shutdown()
+            #expect(ThreadBudget.inUse == ThreadBudget.limit - 1)
         }
     }
 
@@ -215,10 +215,8 @@ import Testing
             let other = try system.spawn { Puppet() }
             try await other.settle()
             let journal = Journal<String>()
-            other.act { context in
-                do { try context.blocking { journal.note("ran") } } catch is BlockingError { journal.note("refused") }
-            }
-            #expect(await journal.first(1) == ["refused"])
+            other.act { try $0.blocking { journal.note("ran") } }
+            #expect(await journal.first(1) == ["ran"])
             // Every actor that could run has arrived long ago.
             #expect(arrived.count == ThreadBudget.limit)
             for _ in 0..<count { gate.signal() }

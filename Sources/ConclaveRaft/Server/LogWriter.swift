@@ -360,10 +360,7 @@ struct LogWriter: Behavior {
 }
 
 /// Runs blocking disk I/O. Another thread replaces this worker meanwhile.
-private func usingDisk<Result>(_ body: () throws -> Result) throws -> Result {
-    // If no thread is left, delaying other actors is better than stopping the server.
-    do { return try runBlocking(body) } catch is BlockingError { return try body() }
-}
+private func usingDisk<Result>(_ body: () throws -> Result) throws -> Result { try runBlocking(body) }
 
 /// Encodes messages and passes them to the transport. Any thread may use it.
 struct Outbox: Sendable {

@@ -1,6 +1,6 @@
 internal import Synchronization
 
-/// Why `Context.blocking` did not run its code.
+/// No longer thrown: `Context.blocking` always runs its code.
 public enum BlockingError: Error, Hashable {
     /// Blocking code already occupies `limit` threads, and one more could leave none to run actors.
     case tooManyThreads(limit: Int)
@@ -20,8 +20,11 @@ extension Context {
     ///
     /// The handler and this actor's mailbox wait for `body`. Other actors are not delayed. If no other actor has work,
     /// the cost is about that of an uncontended lock. On an actor with its own thread, this method only runs `body`.
+    ///
+    /// A process has about 220 threads for blocking code. If all are in use, `body` runs anyway and keeps its worker
+    /// until one is free. Once all workers are kept, other actors wait in their queues.
     /// - Returns: what `body` returns.
-    /// - Throws: what `body` throws, or `BlockingError` without running `body` if no thread is left to take over.
+    /// - Throws: what `body` throws.
     public func blocking<Result>(_ body: () throws -> Result) throws -> Result { try runBlocking(body) }
 }
 
@@ -34,21 +37,64 @@ package func runBlocking<Result>(_ body: () throws -> Result) throws -> Result {
         thread.pointee.loanStart.store(0, ordering: .relaxed)  // nothing to report
     }
     guard let worker = thread.pointee.worker else { return try body() }
-    try worker.pointee.scheduler.beginBlocking(worker)
+    let waiting = worker.pointee.scheduler.beginBlocking(worker)
     // Detach the worker, so that actors woken by `body` do not wait in this blocked thread's queues.
     thread.pointee.worker = nil
     defer {
         thread.pointee.worker = worker
+        waiting?.withdraw()
         worker.pointee.scheduler.endBlocking(worker)
     }
     return try body()
 }
 
+/// A blocked worker that waits for a thread to replace it.
+private final class LateReplacement: @unchecked Sendable {
+    // SAFETY: `worker` is only accessed under `mutex`. Only the blocked thread uses `ticket`.
+    private let mutex = Mutex(())
+    /// Nil once the blocking code has returned.
+    private var worker: WorkerPointer?
+    private var ticket: ThreadBudget.Ticket?
+
+    init(_ worker: WorkerPointer) {
+        self.worker = worker
+        let (scheduler, thread) = (worker.pointee.scheduler, UInt(bitPattern: ThreadState.current))
+        ticket = ThreadBudget.whenTaken { [self] in
+            mutex.withLock { _ in
+                // After a trap in the blocking code, the seat belongs to another thread.
+                guard let worker = self.worker, scheduler.isSeat(of: worker, heldBy: thread) else {
+                    return ThreadBudget.giveBack()
+                }
+                scheduler.replaceBlocked(worker)
+            }
+        }
+    }
+
+    /// When this returns, the replacement is complete or will not happen.
+    func withdraw() {
+        mutex.withLock { _ in worker = nil }
+        if let ticket { ThreadBudget.withdraw(ticket) }
+    }
+}
+
 extension DispatchScheduler {
     /// Called before the calling thread, which has `worker`'s seat, blocks.
-    fileprivate func beginBlocking(_ worker: WorkerPointer) throws(BlockingError) {
-        guard ThreadBudget.take() else { throw .tooManyThreads(limit: ThreadBudget.limit) }
+    fileprivate func beginBlocking(_ worker: WorkerPointer) -> LateReplacement? {
         shareItems(of: worker)
+        if ThreadBudget.take() {
+            replaceBlocked(worker)
+            return nil
+        }
+        if isWorkQueued { notifyOfWork() }
+        return LateReplacement(worker)
+    }
+
+    fileprivate func isSeat(of worker: WorkerPointer, heldBy thread: UInt) -> Bool {
+        lock.withLock { UInt(bitPattern: seats[worker.pointee.index].thread) == thread }
+    }
+
+    /// Lets another thread take over. The caller has reserved it in `ThreadBudget`.
+    fileprivate func replaceBlocked(_ worker: WorkerPointer) {
         lock.lock()
         updateSeating { $0.block(worker.pointee.index) }
         handOnPolling()

@@ -3,12 +3,14 @@ internal import Dispatch
 /// Dispatch creates at most 255 threads. After that, nothing queued on it runs until a thread is free.
 ///
 /// So this type counts the threads that handlers keep (blocked, stuck, trapped, or an actor's own) across all systems.
-/// At the limit, `Context.blocking` fails, and actors with their own thread wait for one.
+/// At the limit, blocked workers wait for their replacement, and actors with their own thread wait for one.
 package enum ThreadBudget {
+    typealias Ticket = UInt64
+
     private struct State {
         var taken = 0
         /// Callers that wait for a thread, oldest first. Invariant: empty while `taken` is below `limit`.
-        var waiting = Ring<@Sendable () -> Void>()
+        var waiting = WaitingLine<@Sendable () -> Void>()
 
         mutating func take() -> Bool {
             if taken >= limit { return false }
@@ -27,14 +29,17 @@ package enum ThreadBudget {
     }
 
     /// Reserves one thread for `body`, then calls `body`: at once, or later on a Dispatch thread if it has to wait.
-    static func whenTaken(_ body: @escaping @Sendable () -> Void) {
-        let isTaken = state.withLock { state in
-            let isTaken = state.take()
-            if !isTaken { state.waiting.append(body) }
-            return isTaken
-        }
-        if isTaken { body() }
+    ///
+    /// - Returns: a ticket if `body` has to wait.
+    @discardableResult
+    static func whenTaken(_ body: @escaping @Sendable () -> Void) -> Ticket? {
+        let ticket = state.withLock { $0.take() ? nil : $0.waiting.join(body) }
+        if ticket == nil { body() }
+        return ticket
     }
+
+    /// Ends a wait. Does nothing if its turn has already come.
+    static func withdraw(_ ticket: Ticket) { _ = state.withLock { $0.waiting.leave(ticket) } }
 
     /// Counts a lost thread, even beyond the limit.
     static func takeBeyondLimit() { state.withLock { $0.taken += 1 } }
