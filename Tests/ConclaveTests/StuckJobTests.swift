@@ -124,6 +124,15 @@ import Testing
         await world.shutdown()
     }
 
+    @Test("a job that returns after its time limit leaves no timer behind")
+    func graceTimer() async throws {
+        try submit(.sleep(seconds: 3600), to: try makePool(limit: .seconds(10)))
+        world.advance(by: .seconds(10))
+        #expect(results.entries == [overLimit])
+        #expect(world.system.liveTimerCount == 0)
+        await world.shutdown()
+    }
+
     @Test("each retry has the full time limit")
     func retry() async throws {
         let pool = try makePool(limit: .seconds(10), retries: 1)

@@ -40,6 +40,7 @@ final class JobAttempt: Sendable {
         /// The worker's task; nil if the worker is synchronous.
         var task: Task<Void, Never>?
         var timers: [TimerCallback] = []
+        var interruptedAt: UInt64 = 0
     }
 
     private let state = Guarded(State())
@@ -48,27 +49,27 @@ final class JobAttempt: Sendable {
     private let ask: AskPromise
     private let askDeadline: UInt64?
     private let isLast: Bool
-    private let running: RunningJobs
     private let onOverdue: @Sendable () -> Void
 
     init<Job, Output>(
         _ job: PooledJob<Job, Output>,
         _ options: PoolOptions,
         _ timers: TimerService,
-        _ running: RunningJobs,
         onOverdue: @escaping @Sendable () -> Void
     ) {
         self.options = options
         self.timers = timers
-        self.running = running
         self.onOverdue = onOverdue
         ask = job.reply.token.promise
         askDeadline = job.askDeadline
         isLast = job.retriesLeft == 0
     }
 
-    /// Starts the time limit. Returns false if the worker must skip the job. It calls `end` in either case.
-    func begin(in task: Task<Void, Never>?) -> Bool {
+    /// When the job was last cancelled or reached its time limit. 0 if neither has happened.
+    var interruptedAt: UInt64 { state.withLock { $0.interruptedAt } }
+
+    /// Starts the time limit, or throws if the worker must skip the job. The worker calls `end` in either case.
+    func begin(in task: Task<Void, Never>?) throws(CancellationError) {
         var due: [(timer: TimerCallback, deadline: UInt64)] = []
         if let limit = options.jobTimeLimit {
             due.append((TimerCallback { [weak self] _ in self?.expire(limit) }, timers.deadline(after: limit)))
@@ -82,16 +83,24 @@ final class JobAttempt: Sendable {
             return true
         }
         // A caller settles its ask before it takes the lock. So either it finds the job running, or this check fails.
-        guard begins, !isUnwanted else { return false }
+        guard begins, !isUnwanted else { throw CancellationError() }
         for (timer, deadline) in due { timers.add(timer, deadline: deadline) }
-        return true
+        // If this worker was abandoned, the pool may have called `end` before the timers were added.
+        guard state.withLock({ $0.phase == .over }) else { return }
+        for entry in entries { timers.cancel(entry) }
+        throw CancellationError()
     }
 
     /// Cancels the job's task if its caller has given up and the options say so.
     func cancelIfUnwanted() {
-        guard isUnwanted, let task = state.withLock({ $0.phase.cancel() ? $0.task : nil }) else { return }
-        running.noteProgress(at: timers.now)
-        task.cancel()
+        guard isUnwanted else { return }
+        let now = timers.now
+        let task: Task<Void, Never>? = state.withLock { state in
+            guard state.phase.cancel(), let task = state.task else { return nil }
+            state.interruptedAt = now
+            return task
+        }
+        task?.cancel()
     }
 
     /// Ends the attempt.
@@ -111,9 +120,12 @@ final class JobAttempt: Sendable {
     private var isUnwanted: Bool { options.cancelsJobWhenCallerGivesUp && !ask.isPending }
 
     private func expire(_ limit: Duration) {
-        let (expires, task) = state.withLock { ($0.phase.expire(), $0.task) }
+        let now = timers.now
+        let (expires, task) = state.withLock { state in
+            state.interruptedAt = now
+            return (state.phase.expire(), state.task)
+        }
         guard expires else { return }
-        running.noteProgress(at: timers.now)
         onOverdue()
         if isLast { ask.end(throwing: PoolError.workerFailed(JobTimeLimitExceeded(limit: limit))) }
         task?.cancel()

@@ -5,27 +5,31 @@ struct PooledJob<Job: Sendable, Output: Sendable>: Sendable {
     var retriesLeft = 0
     /// A time at which the ask has timed out, if its caller may not be there to cancel the job then.
     var askDeadline: UInt64?
-    /// Set by the pool.
-    var running: RunningJobs?
     /// The submitter's. Set by the pool, which may start the job while it handles another message.
     var baggage: Baggage?
+}
 
-    /// Reports a result to the pool, and to the submitter unless the job is retried.
+/// One attempt at a job, as its worker gets it.
+struct PoolAssignment<Job: Sendable, Output: Sendable>: Sendable {
+    let job: PooledJob<Job, Output>
+    let number: UInt64
+    /// Nil unless the pool interrupts jobs.
+    let attempt: JobAttempt?
+
+    /// Ends the attempt. Reports the result to the pool, and to the submitter unless the job is retried.
     ///
     /// The worker replies directly, because a stopping pool receives no messages.
-    func finish(
-        _ result: Result<Output, any Error>,
-        worker: Int,
-        assignment: UInt64,
-        _ pool: ActorRef<PoolMessage<Job, Output>>
-    ) {
-        // Until the pool receives `done`, an answered ask looks like one whose caller has given up.
-        running?.noteProgress(at: pool.cell.system.timers.now)
+    /// - Returns: whether the worker's task was or is about to be cancelled.
+    @discardableResult
+    func finish(_ result: Result<Output, any Error>, worker: Int, _ pool: ActorRef<PoolMessage<Job, Output>>) -> Bool {
+        let end = attempt?.end()
+        let result = end?.error.map { .failure($0) } ?? result
         var retried: (any Error)?
-        if case .failure(let error) = result, retriesLeft > 0 { retried = error }
+        if case .failure(let error) = result, job.retriesLeft > 0 { retried = error }
         // Sent before the reply, so that the submitter's next job finds this worker idle.
-        pool.send(.done(worker: worker, assignment: assignment, retryAfter: retried))
-        if retried == nil { reply(with: result.mapError(PoolError.workerFailed)) }
+        pool.send(.done(worker: worker, assignment: number, retryAfter: retried))
+        if retried == nil { job.reply(with: result.mapError(PoolError.workerFailed)) }
+        return end?.isInterrupted == true
     }
 }
 
@@ -42,11 +46,14 @@ enum PoolMessage<Job: Sendable, Output: Sendable>: Sendable {
     case overdue(worker: Int, assignment: UInt64)
     /// An overdue job has had its time to return.
     case graceOver(worker: Int, assignment: UInt64)
+    case callerTimedOut(after: Duration)
+    /// The pool seemed stuck for this many nanoseconds. It is stuck if no job has started or ended since.
+    case seemedStuck(nanoseconds: UInt64)
     case drain
 }
 
 enum PoolWorkerMessage<Job: Sendable, Output: Sendable>: Sendable {
-    case perform(PooledJob<Job, Output>, assignment: UInt64, JobAttempt?)
+    case perform(PoolAssignment<Job, Output>)
     /// Sent to a restarted worker. If the worker receives this message without having finished the assignment, the job
     /// was lost in the restart.
     case report(assignment: UInt64)
@@ -71,6 +78,13 @@ struct PoolBehavior<Job: Sendable, Output: Sendable>: Behavior {
     private let workerCount: Int
     private var queue: PoolQueue<PooledJob<Job, Output>>
     private var workers: [ActorRef<PoolWorkerMessage<Job, Output>>] = []
+    /// By worker. Each sends `graceOver`.
+    private var graceTimers: [Int: ActorTimer] = [:]
+    private var stall = PoolStall()
+    /// What `stall` becomes if `seemedStuck` confirms the suspicion. Nil if there is none, or a job has ended since.
+    private var stallIfReported: PoolStall?
+
+    private var interruptsJobs: Bool { options.jobTimeLimit != nil || options.cancelsJobWhenCallerGivesUp }
 
     init(workers: Int, options: PoolOptions, running: RunningJobs, startWorker: @escaping WorkerStart<Job, Output>) {
         self.options = options
@@ -96,7 +110,6 @@ struct PoolBehavior<Job: Sendable, Output: Sendable>: Behavior {
         switch consume message {
         case .submit(var job, let timeout):
             job.retriesLeft = options.retries
-            job.running = running
             job.baggage = context.cell.packBaggage()
             if let timeout, options.cancelsJobWhenCallerGivesUp {
                 // Strictly later than the ask's own deadline, so that the ask's timer fires first.
@@ -104,9 +117,9 @@ struct PoolBehavior<Job: Sendable, Output: Sendable>: Behavior {
             }
             switch queue.submit(job) {
             case .run(let worker): send(job, to: worker, context)
-            case .queued: running.logIfStuck(context.cell)
+            case .queued: checkForStall(context)
             case .full:
-                running.logIfStuck(context.cell)
+                checkForStall(context)
                 job.reply(throwing: PoolError.queueFull)
             case .draining: job.reply(throwing: PoolError.draining)
             }
@@ -118,19 +131,24 @@ struct PoolBehavior<Job: Sendable, Output: Sendable>: Behavior {
                 giveWork(to: worker, context)
             }
         case .done(let worker, let assignment, let error):
-            guard let job = finish(worker, assignment) else { break }
+            guard let job = finish(worker, assignment, context) else { break }
             if let error { failed(job, .workerFailed(error), context) }
             giveWork(to: worker, context)
         case .passed(let worker, let assignment):
-            guard let job = finish(worker, assignment) else { break }
+            guard let job = finish(worker, assignment, context) else { break }
             failed(job, .workerEnded, context)
             giveWork(to: worker, context)
         case .overdue(let worker, let assignment):
             guard queue.assignment(of: worker) == assignment else { break }
-            context.after(Self.grace, send: .graceOver(worker: worker, assignment: assignment))
+            graceTimers[worker] = context.after(Self.grace, send: .graceOver(worker: worker, assignment: assignment))
         case .graceOver(let worker, let assignment):
             // The job may just have returned. The kill then overtakes the next job, which waits for the restart.
             if queue.assignment(of: worker) == assignment { workers[worker].kill() }
+        case .callerTimedOut(let timeout): checkForStall(expiredTimeout: timeout, context)
+        case .seemedStuck(let nanoseconds):
+            guard let reported = stallIfReported.take() else { break }
+            stall = reported
+            warnOfStall(nanoseconds, context)
         case .drain: queue.drain()
         }
         if queue.isDrained { context.stop() }
@@ -139,7 +157,7 @@ struct PoolBehavior<Job: Sendable, Output: Sendable>: Behavior {
     /// Fails the unfinished jobs. An abandoned worker may still hold their reply tokens.
     mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) {
         for worker in workers.indices {
-            guard let assignment = queue.assignment(of: worker), let job = finish(worker, assignment),
+            guard let assignment = queue.assignment(of: worker), let job = finish(worker, assignment, context),
                 job.reply.isAwaited
             else { continue }
             job.reply(throwing: AskError.stopped(by: reason))
@@ -151,23 +169,66 @@ struct PoolBehavior<Job: Sendable, Output: Sendable>: Behavior {
     }
 
     /// The queue has just assigned the job to this worker.
-    private func send(_ job: PooledJob<Job, Output>, to worker: Int, _ context: borrowing Context<Message>) {
+    private mutating func send(_ job: PooledJob<Job, Output>, to worker: Int, _ context: borrowing Context<Message>) {
         guard let assignment = queue.assignment(of: worker) else { preconditionFailure("worker \(worker) has no job") }
         var attempt: JobAttempt?
-        if options.jobTimeLimit != nil || options.cancelsJobWhenCallerGivesUp {
-            attempt = JobAttempt(job, options, context.system.timers, running) { [pool = context.myself] in
+        if interruptsJobs {
+            let made = JobAttempt(job, options, context.system.timers) { [pool = context.myself] in
                 pool.send(.overdue(worker: worker, assignment: assignment))
             }
+            running.start(made, on: worker)
+            attempt = made
         }
-        running.start(job.reply.token.promise, attempt, on: worker, at: context.now.nanoseconds)
-        workers[worker].send(.perform(job, assignment: assignment, attempt), with: job.baggage)
+        // Only a pool whose workers all have a job can be stuck, so only the last start before that matters.
+        if !queue.hasIdleWorker { stall.noteProgress(at: context.now.nanoseconds) }
+        workers[worker].send(
+            .perform(PoolAssignment(job: job, number: assignment, attempt: attempt)),
+            with: job.baggage
+        )
     }
 
     /// Ends an assignment and returns its job. Returns nil if `assignment` is not the worker's current one.
-    private mutating func finish(_ worker: Int, _ assignment: UInt64) -> PooledJob<Job, Output>? {
+    private mutating func finish(
+        _ worker: Int,
+        _ assignment: UInt64,
+        _ context: borrowing Context<Message>
+    ) -> PooledJob<Job, Output>? {
         guard let job = queue.finish(worker, assignment) else { return nil }
-        running.finish(worker)
+        stallIfReported = nil
+        if interruptsJobs {
+            running.finish(worker)
+            if let timer = graceTimers.removeValue(forKey: worker) { context.cancel(timer) }
+        }
         return job
+    }
+
+    private mutating func checkForStall(expiredTimeout: Duration? = nil, _ context: borrowing Context<Message>) {
+        let now = context.now.nanoseconds
+        guard stallIfReported == nil, stall.isReportable(at: now), let jobs = queue.jobsIfAllRun else { return }
+        for attempt in running.all { stall.noteProgress(at: attempt.interruptedAt) }
+        var reported = stall
+        let isAwaited = jobs.contains(where: \.reply.isAwaited)
+        guard
+            let length = reported.check(
+                at: now,
+                isAnyJobAwaited: isAwaited,
+                expiredTimeout: expiredTimeout?.nanoseconds
+            )
+        else { return }
+        // An answered ask looks like one whose caller has given up. Its worker has sent `done`, which arrives first.
+        stallIfReported = reported
+        context.cell.deliver(MessageSignal(Message.seemedStuck(nanoseconds: length)))
+    }
+
+    private func warnOfStall(_ nanoseconds: UInt64, _ context: borrowing Context<Message>) {
+        let workers = workerCount == 1 ? "its only worker has" : "its \(workerCount) workers have"
+        let text =
+            "the pool \(context.myself) is stuck: \(workers) finished no job for \(nanoseconds / 1_000_000) ms, "
+            + "and callers have given up. Limit the jobs with PoolOptions.jobTimeLimit, or add workers."
+        let fields = [
+            "actor": context.myself.path, "count": "\(workerCount)", "milliseconds": "\(nanoseconds / 1_000_000)",
+        ]
+        context.system.logLines.publish(LogLine(.warning, text, event: "poolStuck", fields))
     }
 
     private mutating func failed(
@@ -193,16 +254,12 @@ struct PoolWorkerBehavior<Worker: PoolWorker>: Behavior {
 
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
         switch consume message {
-        case .perform(let job, let assignment, let attempt):
-            var result: Result<Worker.Output, any Error>
-            do {
-                if let attempt, !attempt.begin(in: nil) { throw CancellationError() }
-                result = .success(try worker.perform(job.job))
-            } catch {
-                result = .failure(error)
+        case .perform(let assignment):
+            let result = Result {
+                try assignment.attempt?.begin(in: nil)
+                return try worker.perform(assignment.job.job)
             }
-            if let error = attempt?.end().error { result = .failure(error) }
-            job.finish(result, worker: number, assignment: assignment, pool)
+            assignment.finish(result, worker: number, pool)
         case .report(let assignment): pool.send(.passed(worker: number, assignment: assignment))
         }
     }
@@ -219,19 +276,15 @@ struct AsyncPoolWorkerBehavior<Worker: AsyncPoolWorker>: AsyncBehavior {
 
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) async {
         switch consume message {
-        case .perform(let job, let assignment, let attempt):
-            var result: Result<Worker.Output, any Error>
+        case .perform(let assignment):
+            let result: Result<Worker.Output, any Error>
             do {
-                if let attempt, !attempt.begin(in: context.handlerTask()) { throw CancellationError() }
-                result = .success(try await worker.perform(job.job))
+                try assignment.attempt?.begin(in: context.handlerTask())
+                result = .success(try await worker.perform(assignment.job.job))
             } catch {
                 result = .failure(error)
             }
-            if let end = attempt?.end(), end.isInterrupted {
-                context.retireHandlerTask()
-                if let error = end.error { result = .failure(error) }
-            }
-            job.finish(result, worker: number, assignment: assignment, pool)
+            if assignment.finish(result, worker: number, pool) { context.retireHandlerTask() }
         case .report(let assignment): pool.send(.passed(worker: number, assignment: assignment))
         }
     }

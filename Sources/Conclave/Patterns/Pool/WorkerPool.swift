@@ -30,7 +30,7 @@ public protocol AsyncPoolWorker: SendableMetatype {
 /// workers and callers give up, `ActorSystem.onLog` receives a warning.
 public struct WorkerPool<Job: Sendable, Output: Sendable>: Sendable {
     let ref: ActorRef<PoolMessage<Job, Output>>
-    fileprivate let running: RunningJobs
+    let running: RunningJobs
 
     /// Starts a pool whose workers are made by `make`.
     /// - Throws: `SpawnError`, or the error of `make`. Then no actor is left behind.
@@ -119,7 +119,7 @@ public struct WorkerPool<Job: Sendable, Output: Sendable>: Sendable {
         do {
             return try await ref.ask(timeout: timeout) { .submit(PooledJob(job: job, reply: $0)) }
         } catch {
-            running.askFailed(error, timeout: timeout, of: ref.cell)
+            askFailed(error, timeout: timeout)
             throw error
         }
     }
@@ -153,7 +153,7 @@ extension Context {
         ask(pool.ref, timeout: timeout) {
             .submit(PooledJob(job: job, reply: $0), timeout: timeout)
         } _: { (result: Result<Output, any Error>) in
-            if case .failure(let error) = result { pool.running.askFailed(error, timeout: timeout, of: pool.ref.cell) }
+            if case .failure(let error) = result { pool.askFailed(error, timeout: timeout) }
             return message(result)
         }
     }
