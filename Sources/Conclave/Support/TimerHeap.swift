@@ -45,6 +45,7 @@ struct TimerHeap {
             siftUp(position)
             siftDown(last.position.unsafelyUnwrapped)
         }
+        if entries.capacity > 1024, entries.count < entries.capacity / 8 { entries = entries.map(\.self) }
         return true
     }
 

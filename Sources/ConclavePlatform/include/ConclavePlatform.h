@@ -9,6 +9,7 @@
 #include "ConclaveDirectWrites.h"
 #include "ConclaveFences.h"
 #include "ConclaveLinux.h"
+#include "ConclaveMemory.h"
 #include "ConclaveOutput.h"
 #include "ConclaveTasks.h"
 #include "ConclaveTraps.h"

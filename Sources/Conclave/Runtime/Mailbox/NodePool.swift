@@ -80,7 +80,10 @@ enum NodePool {
 
     @usableFromInline
     static func deallocateUnpooled(_ node: NodePointer) {
-        unpooled.add(-1, ThreadState.current)
+        let thread = ThreadState.current
+        unpooled.add(-1, thread)
+        // The node does not know its size, so it counts as much as the largest pooled node.
+        MemoryReturn.noteFreed(bytes: SizeClass.nodeSizeBytes(SizeClass.unpooled - 1), thread)
         (node.pointee.hasEnvelope ? node.envelope.deinitialize(count: 1) : UnsafeMutableRawPointer(node)).deallocate()
     }
 
@@ -98,6 +101,7 @@ enum NodePool {
         alignment: Int,
         _ thread: ThreadPointer
     ) {
+        MemoryReturn.noteFreed(bytes: MemoryReturn.actorBytes, thread)
         let sizeClass = classOfMemory(byteCount, alignment)
         if sizeClass == SizeClass.unpooled {
             memory.deallocate()
@@ -109,6 +113,8 @@ enum NodePool {
     private static func classOfMemory(_ byteCount: Int, _ alignment: Int) -> UInt32 {
         // The sanitizer cannot see that releasing an actor's last reference comes before the reuse of its memory.
         if alignment > NodeHeader.payloadOffset || conclave_has_thread_sanitizer != 0 { return SizeClass.unpooled }
+        // The largest class would waste up to half of its memory, for as long as the actor lives.
+        if byteCount > 128 { return SizeClass.unpooled }
         return SizeClass.of(payloadBytes: byteCount - NodeHeader.payloadOffset)
     }
 
@@ -126,8 +132,8 @@ enum NodePool {
             return
         }
         let size = SizeClass.nodeSizeBytes(sizeClass)
-        pooled.add(magazineSize, ordering: .relaxed)
         let slab = UnsafeMutableRawPointer.allocate(byteCount: size * magazineSize, alignment: 64)
+        depot(sizeClass).addSlab(slab)
         var first: UInt = 0
         for position in (0..<magazineSize).reversed() {
             let node = initializeNode(slab + position * size, sizeClass)
@@ -148,6 +154,10 @@ enum NodePool {
             list.pointee.count -= magazineSize
             last.pointee.next.store(0, ordering: .relaxed)
             depot(sizeClass).push(first)
+            // A thread that keeps nothing is ending, and must not look up its state.
+            if keeping > 0 {
+                MemoryReturn.noteFreed(bytes: magazineSize * SizeClass.nodeSizeBytes(sizeClass), ThreadState.current)
+            }
         }
     }
 
@@ -158,50 +168,22 @@ enum NodePool {
         list.pointee = FreeList()
     }
 
+    /// Frees the slabs of which no node is in use or in the free list of a thread.
+    static func freeUnusedSlabs() { trimming.withLock { _ in for depot in depots { depot.freeUnusedSlabs() } } }
+
+    /// Held while the depots' counts are incomplete.
+    private static let trimming = Mutex(())
+
     // MARK: For tests
 
-    /// Nodes cut from slabs so far, and live larger nodes. Relaxed: no other data depends on them.
-    private static let pooled = Atomic<Int>(0)
+    /// Live larger nodes.
     private static let unpooled = ShardedCount()
 
     /// Nodes in use, including the memory of actors. Call this only while no thread sends or runs actors.
     static var inUse: Int {
-        let free = depots.reduce(ThreadState.freeNodes) { $0 + $1.count }
-        return pooled.load(ordering: .relaxed) + unpooled.sum - free
+        trimming.withLock { _ in depots.reduce(unpooled.sum - ThreadState.freeNodes) { $0 + $1.lentCount } }
     }
 
     private static func depot(_ sizeClass: UInt32) -> NodeDepot { depots[Int(sizeClass)] }
     private static let depots = (0..<SizeClass.count).map { _ in NodeDepot() }
-}
-
-/// Full magazines of one size, shared by all threads.
-private final class NodeDepot: @unchecked Sendable {
-    // SAFETY: `magazines` and `loose` are only accessed under `lock`.
-    private let lock = SpinLock()
-    private var magazines: [UInt] = []
-    /// Nodes of ended threads that do not fill a magazine yet.
-    private var loose = FreeList()
-
-    func pop() -> UInt? { lock.withLock { magazines.popLast() } }
-
-    func push(_ first: UInt) { lock.withLock { magazines.append(first) } }
-
-    var count: Int { lock.withLock { magazines.count * NodePool.magazineSize + loose.count } }
-
-    func pushLoose(_ list: FreeList) {
-        lock.withLock {
-            var next = list.first
-            while next != 0 {
-                let node = NodePointer.at(next)
-                next = node.pointee.next.load(ordering: .relaxed)
-                node.pointee.next.store(loose.first, ordering: .relaxed)
-                loose.first = node.address
-                loose.count += 1
-                if loose.count == NodePool.magazineSize {
-                    magazines.append(loose.first)
-                    loose = FreeList()
-                }
-            }
-        }
-    }
 }
