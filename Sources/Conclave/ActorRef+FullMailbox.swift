@@ -18,6 +18,9 @@ extension ActorRef {
     /// Senders are served in order of arrival, and each task's messages arrive in the order sent. Waits with every
     /// overflow rule except `dropOldest`, which makes room at once.
     ///
+    /// For `KeyedActors`, it then also waits for room in the mailbox of the key's actor. A cancellation ends that
+    /// second wait without an error, because the message is still delivered.
+    ///
     /// - Throws: `SendError.ended` if the actor ends before there is room; the message becomes a dead letter.
     ///   `CancellationError` if the task is cancelled first; the message is lost. An unbounded mailbox never throws.
     @inlinable

@@ -13,7 +13,7 @@ public enum Shutdown: Hashable, Sendable {
     /// The child is killed without running its own or its children's `stopping` hooks.
     case brutalKill
     /// The child is asked to stop. If it and its children overrun the timeout, it is killed and any hung handler is
-    /// abandoned.
+    /// abandoned. A `stopping` hook may hold its thread for the whole timeout, however late it begins.
     case timeout(Duration)
     /// The child is asked to stop, without a time limit.
     case infinite

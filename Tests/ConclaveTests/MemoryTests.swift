@@ -1,7 +1,8 @@
-import Conclave
 import Foundation
 import TestSupport
 import Testing
+
+@testable import Conclave
 
 #if canImport(Glibc)
     import Glibc
@@ -78,6 +79,68 @@ import Testing
                 await system.shutdown()
             }
         #endif
+    }
+
+    @Test("an idle keyed actor takes less than 700 bytes")
+    func idleKeys() async {
+        #if os(Linux)
+            await #expect(processExitsWith: .success) {
+                let system = ActorSystem("keys")
+                let actors = try system.spawn { KeyedActors(idleTime: .seconds(600)) { (_: Int) in Idler() } }
+                let (count, before) = (50_000, try Self.residentBytes())
+                for key in 1...count {
+                    actors.send(.add(1, nil), to: key)
+                    if key % 500 == 0 { _ = try await actors.ask(key, timeout: .seconds(45)) { .add(1, $0) } }
+                }
+                let each = (try Self.residentBytes() - before) / count
+                #expect(each < 700)
+            }
+        #endif
+    }
+
+    @Test("a burst is over after a calm period, but a steady load never is")
+    func burstEnd() {
+        func verdicts(_ kilobytes: Int...) -> [Bool] {
+            var detector = BurstDetector()
+            return kilobytes.map { detector.endPeriod(freedBytes: $0 << 10) }
+        }
+        #expect(verdicts(9000, 0, 0) == [false, true, false])
+        #expect(verdicts(9000, 4000, 500, 500) == [false, false, true, false])
+        #expect(verdicts(9000, 9000, 8000) == [false, false, false])
+        #expect(verdicts(600, 0, 600, 0) == [false, false, false, true])
+    }
+
+    @Test("three quarters of the memory of a burst of messages or actors come back", arguments: [false, true])
+    func burst(ofActors: Bool) async {
+        #if os(Linux)
+            if ofActors {
+                await #expect(processExitsWith: .success) { try await Self.burst(actors: 100_000, messages: 0) }
+            } else {
+                await #expect(processExitsWith: .success) { try await Self.burst(actors: 1, messages: 1_000_000) }
+            }
+        #endif
+    }
+
+    private static func burst(actors count: Int, messages: Int) async throws {
+        let world = SteppedWorld()
+        let before = try residentBytes()
+        let parent = try world.system.spawn {
+            Supervisor { context in
+                for _ in 0..<count {
+                    let actor = try context.spawn { Idler() }
+                    for _ in 0..<messages { actor.send(.add(1, nil)) }
+                }
+            }
+        }
+        let peak = try residentBytes()
+        world.settle()
+        parent.stop()
+        world.settle()
+        let inUse = ActorSystem.nodesInUse
+        MemoryReturn.returnNow()
+        let kept = try residentBytes() - before
+        #expect(kept < (peak - before) / 4)
+        #expect(ActorSystem.nodesInUse == inUse)
     }
 
     /// Starts and stops `count` actors, at most 1000 at a time.

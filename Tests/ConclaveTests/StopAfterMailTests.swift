@@ -138,6 +138,27 @@ import Testing
         await world.shutdown()
     }
 
+    @Test("two stops at the same time count their dropped messages separately")
+    func droppedByTwoStops() async throws {
+        func parent(_ name: String, dropping count: Int) throws -> ActorRef<Never> {
+            try world.system.spawn(name) {
+                Supervisor { context in
+                    try context.spawn("child") {
+                        Puppet(stopping: { _, context in for _ in 0..<count { context.myself.send(.note("late")) } })
+                    }
+                }
+            }
+        }
+        for parent in [try parent("a", dropping: 2), try parent("b", dropping: 3)] { parent.stop() }
+        world.settle()
+        let expected = [
+            "2 messages were dropped when actors ended, the first for /a/child",
+            "3 messages were dropped when actors ended, the first for /b/child",
+        ]
+        #expect(lines.entries == expected)
+        await world.shutdown()
+    }
+
     private struct Unsaved: Behavior {
         mutating func receive(_ message: consuming Int, _ context: borrowing Context<Int>) {}
         mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Int>) throws { throw Planned() }

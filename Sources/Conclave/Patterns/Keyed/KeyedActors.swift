@@ -15,33 +15,63 @@
 ///
 /// Send all messages with their key. An actor's own reference is valid only until the actor ends.
 ///
-/// While one actor starts, messages to all keys wait. Load slow state in a message that `started` sends to its own
-/// actor. A `receiveTimeout` does not keep an idle actor alive. A full mailbox never suspends the sender:
-/// `suspendSender` acts like `dropNewest`.
+/// Load state in `started` and save it in `stopping`. Other keys do not wait for these hooks. <doc:NamesGroupsPools>
+/// says how many hooks run at a time, and what happens when a mailbox is full.
 public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behavior {
     /// The messages of this actor. Use the methods of its reference instead.
     public typealias Message = KeyedMessage<Key, Child.Message>
 
-    private struct IdleCheck {
-        let key: Key
-        /// See `KeyedChild.number`.
-        let child: Int
-        let due: ActorClock.Instant
+    private typealias Entry = KeyedChild<Key, Child.Message>
+
+    /// The children by key. An object, so that their undelivered messages become dead letters even after a kill.
+    private final class Table {
+        var entries: [Key: Entry] = [:]
+
+        func remove(_ key: Key) {
+            entries[key] = nil
+            // A dictionary never shrinks by itself.
+            guard entries.count < entries.capacity / 8 else { return }
+            entries = Dictionary(uniqueKeysWithValues: entries.map { ($0.key, $0.value) })
+        }
+
+        /// In start order. Dictionary order would differ between two runs of a simulation.
+        func inOrder(where isIncluded: (Entry) -> Bool) -> [Entry] {
+            entries.values.filter(isIncluded).compactMap { entry in entry.cell.map { (entry, $0.number) } }.sorted {
+                $0.1 < $1.1
+            }.map(\.0)
+        }
+
+        /// Runs after all children are gone, unless the parent's own code was abandoned.
+        deinit {
+            for entry in inOrder(where: { $0.hasEnded && $0.hasLeftovers }) {
+                if let cell = entry.cell { cell.parent?.noteLeftBehind(entry.discardLeftovers(), for: cell) }
+            }
+            for entry in entries.values { entry.cell = nil }
+        }
     }
 
-    private let idleTime: Duration
+    /// How long an actor that has declined to stop is left alone.
+    private static var patience: Duration { .milliseconds(100) }
+    /// The minimum time between two warnings, in nanoseconds.
+    private static var warningPause: UInt64 { 60_000_000_000 }
+    /// How many actors stop at a time. A hook that blocks needs a thread, and one that awaits does not. During a
+    /// shutdown no actor starts, so more threads are free.
+    private static var stopsAtOnce: (idle: Int, shutdown: Int) {
+        Child.self is any AsyncBehavior.Type ? (1024, 1024) : (128, 192)
+    }
+
     private let options: SpawnOptions
-    private let make: @Sendable (Key) throws -> Child
-    private var children: [Key: KeyedChild<Child.Message>] = [:]
-    private var starts = 0
-    /// One check per actor, sorted by due time. Invariant: a timer is running whenever a check is queued.
-    private var checks: Ring<IdleCheck> = Ring()
+    private let factory: BehaviorFactory<Child>
+    private let table = Table()
+    private var schedule: KeyedSchedule<Key, Child.Message>
+    private var isIdleTimerSet = false
+    private var nextWarning: UInt64 = 0
 
     /// Makes the actor that starts and stops the others.
     ///
     /// - Parameters:
-    ///   - idleTime: how long an actor may go without messages. It is stopped within twice this time, unless it has
-    ///     timers, background work, outstanding asks or stashed messages.
+    ///   - idleTime: how long an actor may go without messages. Then it is stopped, unless it has timers, background
+    ///     work, outstanding asks, stashed messages or an unanswered `Reply`. A `receiveTimeout` does not count.
     ///   - options: used for every actor. An actor ends if it exceeds its restart budget, and the next message
     ///     starts a new one.
     ///   - make: makes the behaviour for a key, once for each incarnation. It may load state that `stopping` has saved.
@@ -50,90 +80,131 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
         options: SpawnOptions = .transient,
         _ make: @escaping @Sendable (Key) throws -> Child
     ) {
+        self.init(idleTime: idleTime, limit: .max, options: options, make)
+    }
+
+    /// Makes the actor that starts and stops the others, and runs at most `limit` of them.
+    ///
+    /// At the limit, a new key waits until the least recently used actor has stopped. Actors that would not be stopped
+    /// as idle are passed over. The other initialiser describes the other parameters.
+    public init(
+        idleTime: Duration,
+        limit: Int,
+        options: SpawnOptions = .transient,
+        _ make: @escaping @Sendable (Key) throws -> Child
+    ) {
         precondition(idleTime.nanoseconds > 0, "actors must be idle for some time before they are stopped")
-        self.idleTime = idleTime
+        precondition(limit > 0, "the limit of keyed actors must be at least 1")
+        schedule = KeyedSchedule(idleTime: idleTime.nanoseconds, limit: limit, stopsAtOnce: Self.stopsAtOnce.idle)
         var options = options
         // Only a bounded mailbox can be closed in one step: see `KeyedChild`.
         if case .unbounded = options.mailbox { options.mailbox = .bounded(.max, overflow: .dropNewest) }
         self.options = options
-        self.make = make
+        factory = BehaviorFactory(KeyedRecipe(make: make).behavior)
     }
 
     /// A supervisor may take as long to stop as its children need.
     public static var isSupervisor: Bool { true }
 
     /// Sets up supervision. Actors start on demand.
-    public mutating func started(_ context: borrowing Context<Message>) throws { context.superviseDynamically() }
+    public mutating func started(_ context: borrowing Context<Message>) throws {
+        context.superviseDynamically()
+        context.call { $0.children.pace = StopPace(width: Self.stopsAtOnce.shutdown) }
+    }
 
     /// Passes messages on, and starts and stops actors.
     public mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
+        let now = context.now.nanoseconds
         switch (consume message).take() {
-        case .deliver(let key, let message): deliver(consume message, to: key, context)
-        case .checkIdle: stopIdle(context)
-        case .ended(let key, let reason):
-            guard let child = children.removeValue(forKey: key) else { preconditionFailure("\(key) ended twice") }
-            while let message = child.takeUnreceived() {
-                if child.hasReceived {
-                    deliver(consume message, to: key, context)
-                } else {
-                    context.refuse(consume message, to: "\(key)", reason)
-                }
+        case .deliver(let key, let message, let ticket):
+            let known = table.entries[key]
+            let entry: Entry
+            do { entry = try known ?? add(key, context.cell.packBaggage(), context) } catch {
+                return context.refuse(consume message, to: "\(key)", .failed(error))
             }
-        case .keys(let reply): reply(childrenInOrder.map(\.key))
+            guard let cell = entry.cell else { preconditionFailure("\(key) has no actor") }
+            let node = ActorRef(cell).makeNode(Transferred(consume message).value)
+            schedule.use(entry, at: now)
+            entry.send(KeyedParcel(node: node, mustNotBeDropped: ticket != nil, ticket: ticket))
+            if known != nil { return }
+        case .news(let news, let entry):
+            // The news may be for an earlier incarnation of this actor.
+            guard table.entries[entry.key] === entry else { return }
+            if news == .declined, !schedule.hasDeclined {
+                context.after(Self.patience, send: Message(request: .reconsider))
+            }
+            schedule.note(news, of: entry, at: now)
+            if news == .ended { replace(entry, at: now, context) }
+        case .checkIdle: isIdleTimerSet = false
+        case .reconsider:
+            if schedule.isStuck { warn(at: now, context) }
+            schedule.reconsiderDeclined()
+        case .keys(let reply): return reply(table.inOrder { $0.stage != .waitsForPlace }.map(\.key))
         }
+        performSteps(at: now, context)
     }
 
-    /// Turns undelivered messages into dead letters.
-    public mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) {
-        for (key, child) in childrenInOrder {
-            while let message = child.takeUnreceived() { context.refuse(consume message, to: "\(key)", reason) }
-        }
+    /// Does nothing. Undelivered messages become dead letters when this value is destroyed.
+    public mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) {}
+
+    private mutating func add(_ key: Key, _ baggage: Baggage?, _ context: borrowing Context<Message>) throws -> Entry {
+        let entry = Entry(key, baggage)
+        entry.cell = try context.call { try $0.spawnUnstarted(options, factory, keeper: entry) }
+        if entry.cell === nil { throw SpawnError.parentStopping }
+        table.entries[key] = entry
+        schedule.add(entry)
+        return entry
     }
 
-    /// The children in start order. Dictionary order would differ between two runs of a simulation.
-    private var childrenInOrder: [(key: Key, value: KeyedChild<Child.Message>)] {
-        children.sorted { $0.value.number < $1.value.number }
+    /// Passes the messages that an ended actor did not receive to a new one.
+    private mutating func replace(_ ended: Entry, at now: UInt64, _ context: borrowing Context<Message>) {
+        table.remove(ended.key)
+        guard ended.hasLeftovers, ended.cell?.bounded.hasDelivered == true,
+            let next = try? add(ended.key, ended.leftoverBaggage, context)
+        else {
+            ended.discardLeftovers()
+            return
+        }
+        schedule.use(next, at: now)
+        for parcel in ended.takeLeftovers() { next.send(parcel) }
     }
 
-    private mutating func deliver(
-        _ message: consuming Child.Message,
-        to key: Key,
-        _ context: borrowing Context<Message>
-    ) {
-        let now = context.now
-        if let child = children[key] { return child.send(consume message, at: now) }
-        let actor: ActorRef<Child.Message>
-        do { actor = try start(key, context) } catch {
-            return context.refuse(consume message, to: "\(key)", .failed(error))
+    private mutating func performSteps(at now: UInt64, _ context: borrowing Context<Message>) {
+        while let step = schedule.nextStep(at: now) {
+            switch step {
+            case .start(let entry): entry.cell?.allowStart()
+            case .catchUp(let entry): question(entry, stops: false)
+            case .stop(let entry): question(entry, stops: true)
+            }
         }
-        starts += 1
-        let child = KeyedChild(actor, number: starts, at: now)
-        children[key] = child
-        context.monitor(actor) { Message(request: .ended(key, $0)) }
-        if checks.isEmpty { context.after(idleTime, send: Message(request: .checkIdle)) }
-        checks.append(IdleCheck(key: key, child: starts, due: now.advanced(by: idleTime)))
-        child.send(consume message, at: now)
+        guard !isIdleTimerSet, let due = schedule.nextIdleTime else { return }
+        isIdleTimerSet = true
+        context.after(.nanoseconds(due - min(due, now)), send: Message(request: .checkIdle))
     }
 
-    private func start(_ key: Key, _ context: borrowing Context<Message>) throws -> ActorRef<Child.Message> {
-        let child = ArgumentedChild(argument: key, make: make)
-        do {
-            return try context.spawn("\(key)", options: options, child.behavior)
-        } catch SpawnError.nameTaken {
-            // Another key has the same description.
-            return try context.spawn(options: options, child.behavior)
-        }
+    private func question(_ entry: Entry, stops: Bool) {
+        if let cell = entry.cell { cell.deliver(KeyedQuestion<Key, Child>(entry, cell, stops: stops)) }
     }
 
-    private mutating func stopIdle(_ context: borrowing Context<Message>) {
-        let now = context.now
-        while let check = checks.first, check.due <= now {
-            _ = checks.popFirst()
-            guard let child = children[check.key], child.number == check.child else { continue }
-            if child.lastMessage.duration(to: now) >= idleTime { child.stopUnlessBusy() }
-            checks.append(IdleCheck(key: check.key, child: check.child, due: now.advanced(by: idleTime)))
+    private mutating func warn(at now: UInt64, _ context: borrowing Context<Message>) {
+        guard now >= nextWarning else { return }
+        nextWarning = now.addingWithoutOverflow(Self.warningPause)
+        let text =
+            "new keys of \(context.myself) wait: the limit of actors is reached, and all of them have timers or other "
+            + "work. Raise the limit."
+        context.system.logLines.publish(LogLine(.warning, text, event: "keysWaiting", ["actor": context.myself.path]))
+    }
+}
+
+/// Makes the behaviour of the keyed actor that is starting. All keys share it, which saves two allocations for each.
+private struct KeyedRecipe<Key: Hashable & Sendable, Child: ActorBehavior>: Sendable {
+    let make: @Sendable (Key) throws -> Child
+
+    @Sendable func behavior() throws -> Child {
+        guard let entry = MailboxKeeper.current as? KeyedChild<Key, Child.Message> else {
+            preconditionFailure("a keyed actor has no key")
         }
-        if let next = checks.first { context.after(now.duration(to: next.due), send: Message(request: .checkIdle)) }
+        return try make(entry.key)
     }
 }
 

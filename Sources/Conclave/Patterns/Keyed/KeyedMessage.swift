@@ -1,9 +1,11 @@
 /// A message to `KeyedActors`.
 public struct KeyedMessage<Key: Hashable & Sendable, ChildMessage> {
     enum Request {
-        case deliver(Key, ChildMessage)
+        case deliver(Key, ChildMessage, RoomTicket? = nil)
+        case news(KeyedNews, KeyedChild<Key, ChildMessage>)
         case checkIdle
-        case ended(Key, ExitReason)
+        /// Actors that have declined to stop may be asked again.
+        case reconsider
         case keys(Reply<[Key]>)
     }
     let request: Request
@@ -20,6 +22,14 @@ public struct KeyedMessage<Key: Hashable & Sendable, ChildMessage> {
 
 extension KeyedMessage: Sendable where ChildMessage: Sendable {}
 extension KeyedMessage.Request: Sendable where ChildMessage: Sendable {}
+
+extension KeyedMessage: ForwardedMessage {
+    static func attach(_ ticket: RoomTicket, to message: UnsafeMutableRawPointer) {
+        let message = message.assumingMemoryBound(to: Self.self)
+        guard case .deliver(let key, let forwarded, _) = message.pointee.request else { return }
+        message.pointee = Self(request: .deliver(key, forwarded, ticket))
+    }
+}
 
 extension ActorRef {
     /// Sends a message to the actor with this key, and starts the actor if necessary. Returns at once.

@@ -10,6 +10,12 @@ struct RoomNode: @unchecked Sendable {
 extension ActorCell {
     @usableFromInline
     func sendWhenRoom(_ message: RoomNode) async throws {
+        let forwarding = attachRoomTicket(to: message.node)
+        try await sendWhenRoomHere(message)
+        if let forwarding { for await _ in forwarding {} }
+    }
+
+    private func sendWhenRoomHere(_ message: RoomNode) async throws {
         guard let lane, !ThreadState.current.isDiscarding else { return send(message.node) }
         let waiter = RoomWaiter(message.node)
         try await withTaskCancellationHandler {

@@ -140,7 +140,7 @@ final class ActorCell: @unchecked Sendable {
     var system: ActorSystem { owningSystem.takeUnretainedValue() }
 
     /// Unique among the parent's children. Nil if not given.
-    var name: String? { particulars?.name }
+    var name: String? { particulars?.name ?? lane?.keeper?.name }
 
     var onStop: OnStop { particulars?.onStop ?? .cancelHandler }
 
@@ -254,7 +254,7 @@ final class ActorCell: @unchecked Sendable {
         NodePool.free(header.pointee.head.unsafelyUnwrapped, ThreadState.current)
     }
 
-    private func start() throws {
+    func start() throws {
         let thread = ThreadState.current
         let before = thread.pointee.current
         let incarnation = incarnation
@@ -342,7 +342,9 @@ final class ActorCell: @unchecked Sendable {
             if incarnation.pointee.isAbandoned { return .isAbandoned }
             if isHandlerOver { continue }  // `started` of a restart needs attention
             switch life.phase {
-            case .starting: preconditionFailure("\(path) was scheduled before its start was over")
+            case .starting:
+                if !startIfAllowed(), header.park() { return .isDone }
+                if incarnation.pointee.isAbandoned { return .isAbandoned }
             case .running:
                 // System mail resumes a suspended handler. Yield to other actors even if mail is waiting.
                 return incarnation.pointee.isAwaiting && header.park() ? .isDone : .goesOn
@@ -521,7 +523,7 @@ final class ActorCell: @unchecked Sendable {
         // A handler that is allowed to finish may still need the children. `isLastChildGone` stops them later.
         if onStop == .finishHandler, incarnation.pointee.isAwaiting, !isKilled { return }
         children.stoppingChild = last
-        for child in children.stopTogether ? children.all.reversed() : [last] {
+        for child in children.stopTogether ? children.nextToStopTogether() : [last] {
             child.orderEnd(isFinal: true, kills: isKilled)
         }
     }
@@ -533,7 +535,7 @@ final class ActorCell: @unchecked Sendable {
             children.stoppingChild = nil
             return true
         }
-        if children.stoppingChild !== last, !children.stopTogether { stopNextChildren() }
+        if children.stopTogether ? children.pace != nil : children.stoppingChild !== last { stopNextChildren() }
         return false
     }
 
@@ -549,7 +551,7 @@ final class ActorCell: @unchecked Sendable {
             if incarnation.pointee.hasBehavior {
                 incarnation.pointee.hasBehavior = false
                 let reasonForHook = skipsStopping ? .killed : reason
-                expectEndOfHook()
+                limitStoppingHook(after: reasonForHook)
                 incarnation.enterHook(thread)
                 thread.enterCode()
                 header.pointee.runtime.endBehavior(RunnableCell(incarnation), reasonForHook)
@@ -656,6 +658,7 @@ final class ActorCell: @unchecked Sendable {
             relations.endLinks(of: self, reason)
             relations.clearTimers(system.timers)
         }
+        lane?.keeper?.actorEnded(self)
         // Releasing: a thread that sees the flag also sees the reason.
         hasEnded.store(true, ordering: .releasing)
         // Relaxed: only a hint. A sender that reads the old value uses the mailbox, which is drained.
@@ -682,4 +685,4 @@ extension UnsafeMutablePointer where Pointee == Incarnation {
 }
 
 /// Thrown when a start returns after it was abandoned.
-private struct AbandonedStart: Error {}
+struct AbandonedStart: Error {}

@@ -8,6 +8,8 @@ final class ChildTable: @unchecked Sendable {
     var supervision: SupervisionState
     /// The children do not depend on each other, so they all stop at the same time when the parent ends.
     var stopTogether = false
+    /// Limits how many of those children stop at a time.
+    var pace: StopPace?
     /// The child that was told to stop last.
     var stoppingChild: ActorCell?
 
@@ -185,6 +187,7 @@ final class ChildTable: @unchecked Sendable {
     func reopen(_ intensity: RestartIntensity) {
         supervision = SupervisionState(SupervisionRules(intensity: intensity))
         stopTogether = false
+        pace = nil
         lock.withLock {
             isClosed = false
             group = nil

@@ -55,6 +55,16 @@ extension ActorCell {
         return deadline
     }
 
+    /// Called before `stopping`. Starts the actor's shutdown timeout again, unless the actor was killed.
+    ///
+    /// If many actors stop together, a hook may wait for a thread until its deadline is near or over.
+    func limitStoppingHook(after reason: ExitReason) {
+        defer { expectEndOfHook() }
+        if case .killed = reason { return }
+        guard codeDeadline.isSet, case .timeout(let time) = shutdown else { return }
+        codeDeadline.allowGrace(from: owningSystem._withUnsafeGuaranteedRef { $0.timers.deadline(after: time) })
+    }
+
     /// Schedules another check for overdue code, because the last check may have run before this hook began.
     ///
     /// - Parameter minimumWait: nanoseconds before the check. It lets frequent calls share one check.

@@ -110,8 +110,9 @@ struct Lifecycle {
         let wasOrdered = isEndOrdered
         if order.isFinal { isFinal = true }
         isEndOrdered = true
+        let finishesMail = order.finishesMail && !order.kills && !willRestart(after: .shutdown)
         switch phase {
-        case .running where order.finishesMail && !order.kills && !willRestart(after: .shutdown):
+        case .starting where finishesMail, .running where finishesMail:
             return wasOrdered ? .nothing : .finishMail
         case .starting, .running:
             beginEnding(order.reason)

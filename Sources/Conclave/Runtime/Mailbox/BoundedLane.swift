@@ -8,15 +8,21 @@ internal import Synchronization
 /// after adding, so each sender's order is kept.
 @usableFromInline
 final class BoundedLane: @unchecked Sendable {
-    // SAFETY: `queue` and `wasMessageTaken` are only accessed under `lock`. The rest is constant or atomic.
+    // SAFETY: the private variables are only accessed under `lock`. The rest is constant or atomic.
     private let lock = SpinLock()
     private var queue: BoundedQueue
     private var wasMessageTaken = false
+    let overflow: Mailbox.Overflow
     /// The number of this actor's asks whose results are outstanding. Relaxed: only the actor's code accesses the
     /// count.
     let pendingAsks = Atomic<Int>(0)
-    let overflow: Mailbox.Overflow
     let capacity: Int
+    private var storedKeeper: MailboxKeeper?
+
+    var keeper: MailboxKeeper? {
+        get { lock.withLock { storedKeeper } }
+        set { lock.withLock { storedKeeper = newValue } }
+    }
 
     init(capacity: Int, overflow: Mailbox.Overflow) {
         self.capacity = capacity

@@ -101,7 +101,6 @@ enum NodePool {
         alignment: Int,
         _ thread: ThreadPointer
     ) {
-        MemoryReturn.noteFreed(bytes: MemoryReturn.actorBytes, thread)
         let sizeClass = classOfMemory(byteCount, alignment)
         if sizeClass == SizeClass.unpooled {
             memory.deallocate()

@@ -13,6 +13,8 @@ final class RoomWaiter: @unchecked Sendable {
     var isSenderRunning = false
     /// Signals that enter the mailbox after the message.
     var signals = NodeChain()
+    /// Released with this waiter, if another actor waits on the sender's behalf.
+    var ticket: RoomTicket?
     fileprivate var isWaiting = false
     fileprivate var next: RoomWaiter?
     fileprivate(set) unowned(unsafe) var previous: RoomWaiter?

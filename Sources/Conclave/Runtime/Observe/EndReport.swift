@@ -10,7 +10,8 @@ final class EndReport: Sendable {
     /// The shutdown's lines on standard error.
     let printed = ShutdownQuota()
     private let hasShutdownBegun = Atomic<Bool>(false)
-    private let dropped = Guarded((count: 0, firstRecipient: ""))
+    /// By the ending actor that will report them. The key nil stands for the shutdown.
+    private let dropped = Guarded<[ObjectIdentifier?: DroppedMail]>([:])
     /// Changed under the lock of `dropped`, so that most actors can end without taking it.
     private let isAnyDropped = Atomic<Bool>(false)
 
@@ -19,34 +20,39 @@ final class EndReport: Sendable {
 
     func beginShutdown() { hasShutdownBegun.store(true, ordering: .relaxed) }
 
-    /// - Parameter recipient: its path, which is computed only for the first message of a summary.
-    func noteDropped(for recipient: @autoclosure () -> String) {
-        let isCounted = dropped.withLock { dropped in
-            if dropped.count > 0 { dropped.count += 1 }
-            return dropped.count > 0
-        }
-        if isCounted { return }
-        let recipient = recipient()
+    /// - Parameters:
+    ///   - count: the number of messages.
+    ///   - recipient: its path, which is computed only for the first message of a summary.
+    ///   - reporter: nil for the shutdown.
+    func noteDropped(_ count: Int = 1, for recipient: @autoclosure () -> String, by reporter: ActorCell? = nil) {
+        let key = reporter.map(ObjectIdentifier.init)
+        if dropped.withLock({ ($0[key]?.count += count) != nil }) { return }
+        let first = DroppedMail(count: 0, firstRecipient: recipient())
         dropped.withLock { dropped in
-            if dropped.count == 0 { dropped.firstRecipient = recipient }
-            dropped.count += 1
+            dropped[key, default: first].count += count
             isAnyDropped.store(true, ordering: .relaxed)
         }
     }
 
-    /// Returns the line about the messages dropped since the last call, if there are any.
-    func takeSummary(when occasion: String) -> LogLine? {
-        let (count, recipient) = dropped.withLock { dropped in
-            defer { dropped = (0, "") }
-            isAnyDropped.store(false, ordering: .relaxed)
-            return dropped
+    func takeDropped(by reporter: ActorCell?) -> DroppedMail? {
+        let key = reporter.map(ObjectIdentifier.init)
+        return dropped.withLock { dropped in
+            defer { isAnyDropped.store(!dropped.isEmpty, ordering: .relaxed) }
+            return dropped.removeValue(forKey: key)
         }
-        if count == 0 { return nil }
+    }
+}
+
+struct DroppedMail {
+    var count: Int
+    let firstRecipient: String
+
+    func line(when occasion: String) -> LogLine {
         let text =
             count == 1
-            ? "a message for \(recipient) was dropped \(occasion)"
-            : "\(count) messages were dropped \(occasion), the first for \(recipient)"
-        return LogLine(.warning, text, event: "messagesDropped", ["actor": recipient, "count": "\(count)"])
+            ? "a message for \(firstRecipient) was dropped \(occasion)"
+            : "\(count) messages were dropped \(occasion), the first for \(firstRecipient)"
+        return LogLine(.warning, text, event: "messagesDropped", ["actor": firstRecipient, "count": "\(count)"])
     }
 }
 
@@ -65,30 +71,32 @@ final class ShutdownQuota: Sendable {
 }
 
 extension ActorCell {
-    /// Counts a message that was waiting when this actor ended, unless the actor chose to end.
+    /// Counts messages that were waiting for this actor or its `child` when it ended, unless this actor chose to end.
     ///
     /// During a shutdown, `ActorSystem.publishDeadLetter` counts all dead letters instead.
-    func noteLeftBehind() {
-        guard !system.endReport.isShuttingDown else { return }
+    func noteLeftBehind(_ count: Int = 1, for child: ActorCell? = nil) {
+        guard count > 0, !system.endReport.isShuttingDown else { return }
         if case .normal = exitReason { return }
-        system.endReport.noteDropped(for: path)
+        system.endReport.noteDropped(count, for: (child ?? self).path, by: self)
     }
 
-    /// Logs the dropped messages, unless this actor's end is part of a larger one, which will log them. The
-    /// count belongs to the system, so the line may include messages of other actors that are ending.
+    /// Logs the messages that this actor and its children have dropped, or passes them to a parent that is ending.
     func reportDroppedMail() {
-        guard owningSystem._withUnsafeGuaranteedRef({ $0.endReport.hasDropped && !$0.endReport.isShuttingDown }),
-            parent?.childTable?.takeUnretainedValue().isClosing == false,
-            let line = system.endReport.takeSummary(when: "when actors ended")
+        guard owningSystem._withUnsafeGuaranteedRef({ $0.endReport.hasDropped }),
+            let mail = system.endReport.takeDropped(by: self)
         else { return }
-        system.logLines.publish(line)
+        if let parent, parent.childTable?.takeUnretainedValue().isClosing == true {
+            system.endReport.noteDropped(mail.count, for: mail.firstRecipient, by: parent.parent == nil ? nil : parent)
+        } else {
+            system.logLines.publish(mail.line(when: "when actors ended"))
+        }
     }
 }
 
 extension ActorSystem {
     /// Called when all actors but the root are gone.
     func summarizeShutdown() {
-        if let line = endReport.takeSummary(when: "during the shutdown") { logLines.publish(line) }
+        if let mail = endReport.takeDropped(by: nil) { logLines.publish(mail.line(when: "during the shutdown")) }
         if let text = endReport.printed.summary { FailureLog.shared.printLast(text, in: name) }
     }
 }

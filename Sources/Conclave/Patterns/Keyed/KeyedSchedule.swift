@@ -1,0 +1,164 @@
+/// How far a keyed actor's start has come.
+///
+///     waitsForPlace ──► waitsForStart ──► starting ──► running        each stage ──► ended
+enum KeyedStage {
+    /// The limit of actors is reached.
+    case waitsForPlace
+    /// Too many other actors are starting.
+    case waitsForStart
+    /// Its `started` hook may hold a thread.
+    case starting
+    case running
+    case ended
+}
+
+/// What the parent has asked a keyed actor.
+///
+///     none ──► catchingUp ──► caughtUp ──► stopping ──► declined ──► none
+///       └──────────────────────────────────────▲
+enum KeyedInquiry {
+    case none
+    /// The actor was active when its turn to stop came. It answers after its waiting messages.
+    case catchingUp
+    /// It has answered, and got no message since.
+    case caughtUp
+    /// It was asked to stop, and will end or decline.
+    case stopping
+    /// It has work, and is left alone for a moment.
+    case declined
+}
+
+/// What a keyed actor tells its parent.
+enum KeyedNews: Sendable {
+    case started, caughtUp, declined, ended
+}
+
+/// Decides which keyed actors start and stop next. The caller passes the time, in nanoseconds, and performs the steps.
+struct KeyedSchedule<Key: Hashable & Sendable, ChildMessage> {
+    typealias Child = KeyedChild<Key, ChildMessage>
+
+    enum Step {
+        case start(Child)
+        /// Ask the actor to answer after its waiting messages.
+        case catchUp(Child)
+        case stop(Child)
+    }
+
+    /// Well below the thread budget, so that starts that block leave threads for running actors.
+    static var startsAtOnce: Int { 128 }
+
+    private let idleTime: UInt64
+    private let limit: Int
+    private let stopsAtOnce: Int
+    /// Both may contain children that have ended meanwhile.
+    private var waitingForPlace = Ring<Child>()
+    private var waitingForStart = Ring<Child>()
+    /// Children with a place, whose inquiry is `none` or `caughtUp`. The deadline of each is an earlier `lastUse`, so
+    /// that a message does not have to move its child.
+    private var byUse = TimerHeap()
+    private var declined: [Child] = []
+    private var latestUse: UInt64 = 0
+    /// The numbers of children that have a place, wait for one, are `starting` and are `stopping`.
+    private var (placed, unplaced, starting, stopping) = (0, 0, 0, 0)
+
+    init(idleTime: UInt64, limit: Int, stopsAtOnce: Int) {
+        self.idleTime = idleTime
+        self.limit = limit
+        self.stopsAtOnce = stopsAtOnce
+    }
+
+    /// When the next child becomes idle. Nil if no child can be stopped before further news.
+    var nextIdleTime: UInt64? {
+        stopping < stopsAtOnce ? byUse.nextDeadline?.addingWithoutOverflow(idleTime) : nil
+    }
+
+    var hasDeclined: Bool { !declined.isEmpty }
+
+    /// Whether keys wait for a place, and every actor has declined to stop.
+    var isStuck: Bool { unplaced > 0 && declined.count >= limit }
+
+    // MARK: Events
+
+    mutating func add(_ child: Child) {
+        unplaced += 1
+        waitingForPlace.append(child)
+    }
+
+    mutating func use(_ child: Child, at now: UInt64) {
+        // Distinct times keep the order exact, even if the clock stands still.
+        latestUse = max(now, latestUse + 1)
+        child.lastUse = latestUse
+        if child.inquiry == .caughtUp { child.inquiry = .none }
+    }
+
+    mutating func note(_ news: KeyedNews, of child: Child, at now: UInt64) {
+        // Any news ends the start, because a start that traps sends none.
+        if child.stage == .starting {
+            starting -= 1
+            child.stage = .running
+        }
+        switch news {
+        case .started: break
+        case .caughtUp:
+            child.inquiry = .caughtUp
+            byUse.insert(child, deadline: child.lastUse)
+        case .declined:
+            stopping -= 1
+            child.inquiry = .declined
+            declined.append(child)
+            use(child, at: now)
+        case .ended:
+            if child.stage == .waitsForPlace { unplaced -= 1 } else { placed -= 1 }
+            if child.inquiry == .stopping { stopping -= 1 }
+            child.stage = .ended
+            byUse.remove(child)
+        }
+    }
+
+    /// Lets the children that have declined be asked again.
+    mutating func reconsiderDeclined() {
+        for child in declined where child.stage != .ended {
+            child.inquiry = .none
+            byUse.insert(child, deadline: child.lastUse)
+        }
+        declined = []
+    }
+
+    // MARK: Steps
+
+    /// Call it after each event, until it returns nil.
+    mutating func nextStep(at now: UInt64) -> Step? {
+        while placed < limit, let child = waitingForPlace.popFirst() {
+            guard child.stage == .waitsForPlace else { continue }
+            (placed, unplaced, child.stage) = (placed + 1, unplaced - 1, .waitsForStart)
+            waitingForStart.append(child)
+            byUse.insert(child, deadline: child.lastUse)
+        }
+        while starting < Self.startsAtOnce, let child = waitingForStart.popFirst() {
+            guard child.stage == .waitsForStart else { continue }
+            starting += 1
+            child.stage = .starting
+            return .start(child)
+        }
+        return nextStop(at: now)
+    }
+
+    private mutating func nextStop(at now: UInt64) -> Step? {
+        guard stopping < stopsAtOnce, unplaced > stopping || now >= idleTime else { return nil }
+        while let entry = byUse.popDue(at: unplaced > stopping ? .max : now - idleTime) {
+            let child = unsafeDowncast(entry, to: Child.self)
+            if child.lastUse > child.deadline {
+                byUse.insert(child, deadline: child.lastUse)
+            } else if child.inquiry == .none, child.seemsActive {
+                // A stop that waits behind a long handler would delay the stops of other actors.
+                child.inquiry = .catchingUp
+                return .catchUp(child)
+            } else {
+                stopping += 1
+                child.inquiry = .stopping
+                return .stop(child)
+            }
+        }
+        return nil
+    }
+}

@@ -1,0 +1,75 @@
+// Actors that get their mailbox at once, and start later on a worker.
+
+internal import Synchronization
+
+/// Lets a parent decide when a child starts, and tells it of the start and the end.
+///
+/// The child's bounded mailbox retains its keeper. A name and a monitor would cost several times as much memory. The
+/// keeper is a `TimerEntry`, so that the parent can sort its children in a `TimerHeap`.
+class MailboxKeeper: TimerEntry, @unchecked Sendable {
+    // SAFETY: `mayStart` is atomic.
+
+    /// Relaxed: the system mail that follows the store makes it visible.
+    fileprivate final let mayStart = Atomic<Bool>(false)
+
+    /// The actor's name. Called on any thread.
+    var name: String { fatalError("MailboxKeeper.name is abstract") }
+
+    /// What to bind around the first start. Called once.
+    func takeBaggage() -> Baggage? { nil }
+
+    /// The first start no longer holds a thread. Not called if it traps or is abandoned.
+    func startReturned(in cell: ActorCell) {}
+
+    /// The actor has ended and has notified its watches. Its mailbox is closed, and has not been drained yet.
+    func actorEnded(_ cell: ActorCell) {}
+}
+
+extension ActorCell {
+    /// Makes a child that collects messages, and does not start before `allowStart`. Its mailbox must be bounded.
+    func spawnUnstarted<Child: ActorBehavior>(
+        _ options: SpawnOptions,
+        _ factory: BehaviorFactory<Child>,
+        keeper: MailboxKeeper
+    ) throws(SpawnError) -> ActorCell {
+        precondition(MemoryLayout<Child.Message>.alignment <= 16, "the alignment of a message must be at most 16 bytes")
+        if case .timeout = options.shutdown, Child.isSupervisor { throw .supervisorWithTimeout }
+        let cell = try Self.register(Child.self, under: self, nil, options, factory)
+        cell.bounded.keeper = keeper
+        if !cell.header.park() { cell.header.schedule(ThreadState.current) }
+        return cell
+    }
+
+    /// Lets an actor from `spawnUnstarted` start.
+    func allowStart() {
+        bounded.keeper?.mayStart.store(true, ordering: .relaxed)
+        header.post(.endBatch)  // any system mail wakes it
+    }
+
+    /// Runs the first start of an actor from `spawnUnstarted`. Returns false if the actor must still wait.
+    ///
+    /// An actor that has the order to finish its mail needs no permission, because its parent may be ending.
+    func startIfAllowed() -> Bool {
+        guard let keeper = lane?.keeper else { preconditionFailure("\(path) was scheduled before its start was over") }
+        guard keeper.mayStart.load(ordering: .relaxed) || life.isEndOrdered else { return false }
+        let thread = ThreadState.current
+        incarnation.enterHook(thread)
+        defer { thread.leave() }
+        do {
+            expectEndOfHook()
+            try keeper.takeBaggage().bind(start)
+        } catch is AbandonedStart {
+            return true
+        } catch {
+            withdrawReservedNames()
+            beginEnding(.failed(error), isFinal: true)
+        }
+        keeper.startReturned(in: self)
+        return true
+    }
+}
+
+extension MailboxKeeper {
+    /// The keeper of the actor whose code runs on this thread.
+    static var current: MailboxKeeper? { ThreadState.current.pointee.current?.pointee.cell.lane?.keeper }
+}

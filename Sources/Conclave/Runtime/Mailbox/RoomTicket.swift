@@ -1,0 +1,28 @@
+// Lets `sendWhenRoom` wait for the mailbox of a child, if a supervisor forwards the message there.
+
+/// Travels with a forwarded message. Its sender waits until the ticket is released, however that happens.
+final class RoomTicket: Sendable {
+    private let wait: AsyncStream<Never>.Continuation
+
+    init(_ wait: AsyncStream<Never>.Continuation) { self.wait = wait }
+
+    deinit { wait.finish() }
+}
+
+/// A message that a supervisor passes on to a child.
+protocol ForwardedMessage {
+    /// - Parameter message: an initialised value of this type, which only the caller uses.
+    static func attach(_ ticket: RoomTicket, to message: UnsafeMutableRawPointer)
+}
+
+extension ActorCell {
+    /// Attaches a ticket if this actor forwards the message. The stream has no elements, and ends with the ticket.
+    func attachRoomTicket(to message: NodePointer) -> AsyncStream<Never>? {
+        let runtime = header.pointee.runtime
+        // The first condition spares other actors the cast.
+        guard runtime.isSupervisor, let kind = runtime.messageType as? any ForwardedMessage.Type else { return nil }
+        let (wait, end) = AsyncStream<Never>.makeStream()
+        kind.attach(RoomTicket(end), to: message.payload)
+        return wait
+    }
+}

@@ -1,0 +1,232 @@
+import Conclave
+import Dispatch
+import Testing
+
+/// Keyed actors that load and save state.
+@Suite(.timeLimit(.minutes(1))) struct KeyedStateTests {
+    private typealias Puppets = ActorRef<KeyedMessage<Int, Puppet.Message>>
+
+    private let world = SteppedWorld()
+    private let journal = Journal<String>()
+
+    /// Actors that note their starts as "+key" and their ends as "-key".
+    private func puppets(limit: Int = .max, mailbox: Mailbox = .unbounded) throws -> Puppets {
+        try world.system.spawn("keyed") { [journal] in
+            KeyedActors(idleTime: .seconds(10), limit: limit, options: SpawnOptions(mailbox: mailbox)) { (key: Int) in
+                Puppet(
+                    journal,
+                    starting: { _ in journal.note("+\(key)") },
+                    stopping: { _, _ in journal.note("-\(key)") }
+                )
+            }
+        }
+    }
+
+    private func use(_ keys: Int..., of actors: Puppets) {
+        for key in keys {
+            actors.send(.act { _ in }, to: key)
+            world.settle()
+        }
+    }
+
+    @Test("running keys answer while more keys load than there are threads")
+    func slowStarts() async {
+        // In a separate process, because other tests share the thread limit.
+        await #expect(processExitsWith: .success) {
+            let system = ActorSystem("slow", workers: 2, watchdog: nil)
+            let (loading, gate) = (Journal<Int>(), DispatchSemaphore(value: 0))
+            let load: @Sendable (Int) -> Void = { key in
+                loading.note(key)
+                gate.wait()
+            }
+            let actors = try system.spawn {
+                KeyedActors(idleTime: .seconds(600)) { (key: Int) in
+                    Puppet(starting: { context in if key > 0 { try context.blocking { load(key) } } })
+                }
+            }
+            actors.send(.note("first"), to: 1)
+            _ = await loading.first(1)
+            #expect(try await actors.ask(0, timeout: .seconds(45)) { .count($0) } == 1)
+            let count = ThreadBudget.limit > 128 ? 300 : 16
+            for key in 2...count { actors.send(.note("first"), to: key) }
+            _ = await loading.first(min(count, 128))
+            #expect(try await actors.ask(0, timeout: .seconds(45)) { .count($0) } == 2)
+            #expect(loading.count == min(count, 128))
+            for _ in 1...count { gate.signal() }
+            #expect(try await actors.ask(count, timeout: .seconds(45)) { .count($0) } == 2)
+            await system.shutdown()
+        }
+    }
+
+    private struct SlowSaver: AsyncBehavior {
+        let saved: Counter
+
+        mutating func receive(_ message: consuming Int, _ context: borrowing Context<Int>) {}
+        mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Int>) async throws {
+            try await context.sleep(for: .seconds(4))
+            saved.up()
+        }
+    }
+
+    @Test("keyed actors stop in turns, and each has its whole timeout", arguments: [false, true])
+    func pacedStops(isIdle: Bool) async throws {
+        let saved = Counter()
+        let actors = try world.system.spawn {
+            KeyedActors(idleTime: .seconds(60)) { (_: Int) in SlowSaver(saved: saved) }
+        }
+        for key in 0..<1100 { actors.send(0, to: key) }
+        world.settle()
+        if isIdle { world.time.advance(by: .seconds(61)) } else { actors.stop() }
+        world.settle()
+        world.advance(by: .seconds(4))
+        #expect(saved.value == 1024)
+        world.advance(by: .seconds(4))
+        #expect(saved.value == 1100)
+        await world.shutdown()
+    }
+
+    @Test("shutdownAfterMail lets keyed actors that have not started receive their mail")
+    func unstartedAtShutdown() async throws {
+        let actors = try puppets(limit: 1)
+        for key in 0..<3 { actors.send(.note("mail"), to: key) }
+        world.scheduler.step()
+        world.scheduler.release()
+        await world.system.shutdownAfterMail()
+        #expect(journal.entries.count { $0 == "mail" } == 3)
+    }
+
+    @Test("a stop or a kill of the parent counts the mail of waiting keys", arguments: [false, true])
+    func unstartedAtStop(kills: Bool) async throws {
+        let lines = Journal<String>()
+        world.system.onLog { lines.note($0.text) }
+        let actors = try puppets(limit: 1)
+        actors.send(.act { $0.after(.seconds(99), send: .note("timer")) }, to: 0)
+        use(1, 2, 2, of: actors)
+        if kills { actors.kill() } else { actors.stop() }
+        world.settle()
+        #expect(lines.entries == ["3 messages were dropped when actors ended, the first for /keyed/1"])
+        #expect(!journal.entries.contains("+1"))
+        await world.shutdown()
+    }
+
+    @Test("with suspendSender, a keyed actor loses no message, even if it ends")
+    func losesNothing() async throws {
+        let actors = try puppets(mailbox: .bounded(2, overflow: .suspendSender))
+        for number in 0..<50 {
+            actors.send(.note("\(number)"), to: 0)
+            if number == 20 { actors.send(.act { $0.stop() }, to: 0) }
+        }
+        world.settle()
+        let numbers = journal.entries.filter { $0 != "+0" && $0 != "-0" }
+        #expect(numbers == (0..<50).map { "\($0)" })
+        await world.shutdown()
+    }
+
+    @Test("sendWhenRoom waits for the mailbox of its key, and other keys continue")
+    func backpressure() async throws {
+        let system = ActorSystem("backpressure")
+        let (overflows, sent, gate) = (Journal<String>(), Counter(), DispatchSemaphore(value: 0))
+        system.onEvent { if case .mailboxOverflowed(let path, _, _) = $0 { overflows.note(path) } }
+        let options = SpawnOptions(mailbox: .bounded(2, overflow: .suspendSender))
+        let actors = try system.spawn("keyed") { [journal] in
+            KeyedActors(idleTime: .seconds(600), options: options) { (key: Int) in
+                Puppet(journal, starting: { if key == 0 { try $0.blocking { gate.wait() } } })
+            }
+        }
+        let producer = Task {
+            for number in 0..<20 {
+                try await actors.sendWhenRoom(.to(0, .note("\(number)")))
+                sent.up()
+            }
+        }
+        #expect(await overflows.first(1) == ["/keyed/0"])
+        _ = try await actors.ask(1, timeout: .seconds(45)) { .count($0) }
+        #expect(sent.value == 2)
+        gate.signal()
+        try await producer.value
+        #expect(await journal.first(20) == (0..<20).map { "\($0)" })
+        await system.shutdown()
+        await world.shutdown()
+    }
+
+    @Test("a keyed actor is not stopped while it holds a Reply that is awaited")
+    func heldReply() async throws {
+        let actors = try puppets()
+        let asker = try world.system.spawn { [journal] in Puppet(journal) }
+        asker.act { $0.ask(actors, timeout: .seconds(55), { .to(0, .keep($0)) }) { .note(describe($0)) } }
+        for _ in 0..<80 { world.advance(by: .seconds(1)) }
+        #expect(journal.entries == ["+0", "timeout", "-0"])
+        await world.shutdown()
+    }
+
+    private struct Nested: Behavior {
+        enum Phase { case waiting((name: String, reply: Reply<Int>)) }
+        let journal: Journal<String>
+        var numbers = Array(0..<1000)
+        var phases: [String: [Phase?]] = [:]
+
+        mutating func receive(_ reply: consuming Reply<Int>, _ context: borrowing Context<Reply<Int>>) {
+            phases["a"] = [nil, .waiting(("b", reply))]
+        }
+        mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Reply<Int>>) { journal.note("end") }
+    }
+
+    @Test("a Reply counts if another actor forwarded it, and inside other values")
+    func forwardedReply() async throws {
+        let actors = try world.system.spawn { [journal] in
+            KeyedActors(idleTime: .seconds(10)) { (_: Int) in Nested(journal: journal) }
+        }
+        let front = try world.system.spawn { Puppet() }
+        try world.system.spawn { [journal] in Puppet(journal) }.act { context in
+            let request: (Reply<Int>) -> Puppet.Message = { reply in .act { _ in actors.send(reply, to: 0) } }
+            context.ask(front, timeout: .seconds(55), { request($0) }) { .note(describe($0)) }
+        }
+        for _ in 0..<80 { world.advance(by: .seconds(1)) }
+        #expect(journal.entries == ["timeout", "end"])
+        await world.shutdown()
+    }
+
+    @Test("at the limit, the least recently used actor stops before a new one starts")
+    func leastRecentlyUsed() async throws {
+        use(1, 2, 3, 1, 4, 3, 2, of: try puppets(limit: 3))
+        #expect(journal.entries == ["+1", "+2", "+3", "-2", "+4", "-1", "+2"])
+        await world.shutdown()
+    }
+
+    @Test("if all actors at the limit have work, a new key waits and a warning says so")
+    func allBusy() async throws {
+        let lines = Journal<LogLine.Level>()
+        world.system.onLog { lines.note($0.level) }
+        let actors = try puppets(limit: 1)
+        actors.send(.act { $0.after(.seconds(2), send: .note("timer")) }, to: 1)
+        use(2, of: actors)
+        for _ in 0..<4 { world.advance(by: .seconds(1)) }
+        #expect(journal.entries == ["+1", "timer", "-1", "+2"])
+        #expect(lines.entries == [.warning])
+        await world.shutdown()
+    }
+
+    @Test("under load, keyed actors keep their limit and lose no message")
+    func churn() async throws {
+        let system = ActorSystem("churn")
+        let (alive, excess, received) = (Counter(), Counter(), Journal<Int>())
+        let start: Puppet.Act = { _ in
+            alive.up()
+            if alive.value > 5 { excess.up() }
+        }
+        let actors = try system.spawn {
+            KeyedActors(idleTime: .seconds(600), limit: 5) { (_: Int) in
+                Puppet(starting: start, stopping: { _, _ in alive.up(by: -1) })
+            }
+        }
+        for number in 0..<2000 {
+            actors.send(.act { _ in received.note(number) }, to: number % 37)
+            if number % 50 == 0 { _ = try await actors.ask(0, timeout: .seconds(45)) { .count($0) } }
+        }
+        let all = await received.first(2000)
+        for key in 0..<37 { #expect(all.filter { $0 % 37 == key } == Array(stride(from: key, to: 2000, by: 37))) }
+        await system.shutdown()
+        #expect(excess.value == 0 && system.deadLetterCount == 0)
+        await world.shutdown()
+    }
+}
