@@ -81,7 +81,7 @@ struct PoolBehavior<Job: Sendable, Output: Sendable>: Behavior {
     /// By worker. Each sends `graceOver`.
     private var graceTimers: [Int: ActorTimer] = [:]
     private var stall = PoolStall()
-    /// What `stall` becomes if `seemedStuck` confirms the suspicion. Nil without a suspicion, or if a job has ended since.
+    /// What `stall` becomes if `seemedStuck` confirms the suspicion. Reset when a job ends.
     private var stallIfReported: PoolStall?
 
     private var interruptsJobs: Bool { options.jobTimeLimit != nil || options.cancelsJobWhenCallerGivesUp }
