@@ -120,6 +120,43 @@ private func outcome(_ body: () async throws -> Int) async -> String {
         await expect(["/b /new"])
     }
 
+    private func spawnKeyed() throws -> ActorRef<KeyedMessage<Int, AsyncPuppet.Message>> {
+        try world.system.spawn("keyed") { KeyedActors(idleTime: .seconds(60)) { (_: Int) in AsyncPuppet() } }
+    }
+
+    @Test("a keyed actor that awaits its own key fails at once, also in a child task")
+    func ownKey() async throws {
+        let keyed = try spawnKeyed()
+        let act: AsyncPuppet.Act = { _ in
+            results.note(await outcome { try await keyed.ask(1) { .count($0) } })
+            async let inChild = outcome { try await keyed.ask { .to(1, .count($0)) } }
+            results.note(await inChild)
+        }
+        keyed.send(.act(act), to: 1)
+        a.act { context in
+            try await context.sleep(for: .seconds(1))
+            results.note(await outcome { try await keyed.ask(1) { .count($0) } })
+        }
+        world.settle()
+        world.advance(by: .seconds(1))
+        // The count shows that the failed requests were not delivered.
+        await expect(["/keyed/1", "/keyed/1", "2"])
+    }
+
+    @Test("a cycle of keyed actors fails at once")
+    func keyedCycle() async throws {
+        let keyed = try spawnKeyed()
+        let askBack: @Sendable (Reply<Int>) async -> Void = { reply in
+            results.note(await outcome { try await keyed.ask(1) { .count($0) } })
+            reply(2)
+        }
+        let act: AsyncPuppet.Act = { _ in
+            results.note(await outcome { try await keyed.ask(2) { reply in .act { _ in await askBack(reply) } } })
+        }
+        keyed.send(.act(act), to: 1)
+        await expect(["/keyed/2 /keyed/1", "2"])
+    }
+
     @Test("a handler that has replied can await its asker")
     func answered() async {
         askBack { $0(7) }

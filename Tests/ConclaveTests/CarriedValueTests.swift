@@ -185,6 +185,19 @@ private enum Trace {
         await world.shutdown()
     }
 
+    @Test("a message that passes to the next keyed actor keeps its values")
+    func keyedSuccessor() async throws {
+        let keyed = try world.system.spawn { [seen] in
+            KeyedActors(idleTime: .seconds(60)) { (_: Int) in Noting(seen: seen) }
+        }
+        Trace.within("a") { keyed.send("end", to: 1) }
+        Trace.within("b") { keyed.send("second", to: 1) }
+        keyed.send("third", to: 1)
+        world.settle()
+        #expect(seen.entries == ["second b", "third none"])
+        await world.shutdown()
+    }
+
     @Test("the values of a message are released, however the message ends")
     func released() async throws {
         let ends = Journal<String>()

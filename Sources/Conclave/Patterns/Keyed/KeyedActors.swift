@@ -116,14 +116,14 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
     public mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
         let now = context.now.nanoseconds
         switch (consume message).take() {
-        case .deliver(let key, let message, let ticket):
+        case .deliver(let key, let message, let ticket, let wait):
             let known = table.entries[key]
             let entry: Entry
             do { entry = try known ?? add(key, context.cell.packBaggage(), context) } catch {
                 return context.refuse(consume message, to: "\(key)", .failed(error))
             }
             guard let cell = entry.cell else { preconditionFailure("\(key) has no actor") }
-            let node = ActorRef(cell).makeNode(Transferred(consume message).value)
+            let node = ActorRef(cell).makeNode(Transferred(consume message).value, awaitedBy: wait)
             schedule.use(entry, at: now)
             entry.send(KeyedParcel(node: node, mustNotBeDropped: ticket != nil, ticket: ticket))
             if known != nil { return }

@@ -55,6 +55,7 @@ final class KeyedChild<Key: Hashable & Sendable, ChildMessage>: MailboxKeeper, @
 
     func send(_ parcel: KeyedParcel) {
         guard let cell else { preconditionFailure("a message for \(key) went to a forgotten actor") }
+        if parcel.node.dropIfInCycle(at: cell) { return }
         let lane = cell.bounded
         guard parcel.mustNotBeDropped || lane.overflow == .suspendSender else {
             if cell.sendUnlessEnded(parcel.node) != nil { refused.append(parcel) }

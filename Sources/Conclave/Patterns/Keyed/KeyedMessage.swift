@@ -1,7 +1,7 @@
 /// A message to `KeyedActors`.
 public struct KeyedMessage<Key: Hashable & Sendable, ChildMessage> {
     enum Request {
-        case deliver(Key, ChildMessage, RoomTicket? = nil)
+        case deliver(Key, ChildMessage, RoomTicket? = nil, HandlerWait? = nil)
         case news(KeyedNews, KeyedChild<Key, ChildMessage>)
         case checkIdle
         /// Actors that have declined to stop may be asked again.
@@ -26,8 +26,14 @@ extension KeyedMessage.Request: Sendable where ChildMessage: Sendable {}
 extension KeyedMessage: ForwardedMessage {
     static func attach(_ ticket: RoomTicket, to message: UnsafeMutableRawPointer) {
         let message = message.assumingMemoryBound(to: Self.self)
-        guard case .deliver(let key, let forwarded, _) = message.pointee.request else { return }
+        guard case .deliver(let key, let forwarded, _, _) = message.pointee.request else { return }
         message.pointee = Self(request: .deliver(key, forwarded, ticket))
+    }
+
+    static func attach(_ wait: HandlerWait, to message: UnsafeMutableRawPointer) {
+        let message = message.assumingMemoryBound(to: Self.self)
+        guard case .deliver(let key, let forwarded, _, _) = message.pointee.request else { return }
+        message.pointee = Self(request: .deliver(key, forwarded, nil, wait))
     }
 }
 

@@ -23,13 +23,12 @@ final class HandlerWait: @unchecked Sendable {
     /// The ask that each actor's handler awaits. One table for the process, because a cycle may span systems.
     private static let waits = Guarded<[ObjectIdentifier: HandlerWait]>([:])
 
-    /// Called before the request is made. Nil unless the calling task is a handler's own task or a child of it.
+    /// Called before the request is made. Nil unless the calling task is a handler's own task or a child of it, and
+    /// the request can reach an asynchronous actor.
     @usableFromInline
-    static func begin(_ promise: AskPromise) -> HandlerWait? {
-        guard let current = ThreadState.current.pointee.current, let promise = promise as? AwaitedAsk else {
-            return nil
-        }
-        current.call { cell in
+    static func begin(_ promise: AwaitedAsk) -> HandlerWait? {
+        guard promise.asked.isAsynchronous || promise.asked.forwardedKind != nil else { return nil }
+        ThreadState.current.pointee.current?.call { cell in
             guard let role = cell.roleOfCurrentTask else { return }
             promise.handlerWait = HandlerWait(cell, promise, blocksAsker: role == .handler)
         }
@@ -48,11 +47,15 @@ final class HandlerWait: @unchecked Sendable {
     @usableFromInline
     func confirmed() -> HandlerWait? { start.isLastHandOff ? self : nil }
 
-    /// Called before the request is put into `cell`'s mailbox, with this wait in its envelope.
-    ///
-    /// - Returns: false if the ask closes a cycle. It has failed then, and the caller drops the request.
+    /// Sends the request, unless it closes a cycle. A supervisor that forwards it checks that instead.
     @usableFromInline
-    func arrive(at cell: ActorCell) -> Bool {
+    func send(_ request: NodePointer) {
+        promise.asked.forwardedKind?.attach(self, to: request.payload)
+        if !request.dropIfInCycle(at: promise.asked) { promise.send(request) }
+    }
+
+    /// Notes that the request goes to `cell`. Returns true if that closes a cycle, and the ask has failed.
+    fileprivate func failIfInCycle(at cell: ActorCell) -> Bool {
         let cycle: [HandlerWait]? = Self.waits.withLock { waits in
             // The asker settles the ask before it takes this lock in `end`, so no entry stays behind.
             guard promise.isPending else { return nil }
@@ -63,9 +66,9 @@ final class HandlerWait: @unchecked Sendable {
             return findCycle(in: waits)
         }
         guard let cycle, cycle.allSatisfy({ $0.isInMailbox || HandlerProgress.seesTasks(of: $0.asker) }) else {
-            return true
+            return false
         }
-        return !promise.end(throwing: AskCycle(actors: cycle.map(\.asker.path)))
+        return promise.end(throwing: AskCycle(actors: cycle.map(\.asker.path)))
     }
 
     /// Called by the target, just before its handler gets the request.
@@ -106,11 +109,28 @@ extension ActorRef {
     /// Makes and sends the request of an ask by an actor's code, unless the ask closes a cycle.
     @inlinable @inline(never)
     func sendFromHandler<Value>(_ promise: AwaitedAsk, _ request: (Reply<Value>) -> sending Message) {
-        let begun = cell.isAsynchronous ? HandlerWait.begin(promise) : nil
+        let begun = HandlerWait.begin(promise)
         let message = request(Reply(promise))
         guard let wait = begun?.confirmed() else { return promise.send(makeNode(message)) }
-        guard wait.arrive(at: cell) else { return }
-        promise.send(makeNode(message, in: Envelope(baggage: cell.packBaggage(), wait: wait)))
+        wait.send(makeNode(message, awaitedBy: wait))
+    }
+
+    /// Like `makeNode`, for a request that may be part of a cycle.
+    @inlinable
+    func makeNode(_ message: consuming sending Message, awaitedBy wait: HandlerWait?) -> NodePointer {
+        guard let wait, cell.isAsynchronous else { return makeNode(Transferred(consume message).value) }
+        return makeNode(message, in: Envelope(baggage: cell.packBaggage(), wait: wait))
+    }
+}
+
+extension UnsafeMutablePointer where Pointee == NodeHeader {
+    /// Called before this message is put into `cell`'s mailbox. If it is a request that closes a cycle, fails the ask,
+    /// frees the node and returns true.
+    func dropIfInCycle(at cell: ActorCell) -> Bool {
+        guard pointee.hasEnvelope, envelope.pointee.wait?.failIfInCycle(at: cell) == true else { return false }
+        cell.header.pointee.runtime.discardMessage(payload)
+        NodePool.free(self, ThreadState.current)
+        return true
     }
 }
 

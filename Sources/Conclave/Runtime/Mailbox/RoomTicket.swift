@@ -13,14 +13,21 @@ final class RoomTicket: Sendable {
 protocol ForwardedMessage {
     /// - Parameter message: an initialised value of this type, which only the caller uses.
     static func attach(_ ticket: RoomTicket, to message: UnsafeMutableRawPointer)
+    /// The supervisor puts `wait` into the envelope for the child.
+    static func attach(_ wait: HandlerWait, to message: UnsafeMutableRawPointer)
 }
 
 extension ActorCell {
-    /// Attaches a ticket if this actor forwards the message. The stream has no elements, and ends with the ticket.
-    func attachRoomTicket(to message: NodePointer) -> AsyncStream<Never>? {
+    /// The type of this actor's messages, if it forwards them.
+    var forwardedKind: (any ForwardedMessage.Type)? {
         let runtime = header.pointee.runtime
         // The first condition spares other actors the cast.
-        guard runtime.isSupervisor, let kind = runtime.messageType as? any ForwardedMessage.Type else { return nil }
+        return runtime.isSupervisor ? runtime.messageType as? any ForwardedMessage.Type : nil
+    }
+
+    /// Attaches a ticket if this actor forwards the message. The stream has no elements, and ends with the ticket.
+    func attachRoomTicket(to message: NodePointer) -> AsyncStream<Never>? {
+        guard let kind = forwardedKind else { return nil }
         let (wait, end) = AsyncStream<Never>.makeStream()
         kind.attach(RoomTicket(end), to: message.payload)
         return wait
