@@ -58,6 +58,47 @@ struct HTTPTests {
         check(open, .failure(.bodyTooLarge), get("/", "Content-Length: 1"), post(String(repeating: "a", count: 257)))
     }
 
+    @Test("HEAD has the headers of GET, and starts no event stream")
+    func head() {
+        let rest = " HTTP/1.1\r\nHost: localhost\r\n\r\n"
+        check(open, .success(.metrics), "HEAD /metrics" + rest)
+        check(open, .success(.file(.eventStream)), "HEAD /events" + rest)
+        check(open, .failure(.wrongMethod(allowed: .post)), "HEAD /faults" + rest)
+        check(locked, .failure(.needsPassword), "HEAD /" + rest)
+        let response = HTTPResponse(body: "text")
+        #expect(response.bytes == response.head + Array("text".utf8))
+        #expect(String(decoding: response.head, as: UTF8.self).hasSuffix("Content-Length: 4\r\n\r\n"))
+    }
+
+    @Test("proxies may repeat headers, use HTTP/1.0 and send absolute targets")
+    func proxies() {
+        check(
+            open,
+            .success(.metrics),
+            get("/metrics", "X-Forwarded-For: a", "x-forwarded-for: b", "Via: c", "Via: c"),
+            get("/metrics", "Sec-Fetch-Site: none", "Sec-Fetch-Site: none"),
+            "GET /metrics HTTP/1.0\r\n\r\n",
+            get("http://127.0.0.1:7080/metrics"),
+            get("HTTPS://[::1]/metrics?a=http://b/")
+        )
+        #expect(outcome([Array(get("http://localhost?a").utf8)], open) == outcome([Array(get("/").utf8)], open))
+        for target in ["http://", "http:///", "http:/localhost/", "ftp://localhost/", "http://localhost@a/", "*", ""] {
+            check(open, .failure(.malformed), get(target))
+        }
+    }
+
+    @Test("the forms that proxies use do not let another site in")
+    func proxiesAndOtherSites() {
+        for name in ["Origin", "Sec-Fetch-Site", "Sec-Fetch-Dest", "Authorization", "Content-Length"] {
+            check(open, .failure(.malformed), get("/", "\(name): 1", "\(name): 0"))
+        }
+        check(open, .failure(.notLocal), get("http://evil.test/"), get("http://localhost/", host: "evil.test"))
+        check(open, .failure(.notLocal), "GET http://evil.test/ HTTP/1.0\r\n\r\n")
+        check(open, isFromLoopback: false, .failure(.notLocal), "GET / HTTP/1.0\r\n\r\n")
+        check(open, .failure(.crossSite), "GET / HTTP/1.0\r\nOrigin: http://\r\n\r\n")
+        check(locked, .failure(.needsPassword), "GET / HTTP/1.0\r\n\r\n")
+    }
+
     @Test("requests from other sites and for other hosts are refused")
     func crossSite() {
         for header in [
@@ -101,9 +142,12 @@ struct HTTPTests {
     @Test("a damaged request has the same outcome however it is divided")
     func garbage() {
         var random = TestRandom.seeded()
-        let samples = [post("split 1 2\nwrite 1"), get("/metrics", "Authorization: Basic bWU6c2U6Y3JldA==")]
+        let samples = [
+            post("split 1 2\nwrite 1"), get("/metrics", "Authorization: Basic bWU6c2U6Y3JldA=="),
+            "HEAD http://localhost:1/metrics?a HTTP/1.0\r\nVia: a\r\nVia: b\r\n\r\n",
+        ]
         for _ in 0..<testSize(quick: 500, full: 3000) {
-            var bytes = Array(samples[random.below(2)].utf8)
+            var bytes = Array(samples[random.below(samples.count)].utf8)
             for _ in 0...random.below(3) {
                 let place = random.below(bytes.count)
                 let noise = random.below(2) == 0 ? random.bytes(random.below(4)) : [bytes[random.below(bytes.count)]]

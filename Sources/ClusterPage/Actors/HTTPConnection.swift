@@ -18,8 +18,9 @@ struct HTTPConnection: ConnectionBehavior {
     private let router: Router
     private let hub: ActorRef<PageHub.Message>
     private let unproven: UnprovenConnections<Message>
-    /// Nil once the request is complete or refused.
-    private var parser: HTTPParser? = HTTPParser()
+    private var parser = HTTPParser()
+    /// False once the request is complete or refused.
+    private var isReading = true
     private var route: Router.Route?
 
     init(
@@ -44,8 +45,9 @@ struct HTTPConnection: ConnectionBehavior {
     }
 
     mutating func bytesReceived(_ bytes: [UInt8], _ context: borrowing Context<Message>) {
+        guard isReading else { return }
         do throws(HTTPRefusal) {
-            guard let request = try parser?.append(bytes) else { return }
+            guard let request = try parser.append(bytes) else { return }
             let route = try router.route(request, isFromLoopback: connection.remoteAddress?.isLoopback ?? false)
             self.route = route
             unproven.remove(context.myself)
@@ -60,7 +62,7 @@ struct HTTPConnection: ConnectionBehavior {
         } catch {
             respond(error.response, context)
         }
-        parser = nil
+        isReading = false
     }
 
     mutating func inputEnded(_ failure: SocketError?, _ context: borrowing Context<Message>) {
@@ -73,7 +75,7 @@ struct HTTPConnection: ConnectionBehavior {
         case .respond(let response): respond(response, context)
         case .beginStream(let mayInjectFaults):
             let hello = "retry: 2000\nevent: hello\ndata: {\"mayInjectFaults\":\(mayInjectFaults)}\n\n"
-            send(HTTPResponse(type: "text/event-stream").bytes + Array(hello.utf8), context)
+            send(HTTPResponse.eventStream.bytes + Array(hello.utf8), context)
         case .frame(let bytes): send(bytes, context)
         case .displaced: if route == nil { context.stop() }
         case .timedOut:
@@ -83,7 +85,7 @@ struct HTTPConnection: ConnectionBehavior {
     }
 
     private func respond(_ response: HTTPResponse, _ context: borrowing Context<Message>) {
-        send(response.bytes, context)
+        send(parser.isHead ? response.head : response.bytes, context)
         connection.finish()
     }
 

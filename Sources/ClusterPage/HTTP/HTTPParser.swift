@@ -1,13 +1,18 @@
 struct HTTPRequest: Equatable {
     enum Method: String {
         case get = "GET"
+        case head = "HEAD"
         case post = "POST"
     }
 
     var method: Method
     /// Without the query.
     var path: String
-    /// By name in lower case.
+    /// The host and port of an absolute target, such as `http://localhost:7080/metrics`.
+    var authority: String?
+    /// HTTP/1.0 does not require a Host header.
+    var needsHost = true
+    /// By name in lower case. Of a repeated header, only the last value is kept.
     var headers: [String: String] = [:]
     var body = ""
 }
@@ -20,6 +25,10 @@ struct HTTPParser {
     /// Browsers also send the cookies of all other programs on the same host.
     static let maximumHeadBytes = 16 << 10
     static let maximumBodyBytes = 256
+    /// The headers that the server reads. Two different values would be ambiguous. Proxies repeat other headers.
+    private static let decisiveHeaders: Set = [
+        "authorization", "content-length", "origin", "sec-fetch-dest", "sec-fetch-site",
+    ]
 
     private var line: [UInt8] = []
     private var headBytes = 0
@@ -27,6 +36,9 @@ struct HTTPParser {
     private var request: HTTPRequest?
     /// Nil before the end of the head.
     private var bodyBytes: Int?
+
+    /// Whether the response must have no body, even if it is a refusal.
+    var isHead: Bool { request?.method == .head }
 
     /// Returns the request once it is complete, and ignores the bytes after it. Do not call this method again after it
     /// has returned a request or thrown.
@@ -62,12 +74,27 @@ struct HTTPParser {
     }
 
     private static func requestLine(_ line: ArraySlice<UInt8>) throws(HTTPRefusal) -> HTTPRequest {
-        let words = String(decoding: line, as: UTF8.self).split(separator: " ", omittingEmptySubsequences: false)
-        guard words.count == 3, words[1].hasPrefix("/"), words[2] == "HTTP/1.1" || words[2] == "HTTP/1.0" else {
-            throw .malformed
+        let words = line.split(separator: UInt8(ascii: " "), omittingEmptySubsequences: false)
+        guard words.count == 3 else { throw .malformed }
+        let needsHost = words[2].elementsEqual("HTTP/1.1".utf8)
+        guard needsHost || words[2].elementsEqual("HTTP/1.0".utf8) else { throw .malformed }
+        let (authority, path) = try target(words[1].prefix { $0 != UInt8(ascii: "?") })
+        guard let method = HTTPRequest.Method(rawValue: String(decoding: words[0], as: UTF8.self)) else {
+            throw .unknownMethod
         }
-        guard let method = HTTPRequest.Method(rawValue: String(words[0])) else { throw .unknownMethod }
-        return HTTPRequest(method: method, path: String(words[1].prefix { $0 != "?" }))
+        return HTTPRequest(method: method, path: path, authority: authority, needsHost: needsHost)
+    }
+
+    /// Takes a path or an absolute target (RFC 9112, section 3.2), without the query.
+    private static func target(_ bytes: ArraySlice<UInt8>) throws(HTTPRefusal) -> (authority: String?, path: String) {
+        let slash = UInt8(ascii: "/")
+        if bytes.first == slash { return (nil, String(decoding: bytes, as: UTF8.self)) }
+        let parts = bytes.split(separator: slash, maxSplits: 3, omittingEmptySubsequences: false)
+        guard parts.count >= 3, ["http:", "https:"].contains(String(decoding: parts[0], as: UTF8.self).lowercased()),
+            parts[1].isEmpty, !parts[2].isEmpty, !parts[2].contains(UInt8(ascii: "@"))
+        else { throw .malformed }
+        let path = parts.count == 4 ? String(decoding: parts[3], as: UTF8.self) : ""
+        return (String(decoding: parts[2], as: UTF8.self), "/" + path)
     }
 
     private mutating func addHeader(_ line: ArraySlice<UInt8>) throws(HTTPRefusal) {
@@ -78,13 +105,16 @@ struct HTTPParser {
         var value = line[(colon + 1)...].drop { $0 <= 0x20 }
         while let last = value.last, last <= 0x20 { value.removeLast() }
         let earlier = request?.headers.updateValue(String(decoding: value, as: UTF8.self), forKey: name)
-        guard earlier == nil else { throw .malformed }
+        guard let earlier else { return }
+        guard name != "host", !Self.decisiveHeaders.contains(name) || earlier.utf8.elementsEqual(value) else {
+            throw .malformed
+        }
     }
 
     private func announcedBodyBytes() throws(HTTPRefusal) -> Int {
-        guard let request, request.headers["host"] != nil, request.headers["transfer-encoding"] == nil else {
-            throw .malformed
-        }
+        guard let request, request.headers["host"] != nil || !request.needsHost,
+            request.headers["transfer-encoding"] == nil
+        else { throw .malformed }
         guard let text = request.headers["content-length"] else { return 0 }
         guard text.allSatisfy(\.isNumber), let count = Int(text) else { throw .malformed }
         guard count <= (request.method == .post ? Self.maximumBodyBytes : 0) else { throw .bodyTooLarge }

@@ -5,6 +5,8 @@ struct HTTPResponse: Equatable {
     /// Nil for a stream, which ends with the connection.
     var body: String?
 
+    static let eventStream = HTTPResponse(type: "text/event-stream")
+
     private static let commonHeaders = [
         "Connection: close",
         "Cache-Control: no-store",
@@ -12,11 +14,14 @@ struct HTTPResponse: Equatable {
         "Content-Security-Policy: default-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
     ]
 
-    var bytes: [UInt8] {
+    var bytes: [UInt8] { head + (body ?? "").utf8 }
+
+    /// The response to HEAD.
+    var head: [UInt8] {
         var lines = ["HTTP/1.1 \(status)", "Content-Type: \(type); charset=utf-8"]
         lines += Self.commonHeaders + headers
         if let body { lines.append("Content-Length: \(body.utf8.count)") }
-        lines += ["", body ?? ""]
+        lines += ["", ""]
         return Array(lines.joined(separator: "\r\n").utf8)
     }
 }
@@ -29,18 +34,21 @@ enum HTTPRefusal: Error, Equatable {
     var response: HTTPResponse {
         var response = HTTPResponse(status: wording.status, body: wording.advice + "\n")
         if self == .needsPassword { response.headers = [#"WWW-Authenticate: Basic realm="Conclave", charset="UTF-8""#] }
-        if case .wrongMethod(let allowed) = self { response.headers = ["Allow: \(allowed.rawValue)"] }
+        if case .wrongMethod(let allowed) = self {
+            response.headers = [allowed == .get ? "Allow: GET, HEAD" : "Allow: \(allowed.rawValue)"]
+        }
         return response
     }
 
     private var wording: (status: String, advice: String) {
         switch self {
-        case .malformed: ("400 Bad Request", "Send HTTP/1.1 with a Host header, without chunks or repeated headers.")
+        case .malformed:
+            ("400 Bad Request", "Send HTTP/1.1 with one Host header, without chunks or conflicting headers.")
         case .headTooLarge:
             ("431 Request Header Fields Too Large", "Send at most \(HTTPParser.maximumHeadBytes) bytes of headers.")
         case .bodyTooLarge:
             ("413 Content Too Large", "Only POST takes a body, of at most \(HTTPParser.maximumBodyBytes) bytes.")
-        case .unknownMethod: ("501 Not Implemented", "Use GET or POST.")
+        case .unknownMethod: ("501 Not Implemented", "Use GET, HEAD or POST.")
         case .unknownPath: ("404 Not Found", "This path does not exist. Use / or /metrics.")
         case .unknownFault: ("400 Bad Request", "This fault or server does not exist. Try 'kill 1' or 'cut 1 2'.")
         case .wrongMethod(let allowed): ("405 Method Not Allowed", "Use \(allowed.rawValue) for this path.")

@@ -22,7 +22,7 @@ struct Router {
 
     func route(_ request: HTTPRequest, isFromLoopback: Bool) throws(HTTPRefusal) -> Route {
         // A hostile site can point its own name at 127.0.0.1 (DNS rebinding). The Host header then has that name.
-        let isLocal = isFromLoopback && request.namesLoopback
+        let isLocal = isFromLoopback && request.namesOnlyLoopback
         guard isLocal || password != nil else { throw .notLocal }
         guard !request.isCrossSite else { throw .crossSite }
         if let password, !(request.password.map { password.matches($0) } ?? false) { throw .needsPassword }
@@ -37,7 +37,8 @@ struct Router {
             case "/metrics": .metrics
             default: .file(try Self.file(at: request.path))
             }
-        guard request.method == .get else { throw .wrongMethod(allowed: .get) }
+        guard request.method != .post else { throw .wrongMethod(allowed: .get) }
+        if request.method == .head, case .events = route { return .file(.eventStream) }
         return route
     }
 
@@ -59,10 +60,13 @@ struct Router {
 }
 
 extension HTTPRequest {
-    private var host: String { headers["host"]?.lowercased() ?? "" }
+    /// The names of the server in this request, the decisive one first. Empty only for HTTP/1.0, which no browser sends.
+    private var hosts: [String] { [authority, headers["host"]].compactMap { $0?.lowercased() } }
+
+    fileprivate var namesOnlyLoopback: Bool { hosts.allSatisfy(Self.isLoopback) }
 
     /// Any port is accepted, because an SSH tunnel changes it.
-    fileprivate var namesLoopback: Bool {
+    private static func isLoopback(_ host: String) -> Bool {
         ["127.0.0.1", "localhost", "[::1]"].contains { (name: String) in
             host == name || (host.hasPrefix("\(name):") && UInt16(host.dropFirst(name.count + 1)) != nil)
         }
@@ -70,7 +74,9 @@ extension HTTPRequest {
 
     /// Other sites may only link to the page.
     fileprivate var isCrossSite: Bool {
-        if let origin = headers["origin"], origin != "http://\(host)", origin != "https://\(host)" { return true }
+        if let origin = headers["origin"] {
+            guard let host = hosts.first, origin == "http://\(host)" || origin == "https://\(host)" else { return true }
+        }
         guard let site = headers["sec-fetch-site"], site != "same-origin", site != "none" else { return false }
         return path != "/" || headers["sec-fetch-dest"] != "document"
     }
