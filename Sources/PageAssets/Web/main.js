@@ -22,7 +22,7 @@ function select(change) {
 
 function health() {
   if (stream?.readyState === EventSource.CLOSED) return ["bad", "Disconnected: reload"];
-  if (!cluster.isConnected) return ["", "Connecting…"];
+  if (!cluster.isConnected || cluster.isSearching) return ["", "Connecting…"];
   return cluster.leaderID ? ["good", `Server ${cluster.leaderID} leads`] : ["bad", "No leader, no writes"];
 }
 
@@ -57,12 +57,12 @@ function connect() {
   if (document.hidden && !cluster.frame.isWriting) {
     stream?.close();
     stream = undefined;
+    cluster.isConnected = false;
   }
   if (document.hidden || stream) return;
   stream = new EventSource("events");
   stream.addEventListener("hello", event => { cluster.mayInjectFaults = JSON.parse(event.data).mayInjectFaults; });
   stream.onmessage = event => {
-    cluster.isConnected = true;
     cluster.take(JSON.parse(event.data));
     storyteller.frameArrived();
     draw();

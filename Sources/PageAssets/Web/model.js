@@ -65,6 +65,8 @@ export class Cluster {
   ticker = new Ticker();
   history = new History();
   #votes = new Map();
+  /** The time of this stream's first frame, until a frame shows a leader. */
+  #searchBegan;
 
   server(id) { return this.servers.find(server => server.id === id); }
 
@@ -79,6 +81,9 @@ export class Cluster {
   get leaderID() {
     return this.leader?.id ?? this.live.map(({ raft }) => raft.leader).find(id => id && !this.server(id)?.process);
   }
+
+  /** The first frames of a stream can lack reports, and a server that has just started does not know its leader. */
+  get isSearching() { return this.frame.time - this.#searchBegan < SILENT_AFTER_MS; }
 
   get pairs() { return this.servers.flatMap((a, index) => this.servers.slice(index + 1).map(b => [a, b])); }
 
@@ -100,6 +105,8 @@ export class Cluster {
   }
 
   take(frame) {
+    if (!this.isConnected) this.#searchBegan = frame.time;
+    this.isConnected = true;
     this.ticker.compareFrames(this.frame, frame);
     this.frame = frame;
     const members = [...this.live, ...frame.reports].flatMap(({ raft }) => [raft.id, ...raft.voters, ...raft.learners]);
@@ -114,6 +121,7 @@ export class Cluster {
     }
     for (const [key, { time }] of this.ballots) if (frame.time - time > BALLOT_SHOWN_MS) this.ballots.delete(key);
     this.history.advance(frame.time);
+    if (this.leaderID) this.#searchBegan = undefined;
   }
 
   #takeReport(report) {
