@@ -16,6 +16,9 @@ struct PendingProposals<Completion> {
         var deadline: UInt64
     }
 
+    /// A command of at most this size never outlasts its deadline.
+    static var promptBytes: Int { 1 << 20 }
+
     /// By sequence number, starting with `firstSequence`. Nil if a command has ended.
     private var slots: [Proposal?] = []
     private var firstSequence: UInt64 = 1
@@ -85,12 +88,23 @@ struct PendingProposals<Completion> {
     }
 
     /// Ends the commands whose deadline has passed. `mayBeDone` is true if the command may have been applied.
-    mutating func expire(at now: UInt64) -> [(completion: Completion, mayBeDone: Bool)] {
+    /// - Parameter transfer: the term of a leader that is in contact, and the slowest link to allow for. A long command
+    ///   of that term is probably still on its way, so it gets the time to send what exceeds `promptBytes`.
+    mutating func expire(
+        at now: UInt64,
+        transfer: (term: Term, bytesPerTick: Int)? = nil
+    ) -> [(completion: Completion, mayBeDone: Bool)] {
         var expired: [(Completion, Bool)] = []
-        // The oldest are first. `release` moves the head to the next one.
-        while head < slots.count, let proposal = slots[head], proposal.deadline <= now {
+        // The oldest are first. Sequence numbers stay valid when `release` moves the slots.
+        for sequence in firstSequence + UInt64(head)..<nextSequence {
+            guard let slot = slot(sequence), let proposal = slots[slot] else { continue }
+            guard proposal.deadline <= now else { break }
+            if let transfer, proposal.term == transfer.term {
+                let extraTicks = max(0, proposal.payload.count - Self.promptBytes) / transfer.bytesPerTick
+                if now - proposal.deadline < extraTicks { continue }
+            }
             expired.append((proposal.completion, proposal.term != nil))
-            release(head, proposal)
+            release(slot, proposal)
         }
         return expired
     }

@@ -31,6 +31,8 @@ struct PendingReads<Completion> {
         return id
     }
 
+    func contains(_ id: ReadID) -> Bool { started.contains { $0.id == id } }
+
     /// Removes and returns the queries with this id. Nil after their deadline.
     mutating func take(_ id: ReadID) -> Batch? {
         guard let place = started.firstIndex(where: { $0.id == id }) else { return nil }

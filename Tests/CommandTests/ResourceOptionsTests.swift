@@ -34,6 +34,20 @@ struct ResourceOptionsTests {
         #expect(ResourceOptions().arguments.isEmpty)
     }
 
+    @Test("a server waits for its leader, and answers before redis-py resends after 5 s")
+    func requestTimeout() throws {
+        for (option, expected) in [("", Duration.seconds(4)), ("--request-timeout 900", .milliseconds(900))] {
+            let resources = try #require(try resources("cluster \(option)"))
+            let plan = ClusterPlan(ClusterOptions(resources: resources), clusterID: .unnamed)
+            guard case .node(let node) = try CommandLineRequest(arguments: plan.arguments(for: plan.servers[0])) else {
+                throw UsageError(message: "not a server", verb: .node)
+            }
+            let options = node.raftConfiguration.options
+            #expect(options.requestTimeout == expected)
+            #expect(options.waitsForLeader)
+        }
+    }
+
     @Test(
         "an invalid or missing value is refused, and the error has the range",
         arguments: [
@@ -42,6 +56,7 @@ struct ResourceOptionsTests {
             ("--memory 99999999999gb", "is not a size"), ("--memory -1", "is not a size"),
             ("--snapshot-bytes 0", "--snapshot-bytes: '0' is out of range; use one from 1mb to 1tb"),
             ("--snapshot-entries 1", "use one from 1000 to 1000000000"),
+            ("--request-timeout 0", "use one from 100 to 3600000"),
             ("--max-clients 0", "use one from 1 to 1000000"),
         ]
     )

@@ -28,6 +28,11 @@ extension ResourceOptions {
             placeholder: "N",
             help: "worker threads per server (default: the processors divided by the servers)"
         ),
+        OptionSpec(
+            name: "--request-timeout",
+            placeholder: "MS",
+            help: "fail a command after this time; keep it below the clients' timeout (default 4000)"
+        ),
     ]
 
     static let notes = """
@@ -46,6 +51,8 @@ extension ResourceOptions {
         clients.maximumClients =
             try arguments.integer("--max-clients", in: Self.clientsRange) ?? clients.maximumClients
         threads = try arguments.integer("--threads", in: Self.threadsRange)
+        requestTimeoutMilliseconds =
+            try arguments.integer("--request-timeout", in: Self.requestTimeoutRange) ?? requestTimeoutMilliseconds
     }
 }
 

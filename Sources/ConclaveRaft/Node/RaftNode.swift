@@ -29,6 +29,8 @@ public struct RaftNodeOptions: Sendable {
     /// longest pause. With 250 ms of latency each way, use at least 1 s.
     public var electionTimeout: Duration?
     /// The timeout for each attempt; a client retries until its own timeout expires.
+    ///
+    /// While its leader stays in contact, a command gets 8 s more for each megabyte after the first.
     public var requestTimeout = Duration.seconds(5)
     /// The clock drift that lease reads tolerate, from 1 to 50 percent (5 is plenty).
     ///

@@ -50,6 +50,7 @@ struct Consensus: Behavior {
     var handoverCount = 0
     /// Queries that wait for a read index. All queries of a batch share one read of the core.
     private var reads = PendingReads<Completion>()
+    private var leaderWait: LeaderWait<MembershipMessage>
     private var openWrites = 0
     /// Snapshots fully received in this batch. The one to install goes to the log writer; the rest are deleted.
     private var received: [SealedSnapshot] = []
@@ -83,6 +84,7 @@ struct Consensus: Behavior {
         self.options = options
         self.process = process
         remoteRequests = RemoteRequests(process: process)
+        leaderWait = LeaderWait(ticks: options.leaderWaitTicks)
         self.membership = membership
         self.outbox = outbox
         self.applier = applier
@@ -143,7 +145,7 @@ struct Consensus: Behavior {
             // A leader that moved to another address still runs, so its followers have no reason for an election.
             if !hasMoved || core.role == .leader { core.peerDisconnected(peer) }
             membership.linkDown(peer, hasMoved: hasMoved, core)
-        case .membership(let message): membership.receive(message, &core, deadline: deadline)
+        case .membership(let message): passToMembership(message)
         case .timerFired: checkTimeouts()
         case .inspect(let isTracing, let reply): reply(inspect(isTracing: isTracing, at: context.now.nanoseconds))
         }
@@ -189,9 +191,11 @@ struct Consensus: Behavior {
         timer = nil
         core.checkTimeouts()
         let neverProposed: RaftError = core.leader == nil ? .noLeader : .overloaded
-        for (completion, mayBeDone) in proposals.expire(at: now) {
+        let transfer = core.leader.map { _ in (term: core.term, bytesPerTick: options.slowestBytesPerTick) }
+        for (completion, mayBeDone) in proposals.expire(at: now, transfer: transfer) {
             completion.fail(mayBeDone ? .timeout : neverProposed)
         }
+        retryHeld()
         // The leader does not announce a failed transfer, so followers resubmit on every timer.
         if core.leader != nil, core.role != .leader || isHoldingBack { submitWaiting() }
         handOverForSpace()
@@ -224,11 +228,11 @@ struct Consensus: Behavior {
     /// Sets the timer unless it is already due soon enough. An idle server wakes only for heartbeats and elections.
     private mutating func setTimer(_ context: borrowing Context<ConsensusMessage>) {
         let requests = proposals.count + reads.count + remoteRequests.count
-        let clientsWait = requests > 0 || applierDeadline > 0 || !membership.isIdle
+        let clientsWait = requests > 0 || applierDeadline > 0 || !membership.isIdle || leaderWait.hasOrders
         let isNewcomer = core.awaitsFounding && !core.configuration.voters.isEmpty
         let ticks = min(
             core.ticksUntilTimeout,
-            clientsWait || isNewcomer ? UInt64(options.timing.heartbeatTicks) : .max
+            clientsWait || isNewcomer ? options.deadlineCheckTicks : .max
         )
         let dueAt = now + ticks
         if let timer {
@@ -243,6 +247,30 @@ struct Consensus: Behavior {
 
     var deadline: UInt64 { now + options.requestTimeout.nanoseconds / options.tick.nanoseconds }
 
+    // MARK: Waiting for a leader
+
+    /// A server that cannot store entries would never see its held command applied.
+    private mutating func mayHoldCommand() -> Bool { disk.space != .none && leaderWait.admits(at: now) }
+
+    private mutating func passToMembership(_ message: MembershipMessage) {
+        if case .asked = message, core.leader == nil, leaderWait.hold(order: message, at: now) { return }
+        membership.receive(message, &core, deadline: deadline)
+    }
+
+    private mutating func readFailed(_ id: ReadID) {
+        guard reads.contains(id), !leaderWait.hold(read: id, at: now), let waiting = reads.take(id) else { return }
+        fail(waiting.completions)
+    }
+
+    /// Held requests succeed, are held again, or fail because the wait is over.
+    private mutating func retryHeld() {
+        let held = leaderWait.takeHeld()
+        for id in held.reads { core.read(id) }
+        for order in held.orders { passToMembership(order) }
+        guard core.leader == nil, leaderWait.isOver(at: now) else { return }
+        for sequence in proposals.waiting() { proposals.complete(sequence)?.fail(.noLeader) }
+    }
+
     // MARK: Commands
 
     private mutating func submitWaiting() {
@@ -253,7 +281,7 @@ struct Consensus: Behavior {
     mutating func propose(_ purpose: ProposalPurpose, _ command: [UInt8], _ completion: Completion) {
         if let refusal = refusal(of: purpose, command) { return completion.fail(.notDone(refusal)) }
         if passOn(purpose, command, completion) { return }
-        guard core.leader != nil else { return completion.fail(.noLeader) }
+        guard core.leader != nil || mayHoldCommand() else { return completion.fail(.noLeader) }
         guard command.count <= WriteAheadLog.maximumPayloadBytes - ProposalHeader.maximumSizeBytes else {
             return completion.fail(.tooLarge)
         }
@@ -355,6 +383,7 @@ struct Consensus: Behavior {
             guard now < end else { return core.read(read.id) }
         }
         guard let waiting = reads.take(read.id) else { return }
+        leaderWait.reset()
         applierDeadline = max(applierDeadline, waiting.deadline)
         applier.send(.read(waiting.completions, at: read.index, deadline: waiting.deadline))
     }
@@ -371,7 +400,7 @@ struct Consensus: Behavior {
         write(output, myself)
         if !output.committed.isEmpty { apply(output.committed, myself) }
         for read in output.readsReady { answer(read, context) }
-        for id in output.readsFailed { if let waiting = reads.take(id) { fail(waiting.completions) } }
+        for id in output.readsFailed { readFailed(id) }
         for request in output.chunksToSend {
             sentSnapshots.insert(request.snapshot.last)
             snapshots.send(.send(request, consensus: myself))
@@ -441,12 +470,15 @@ struct Consensus: Behavior {
         case .leaderChanged(let leader?, let term):
             if term > leaders.term { leaders = (leaders.count + 1, term) }
             membership.leaderChanged(to: leader)
+            leaderWait.reset()
+            retryHeld()
             for sequence in proposals.waiting() { submit(sequence) }
         case .transferAborted:
             membership.transferAborted()
             for sequence in proposals.waiting() { submit(sequence) }
         case .configurationChanged: membership.follow(core)
-        case .leaderChanged(nil, _), .roleChanged, .diskStalled, .lossFound, .quarantineOver, .foundersAwaited,
+        case .leaderChanged(nil, _): leaderWait.reset()
+        case .roleChanged, .diskStalled, .lossFound, .quarantineOver, .foundersAwaited,
             .snapshotDamaged:
             break
         }

@@ -36,8 +36,10 @@ package struct ConsensusOptions: Sendable {
     package var tick = Duration.milliseconds(20)
     package var timing = RaftTiming()
     package var limits = RaftLimits()
-    /// How long a client's command or query may take before it fails.
+    /// How long a client's command or query may take before it fails. See `PendingProposals.expire` for long ones.
     package var requestTimeout = Duration.seconds(5)
+    /// Whether requests wait briefly for a leader, see `LeaderWait`. A `RaftClient` retries instead.
+    package var waitsForLeader = false
     /// Maximum pending commands from local clients. Further commands are refused.
     package var pendingProposals = 65_536
     /// Maximum total size of pending commands, in bytes. A single command may exceed this limit.
@@ -89,6 +91,18 @@ package struct ConsensusOptions: Sendable {
 
     /// How long a peer may be silent before it is disconnected. By then, a silent leader has been replaced.
     package var linkPatience: Duration { tick * timing.electionTicks.upperBound }
+
+    /// Enough for an election with one split vote, but at most half of a request's time.
+    var leaderWaitTicks: UInt64 {
+        guard waitsForLeader else { return 0 }
+        return min(2 * UInt64(timing.electionTicks.upperBound), requestTimeout.nanoseconds / 2 / tick.nanoseconds)
+    }
+
+    /// How often deadlines are checked: at each heartbeat, or every 250 ms if the ticks are short enough for that.
+    var deadlineCheckTicks: UInt64 { max(1, min(UInt64(timing.heartbeatTicks), 250_000_000 / tick.nanoseconds)) }
+
+    /// 128 kB a second: a link of 4 Mbit/s that carries a command four times.
+    var slowestBytesPerTick: Int { max(1, Int((128 << 10) * tick.nanoseconds / 1_000_000_000)) }
 
     /// Must match on all servers of a cluster that uses leases.
     package var leaseTiming: LeaseTiming {

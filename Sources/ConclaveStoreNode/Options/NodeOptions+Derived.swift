@@ -48,6 +48,8 @@ extension NodeOptions {
         configuration.isNewCluster = isNewCluster
         configuration.options.timing.leaseDriftPercent = leaseDriftPercent
         configuration.options.memoryLimit = memoryLimit
+        configuration.options.requestTimeout = .milliseconds(resources.requestTimeoutMilliseconds)
+        configuration.options.waitsForLeader = true
         configuration.options.snapshotPolicy.logBytes = resources.snapshotBytes
         configuration.options.snapshotPolicy.entries = resources.snapshotEntries
         configuration.options.setTimes(heartbeat: times.heartbeat, electionTimeout: times.electionTimeout)

@@ -9,6 +9,8 @@ package struct ResourceOptions: Equatable {
     package static let snapshotEntriesRange = 1_000...1_000_000_000
     package static let clientsRange = 1...1_000_000
     package static let threadsRange = 1...64
+    /// In milliseconds.
+    package static let requestTimeoutRange = 100...3_600_000
 
     /// The server's memory limit. Nil means its share of the available memory.
     package var memoryBytes: Int?
@@ -19,6 +21,8 @@ package struct ResourceOptions: Equatable {
     package var clients = ClientLimits()
     /// The number of threads that run the server's actors. Nil means its share of the processors.
     package var threads: Int?
+    /// Shorter than the 5 s after which redis-py sends a command again.
+    package var requestTimeoutMilliseconds = 4000
 
     package static var defaults: Self { Self() }
 
@@ -30,6 +34,9 @@ package struct ResourceOptions: Equatable {
         if snapshotEntries != defaults.snapshotEntries { arguments += ["--snapshot-entries", "\(snapshotEntries)"] }
         if clients != defaults.clients { arguments += ["--max-clients", "\(clients.maximumClients)"] }
         if let threads { arguments += ["--threads", "\(threads)"] }
+        if requestTimeoutMilliseconds != defaults.requestTimeoutMilliseconds {
+            arguments += ["--request-timeout", "\(requestTimeoutMilliseconds)"]
+        }
         return arguments
     }
 }
