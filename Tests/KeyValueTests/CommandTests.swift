@@ -152,6 +152,16 @@ struct CommandTests {
         ])
     }
 
+    @Test("the error for a script names the commands that replace it")
+    func scripts() throws {
+        let advice =
+            "Conclave has no Lua. Release a lock with DELEX key IFEQ token, extend it with "
+            + "SET key token IFEQ token PX ms, count with INCRBY, or use WATCH and MULTI"
+        for name in ["EVAL", "evalsha", "EVAL_RO", "EvalSha_RO", "SCRIPT", "FCALL", "FCALL_RO", "FUNCTION"] {
+            try check([("\(name) text 0", "-ERR unknown command '\(name)': \(advice)\r\n")])
+        }
+    }
+
     @Test("the error for an unknown command quotes the start of its arguments")
     func unknownCommands() throws {
         let digits = "12345678901234567890"

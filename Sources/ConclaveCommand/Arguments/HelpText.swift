@@ -8,7 +8,7 @@ enum HelpText {
     static var overview: String {
         let verbs = Verb.allCases.map { "  \(padded($0.rawValue, to: 9))\($0.summary)" }.joined(separator: "\n")
         return """
-            conclave \(conclaveVersion): a replicated key-value store made of actors, for any Redis client
+            conclave \(conclaveVersion): a replicated key-value store made of actors, for Redis clients (no Lua)
 
             usage: conclave <verb> [options]
 

@@ -64,7 +64,21 @@ extension ReplyError {
         ReplyError(message: "invalid expire time in '\(command.word)' command")
     }
 
+    private static let scriptCommands: [StaticString] = [
+        "eval", "evalsha", "eval_ro", "evalsha_ro", "script", "fcall", "fcall_ro", "function",
+    ]
+
+    /// Starts like any unknown command, because some libraries look for these words. It is not `NOSCRIPT`, after which
+    /// they would load the script and try again.
+    private static func noScripts(_ name: Bytes) -> ReplyError {
+        ReplyError(
+            message: "unknown command '\(quote(name))': Conclave has no Lua. Release a lock with DELEX key IFEQ token, "
+                + "extend it with SET key token IFEQ token PX ms, count with INCRBY, or use WATCH and MULTI"
+        )
+    }
+
     static func unknownCommand(_ request: RESPRequest) -> ReplyError {
+        if scriptCommands.contains(where: { request[0].isWord($0) }) { return noScripts(request[0]) }
         var preview = ""
         var index = 1
         while index < request.count, preview.utf8.count < quoteSizeBytes {
