@@ -37,7 +37,7 @@ struct LeaderWaitTests {
         return results
     }
 
-    @Test("requests that arrive before the server knows its leader are held, and applied once")
+    @Test("requests that arrive before a leader is known are held, and applied once")
     func afterStart() throws {
         let cluster = try SteppedCluster(3) { $0.waitsForLeader = true }
         let results = cluster.ids.map { askAll(cluster.server($0)) }

@@ -60,7 +60,7 @@ struct Router {
 }
 
 extension HTTPRequest {
-    /// The names of the server in this request, the decisive one first. Empty only for HTTP/1.0, which no browser sends.
+    /// The names of the server, the decisive one first. Empty only for HTTP/1.0, which no browser sends.
     private var hosts: [String] { [authority, headers["host"]].compactMap { $0?.lowercased() } }
 
     fileprivate var namesOnlyLoopback: Bool { hosts.allSatisfy(Self.isLoopback) }
