@@ -1,0 +1,81 @@
+"""Hosts with addresses and names, as network namespaces on one bridge. Nothing outside the script changes."""
+
+import contextlib
+import ctypes
+import os
+import subprocess
+from collections.abc import Sequence
+from pathlib import Path
+
+from cluster import enter_empty_network, require_tool
+
+CLONE_NEWNS = 0x20000
+
+
+def enter_private_machine() -> str | None:
+    """Gives this process an empty network and its own mounts. Returns the reason if that is not possible."""
+    reason = enter_empty_network()
+    if reason:
+        return reason
+    if ctypes.CDLL(None, use_errno=True).unshare(CLONE_NEWNS) != 0:
+        return f"no mount namespace here: {os.strerror(ctypes.get_errno())}"
+    try:
+        call("mount", "--make-rprivate", "/")
+        ip("link add name switch type bridge", "address add 10.0.0.254/24 dev switch", "link set switch up")
+    except subprocess.CalledProcessError as error:
+        return f"no virtual network here: {error.stderr.strip()}"
+    return None
+
+
+def call(*words: str, given: str = "") -> None:
+    subprocess.run(words, input=given, text=True, check=True, capture_output=True)
+
+
+def ip(*commands: str, on: Sequence[str] = ()) -> None:
+    call(*on, "ip", "-batch", "-", given="\n".join(commands))
+
+
+class Host:
+    """A host at 10.0.0.NUMBER, from 1 to 253. Start a command with `entrance` to run it there."""
+
+    def __init__(self, number: int, stack: contextlib.ExitStack) -> None:
+        self.address = f"10.0.0.{number}"
+        self._link = f"to{number}"
+        # This process keeps the namespace alive until its input ends.
+        holder = stack.enter_context(subprocess.Popen(["cat"], stdin=subprocess.PIPE, preexec_fn=enter_empty_network))
+        self.entrance = [require_tool("nsenter", "install util-linux"), "-n", "-t", str(holder.pid)]
+        ip(f"link add name {self._link} type veth peer name eth0 netns {holder.pid}",
+           f"link set {self._link} master switch up")
+        ip(f"address add {self.address}/24 dev eth0", "link set eth0 up", on=self.entrance)
+
+    def unplug(self) -> None:
+        """Its peers get no answer and no reset, as after a power failure."""
+        ip(f"link set {self._link} down")
+
+
+class Names:
+    """Replaces /etc/hosts for this process and its children. Call `enter_private_machine` first."""
+
+    _SIZE_BYTES = 4096
+
+    def __init__(self, folder: Path, stack: contextlib.ExitStack) -> None:
+        self._file = folder / "hosts"
+        self._addresses = {"localhost": "127.0.0.1"}
+        self._file.touch()
+        self._file.chmod(0o644)
+        self._write()
+        call("mount", "--bind", str(self._file), "/etc/hosts")
+        stack.callback(call, "umount", "--lazy", "/etc/hosts")
+
+    def point(self, name: str, host: Host | None) -> None:
+        """None removes the name."""
+        self._addresses.pop(name, None)
+        if host:
+            self._addresses[name] = host.address
+        self._write()
+
+    def _write(self) -> None:
+        """Overwrites the file in one step, because a reader must not find it empty."""
+        text = "".join(f"{address} {name}\n" for name, address in self._addresses.items())
+        with self._file.open("r+", encoding="ascii") as file:
+            file.write(text.ljust(self._SIZE_BYTES - 1) + "\n")
