@@ -8,7 +8,7 @@ package enum AdminAction: Equatable {
     case hash
     case snapshot
     case saveBackup(path: String)
-    case add(id: Int, address: SocketAddress, isLearner: Bool)
+    case add(id: Int, address: HostAddress, isLearner: Bool)
     case remove(id: Int)
     case promote(id: Int)
     case demote(id: Int)
@@ -21,8 +21,8 @@ package enum AdminAction: Equatable {
 package struct AdminOptions: Equatable {
     var action: AdminAction
     /// The client addresses to ask. Nil means the default ports on `host`, and the members that they know.
-    package var endpoints: [SocketAddress]?
-    package var host = SocketAddress.loopback(port: 0)
+    package var endpoints: [HostAddress]?
+    package var host = HostAddress.loopback(port: 0)
     package var password: Secret?
     package var json = false
 
@@ -31,11 +31,11 @@ package struct AdminOptions: Equatable {
     }
 
     /// The servers to ask before the members are known.
-    var firstEndpoints: [SocketAddress] { endpoints ?? [7001, 7002, 7003].map(host.with(port:)) }
+    var firstEndpoints: [HostAddress] { endpoints ?? [7001, 7002, 7003].map(host.with(port:)) }
 
     /// The address of a member. A member that advertises loopback is on the machine that was asked.
-    func endpoint(advertised text: String) -> SocketAddress? {
-        guard let address = try? SocketAddress(text, loopbackOnly: false) else { return nil }
+    func endpoint(advertised text: String) -> HostAddress? {
+        guard let address = try? HostAddress(text) else { return nil }
         return address.isLoopback && !host.isLoopback ? host.with(port: address.port) : address
     }
 }

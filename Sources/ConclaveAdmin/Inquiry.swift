@@ -58,7 +58,7 @@ package final class Inquiry: Sendable {
     }
 
     /// Returns immediately.
-    func ask(_ address: SocketAddress, place: Int) {
+    func ask(_ address: HostAddress, place: Int) {
         DispatchQueue(label: "conclave.ask").async { [self] in
             let answer = Self.ask(address, words, password: password, patienceSeconds: patienceSeconds)
             answers.withLock { $0.append((place, answer)) }
@@ -74,7 +74,7 @@ package final class Inquiry: Sendable {
     }
 
     /// Asks all servers concurrently. Returns the answers in the order of `addresses`.
-    static func askAll(_ addresses: [SocketAddress], _ words: [String], password: Secret? = nil, patienceSeconds: Int)
+    static func askAll(_ addresses: [HostAddress], _ words: [String], password: Secret? = nil, patienceSeconds: Int)
         -> [Answer]
     {
         let inquiry = Inquiry(words, password: password, patienceSeconds: patienceSeconds)
@@ -87,7 +87,7 @@ package final class Inquiry: Sendable {
     }
 
     /// `patienceSeconds` applies to each later command.
-    static func connect(to address: SocketAddress, password: Secret?, patienceSeconds: Int) throws(CommandFailure)
+    static func connect(to address: HostAddress, password: Secret?, patienceSeconds: Int) throws(CommandFailure)
         -> RESPClient
     {
         var options = ClientOptions(host: address.host, port: address.port, resp3: true, password: password)
@@ -97,7 +97,7 @@ package final class Inquiry: Sendable {
         return connection
     }
 
-    package static func ask(_ address: SocketAddress, _ words: [String], password: Secret? = nil, patienceSeconds: Int)
+    package static func ask(_ address: HostAddress, _ words: [String], password: Secret? = nil, patienceSeconds: Int)
         -> Answer
     {
         var wasAsked = false

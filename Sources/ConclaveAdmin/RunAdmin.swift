@@ -239,7 +239,7 @@ private func showHashes(_ options: AdminOptions, _ write: (String) -> Void) thro
     var answers = try askAll(options, ["RAFT.HASH"], patienceSeconds: orderSeconds)
     for _ in 1..<tries where Set(answers.compactMap { $0.reply?.field("index") }).count > 1 {
         let places = answers.indices.filter { answers[$0].reply != nil }
-        let addresses = places.compactMap { try? SocketAddress(answers[$0].endpoint, loopbackOnly: false) }
+        let addresses = places.compactMap { try? HostAddress(answers[$0].endpoint) }
         guard addresses.count == places.count else { break }
         let again = Inquiry.askAll(addresses, ["RAFT.HASH"], password: options.password, patienceSeconds: orderSeconds)
         for (place, answer) in zip(places, again) { answers[place] = answer }

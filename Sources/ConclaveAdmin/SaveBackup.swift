@@ -40,7 +40,7 @@ func saveBackup(to path: String, _ options: AdminOptions, _ write: (String) -> V
     )
 }
 
-private func save(from address: SocketAddress, password: Secret?, to path: String) throws(CommandFailure)
+private func save(from address: HostAddress, password: Secret?, to path: String) throws(CommandFailure)
     -> SnapshotInfo
 {
     var connection = try Inquiry.connect(to: address, password: password, patienceSeconds: backupSeconds)

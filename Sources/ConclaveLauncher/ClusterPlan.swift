@@ -30,7 +30,7 @@ package struct ClusterPlan: Equatable {
         }
     }
 
-    func peerAddress(of server: ServerPlan) -> SocketAddress { access.advertisedHost.with(port: server.peerPort) }
+    func peerAddress(of server: ServerPlan) -> HostAddress { access.advertisedHost.with(port: server.peerPort) }
 
     package func arguments(for server: ServerPlan) -> [String] {
         let peers = servers.map { "\($0.id.rawValue)=\(peerAddress(of: $0))" }.joined(separator: ",")

@@ -36,7 +36,7 @@ struct ServerReplacement: Sendable {
             action: step == .add ? .add(id: id, address: address, isLearner: false) : .remove(id: id)
         )
         options.endpoints = plan.servers.filter { $0.id != server.id }.map {
-            plan.access.localAddress(port: $0.clientPort)
+            HostAddress(plan.access.localAddress(port: $0.clientPort))
         }
         options.password = plan.access.password
         do throws(CommandFailure) {

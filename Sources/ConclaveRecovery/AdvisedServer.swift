@@ -3,12 +3,12 @@ import RaftCore
 
 /// The arguments for one server in the commands that `conclave recover` prints. Unknown ports are placeholders.
 struct AdvisedServer {
-    private let client: SocketAddress?
-    private let peer: SocketAddress?
+    private let client: HostAddress?
+    private let peer: HostAddress?
 
     init(_ record: MemberRecord?) {
-        client = record.flatMap { try? SocketAddress($0.clientAddress, loopbackOnly: false) }
-        peer = record.flatMap { try? SocketAddress($0.peerAddress, loopbackOnly: false) }
+        client = record.flatMap { try? HostAddress($0.clientAddress) }
+        peer = record.flatMap { try? HostAddress($0.peerAddress) }
     }
 
     var clientPort: String { client.map { "\($0.port)" } ?? "CLIENT-PORT" }

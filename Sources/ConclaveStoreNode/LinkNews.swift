@@ -64,7 +64,7 @@ struct LinkNews {
         case .refused(let refusal): return change(peer, to: .refused(text(of: refusal, of: peer)))
         case .refusedByPeer(let refusal): return change(peer, to: .refused(text(of: refusal, by: peer)))
         case .moved, .stopped: return nil
-        case .closed, .socket, .badFrame, .badPayload, .timeout, .silent, .unexpectedBytes: break
+        case .closed, .socket, .unresolved, .badFrame, .badPayload, .timeout, .silent, .unexpectedBytes: break
         }
         switch before {
         case .linked:
@@ -104,7 +104,7 @@ struct LinkNews {
         case .badFrame, .badPayload, .unexpectedBytes:
             let sender = name(of: peer)
             return complain("\(sender) frame", "\(own) closed a connection of \(sender): \(failure)", now)
-        case .closed, .socket, .timeout, .silent, .moved, .stopped: return nil
+        case .closed, .socket, .unresolved, .timeout, .silent, .moved, .stopped: return nil
         }
     }
 

@@ -8,7 +8,7 @@ import RaftLog
 /// Opens the data directory, and creates it for a new server.
 func openData(_ options: NodeOptions) throws -> (log: WriteAheadLog, recovered: Recovered) {
     let disk = try PosixDisk(directory: options.dataDirectory, createIfMissing: true)
-    let (log, recovered) = try openLog(options, of: cluster(of: options, disk), on: disk)
+    let (log, recovered) = try openLog(options, of: options.findClusterID(), on: disk)
     for note in recovered.notes { StandardStreams.log("server \(options.id.rawValue): \(note)") }
     return (log, recovered)
 }
@@ -51,17 +51,20 @@ func openLog(
     return (log, recovered)
 }
 
-/// The id of this server's cluster. On its first start, a server that joins asks another server for it.
-private func cluster(of options: NodeOptions, _ disk: PosixDisk) throws -> ClusterID {
-    if let named = options.clusterID { return named }
-    if let known = try WriteAheadLog.identity(on: disk) { return known.cluster }
-    guard let server = options.join else { return .unnamed }
-    var connection = try RESPClient.open(
-        ClientOptions(host: server.host, port: server.port, resp3: true, password: options.access.password)
-    )
-    guard let text = try connection.ask(["RAFT.INFO"]).field("cluster_id")?.plainText, let id = ClusterID(hex: text)
-    else {
-        throw CommandFailure(code: .unavailable, message: "\(server) is not a Conclave server")
+extension NodeOptions {
+    /// The id of this server's cluster. On its first start, a server that joins asks another server for it.
+    func findClusterID() throws -> ClusterID {
+        if let clusterID { return clusterID }
+        let disk = try PosixDisk(directory: dataDirectory, createIfMissing: true)
+        if let known = try WriteAheadLog.identity(on: disk) { return known.cluster }
+        guard let join else { return .unnamed }
+        var connection = try RESPClient.open(
+            ClientOptions(host: join.host, port: join.port, resp3: true, password: access.password)
+        )
+        guard let text = try connection.ask(["RAFT.INFO"]).field("cluster_id")?.plainText, let id = ClusterID(hex: text)
+        else {
+            throw CommandFailure(code: .unavailable, message: "\(join) is not a Conclave server")
+        }
+        return id
     }
-    return id
 }

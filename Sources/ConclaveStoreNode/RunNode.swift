@@ -21,9 +21,17 @@ package func runNode(_ options: NodeOptions, probe: (any ServerProbe)?) async th
     let signals = StopSignals()
     let (ends, end) = AsyncStream.makeStream(of: ExitReason?.self)
     let received = signals.received
-    let watching = Task { for await _ in received { end.yield(nil) } }
+    let (starts, start) = AsyncThrowingStream.makeStream(of: NodeOptions.self)
+    let watching = Task {
+        for await _ in received {
+            start.finish()
+            end.yield(nil)
+        }
+    }
     defer { withExtendedLifetime(signals) { watching.cancel() } }
 
+    options.awaitNames { start.yield(with: $0.mapError(failure(of:))) }
+    guard let options = try await starts.first(where: { _ in true }) else { return }
     let system = ActorSystem("node-\(options.id.rawValue)", workers: options.threads)
     let service: KeyValueService
     do {

@@ -95,6 +95,7 @@ private func listenForPeers(
     // There are no peers yet: consensus adds them when it starts.
     var links = TCPTransport.Configuration(handshake: handshake, peers: [:])
     links.secret = options.access.clusterSecret
+    links.oldSecret = options.access.oldClusterSecretFile?.secret
     links.acceptsStrangers = true
     links.maximumConnections = OpenFiles.peerConnections
     links.proxy = options.peerProxy

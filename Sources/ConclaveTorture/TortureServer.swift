@@ -77,7 +77,7 @@ final class TortureServer {
 
     /// Nil after an error or a timeout.
     @discardableResult
-    func ask(_ words: [String]) -> RESPReply? { Inquiry.ask(address, words, patienceSeconds: 3).reply }
+    func ask(_ words: [String]) -> RESPReply? { Inquiry.ask(HostAddress(address), words, patienceSeconds: 3).reply }
 
     func deleteData() { try? FileManager.default.removeItem(atPath: plan.directory) }
 

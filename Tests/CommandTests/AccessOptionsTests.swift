@@ -28,7 +28,9 @@ import Testing
             }
             guard case .node(let options) = request else { return "not a server" }
             #expect(options.access.password == Secret("sesame".utf8))
-            return "\(options.access.host.host) as \(options.access.advertisedHost.host)"
+            let access = options.access
+            let secrets = access.oldClusterSecretFile == nil ? "" : " with two secrets"
+            return "\(access.hostName?.host ?? access.host.host) as \(access.advertisedHost.host)\(secrets)"
         } catch {
             return error.message
         }
@@ -43,7 +45,18 @@ import Testing
             ("cluster --host 10.0.0.1 --cluster-secret-file FILE", "Pass --password-file FILE,"),
             ("cluster --host 10.0.0.1 --advertise 127.0.0.1 BOTH", "Leave out --advertise"),
             ("node --join 127.0.0.1:1 --advertise ::1", "Leave out --advertise"),
-            ("cluster --host example.org BOTH", "names are not looked up"),
+            ("cluster --host example.org BOTH", "--host 0.0.0.0 --advertise example.org"),
+            ("cluster --host 0.0.0.0 --advertise a.test BOTH", "0.0.0.0 as a.test"),
+            ("node --peers 1=A.test:1,2=b.test:1 BOTH", "a.test as a.test"),
+            ("node --peers 1=a.test:1 --host 0.0.0.0 BOTH", "0.0.0.0 as a.test"),
+            ("node --peers 1=a.test:1,2=A.test:1 BOTH", "to two servers"),
+            ("node --peers 1=127.0.0.1:1,2=b.test:1", "with the address b.test"),
+            ("node --peers 1=10.0.0.256:1 BOTH", "is not an address"),
+            ("node --join a.test:1 --host :: --advertise d.test BOTH", ":: as d.test"),
+            ("node --join a.test:1 --host d.test BOTH", "d.test as d.test"),
+            ("node --join a.test:1 --host :: --advertise d.test:1 BOTH", "without a port"),
+            ("cluster --old-secret-file FILE", "needs the new secret"),
+            ("cluster --old-secret-file FILE BOTH", "127.0.0.1 as 127.0.0.1 with two secrets"),
             ("node --peers 1=10.0.0.1:1,2=10.0.0.2:1 BOTH", "10.0.0.1 as 10.0.0.1"),
             ("node --peers 1=10.0.0.1:1 --host 0.0.0.0 BOTH", "0.0.0.0 as 10.0.0.1"),
             ("node --peers 1=127.0.0.1:1,2=10.0.0.2:1", "with the address 10.0.0.2"),
@@ -61,6 +74,7 @@ import Testing
     func otherHost() async throws {
         let cluster = try AdminCluster(1)
         #expect(await cluster.conclave("add", "2", "10.0.0.2:7101").error.contains("--cluster-secret-file"))
+        #expect(await cluster.conclave("add", "2", "b.test:7101").error.contains("--cluster-secret-file"))
         await cluster.shutdown()
     }
 }

@@ -10,10 +10,10 @@ import Testing
 struct MembershipLinkTests {
     /// Records the peers of the transport.
     private final class Links: Transport {
-        private let peers = Mutex<[NodeID: SocketAddress]>([:])
+        private let peers = Mutex<[NodeID: HostAddress]>([:])
 
         func start<Message>(under context: borrowing Context<Message>, sink: any TransportSink) throws {}
-        func setPeers(_ peers: [NodeID: SocketAddress]) { self.peers.withLock { $0 = peers } }
+        func setPeers(_ peers: [NodeID: HostAddress]) { self.peers.withLock { $0 = peers } }
         func send(_ frame: [UInt8], to peer: NodeID) {}
 
         subscript(_ id: NodeID) -> UInt16? { peers.withLock { $0[id]?.port } }

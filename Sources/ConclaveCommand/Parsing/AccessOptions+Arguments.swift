@@ -9,11 +9,11 @@ extension AccessOptions {
     )
 
     static let specifications = [
-        OptionSpec(name: "--host", placeholder: "HOST", help: "numeric address to listen on (see below)"),
+        OptionSpec(name: "--host", placeholder: "HOST", help: "address to listen on (see below)"),
         OptionSpec(
             name: "--advertise",
             placeholder: "HOST",
-            help: "address that other machines use, with --host 0.0.0.0"
+            help: "name or address that other machines use, with --host 0.0.0.0"
         ),
         passwordSpecification,
         OptionSpec(
@@ -21,12 +21,17 @@ extension AccessOptions {
             placeholder: "FILE",
             help: "the file with the secret that servers authenticate with"
         ),
+        OptionSpec(
+            name: "--old-secret-file",
+            placeholder: "FILE",
+            help: "a cluster secret that is still accepted while you change it"
+        ),
     ]
 
     static let notes = """
-        Without --host, a server listens on its own address in --peers, or else on 127.0.0.1. Any address other than
-        127.0.0.1 and ::1 needs both --password-file and --cluster-secret-file. Make two files, and copy them to all
-        servers:
+        Without --host, a server listens on its own address in --peers, or else on 127.0.0.1. If that address is a name,
+        the server waits until the name points to this machine. Any host other than 127.0.0.1, ::1 and localhost needs
+        both --password-file and --cluster-secret-file. Make two files, and copy them to all servers:
 
           \(SecretFile.recipe("password"))
           \(SecretFile.recipe("cluster-secret"))
@@ -38,18 +43,26 @@ extension AccessOptions {
     /// - Parameters:
     ///   - own: this server's address in `--peers`.
     ///   - contacts: the addresses that the server will connect to.
-    init(_ arguments: ScannedArguments, own: SocketAddress? = nil, contacts: [SocketAddress] = []) throws(UsageError) {
+    init(_ arguments: ScannedArguments, own: HostAddress? = nil, contacts: [HostAddress] = []) throws(UsageError) {
         self = .defaults
         let ownHost = own?.with(port: 0)
-        host = try arguments.host("--host") ?? ownHost ?? host
+        let host = try arguments.host("--host") ?? ownHost ?? .loopback(port: 0)
+        if let numeric = host.numeric { self.host = numeric } else { hostName = host }
         // The servers of a launcher are on one machine, so they reach each other without --advertise.
-        let fallback = arguments.verb == .cluster ? localAddress(port: 0) : host
+        let fallback = arguments.verb == .cluster ? HostAddress(localAddress(port: 0)) : host
         advertisedHost = try arguments.host("--advertise") ?? ownHost ?? fallback
         try Self.requireFiles(arguments, for: [host, advertisedHost] + contacts)
         passwordFile = try SecretFile("--password-file", in: arguments)
         clusterSecretFile = try SecretFile("--cluster-secret-file", in: arguments)
+        oldClusterSecretFile = try SecretFile("--old-secret-file", in: arguments)
 
         func refusal(_ message: String) -> UsageError { UsageError(message: message, verb: arguments.verb) }
+        if oldClusterSecretFile != nil, clusterSecretFile == nil {
+            throw refusal("--old-secret-file needs the new secret too. Pass --cluster-secret-file FILE")
+        }
+        if hostName != nil, arguments.verb == .cluster {
+            throw refusal("--host needs an IP address here. Pass --host 0.0.0.0 --advertise \(host.host)")
+        }
         if advertisedHost.isWildcard {
             throw refusal(
                 "other servers cannot connect to \(advertisedHost.host). Pass this machine's address: --advertise HOST"
@@ -68,7 +81,7 @@ extension AccessOptions {
         }
     }
 
-    private static func requireFiles(_ arguments: ScannedArguments, for addresses: [SocketAddress]) throws(UsageError) {
+    private static func requireFiles(_ arguments: ScannedArguments, for addresses: [HostAddress]) throws(UsageError) {
         let missing = ["--password-file", "--cluster-secret-file"].filter { !arguments.has($0) }
         guard !missing.isEmpty, let open = addresses.first(where: { !$0.isLoopback }) else { return }
         throw UsageError(

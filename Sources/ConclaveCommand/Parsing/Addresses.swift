@@ -2,9 +2,9 @@ import ConclaveNet
 
 let portRange = 1...65535
 
-func parseAddress(_ text: some StringProtocol, what: String, verb: Verb) throws(UsageError) -> SocketAddress {
-    let address: SocketAddress
-    do { address = try SocketAddress(String(text), loopbackOnly: false) } catch {
+func parseAddress(_ text: some StringProtocol, what: String, verb: Verb) throws(UsageError) -> HostAddress {
+    let address: HostAddress
+    do { address = try HostAddress(String(text)) } catch {
         throw UsageError(message: "\(what): \(error)", verb: verb)
     }
     guard !address.isWildcard else {
@@ -17,11 +17,15 @@ func parseAddress(_ text: some StringProtocol, what: String, verb: Verb) throws(
 }
 
 extension ScannedArguments {
-    /// A numeric host, as an address with port 0. Nil if the option is not given.
-    func host(_ option: String) throws(UsageError) -> SocketAddress? {
+    /// A numeric host or a name, as an address with port 0. Nil if the option is not given.
+    func host(_ option: String) throws(UsageError) -> HostAddress? {
         guard let text = values[option] else { return nil }
-        do { return try SocketAddress(host: text, port: 0, loopbackOnly: false) } catch {
-            throw UsageError(message: "\(option): \(error)", verb: verb)
+        guard let host = HostAddress(host: text, port: 0) else {
+            throw UsageError(
+                message: "\(option): '\(text)' is not a host name or an IP address. Pass it without a port",
+                verb: verb
+            )
         }
+        return host
     }
 }

@@ -18,7 +18,7 @@ extension AdminOptions {
         if let other = ["--port", "--host"].first(where: arguments.has) {
             throw UsageError(message: "--endpoints and \(other) cannot be combined; pass only one", verb: verb)
         }
-        var addresses: [SocketAddress] = []
+        var addresses: [HostAddress] = []
         for item in text.split(separator: ",", omittingEmptySubsequences: false) {
             addresses.append(try parseAddress(item, what: "--endpoints", verb: verb))
         }

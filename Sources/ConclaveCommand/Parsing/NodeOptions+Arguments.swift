@@ -39,7 +39,8 @@ extension NodeOptions {
         self.join = join
         self.access = access
         if let text = arguments.values["--peer-proxy"] {
-            peerProxy = try parseAddress(text, what: "--peer-proxy", verb: .node)
+            peerProxy = try parseAddress(text, what: "--peer-proxy", verb: .node).numeric
+            guard peerProxy != nil else { throw UsageError(message: "--peer-proxy needs an IP address", verb: .node) }
         }
         if let text = arguments.values["--cluster-id"] {
             guard let parsed = ClusterID(hex: text) else {
@@ -69,7 +70,7 @@ extension NodeOptions {
     private static func parseCluster(
         _ arguments: ScannedArguments,
         _ id: NodeID
-    ) throws(UsageError) -> (peers: [NodePeer], join: SocketAddress?) {
+    ) throws(UsageError) -> (peers: [NodePeer], join: HostAddress?) {
         if let text = arguments.values["--join"] {
             guard !arguments.has("--peers") else {
                 throw UsageError(

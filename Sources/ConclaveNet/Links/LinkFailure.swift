@@ -2,6 +2,8 @@
 package enum LinkFailure: Error, Sendable {
     case closed
     case socket(SocketError)
+    /// The peer's name has never resolved.
+    case unresolved(UnresolvedName)
     /// This side refused the other one.
     case refused(LinkRefusal)
     /// The other side refused this one.
@@ -32,6 +34,7 @@ extension LinkFailure: CustomStringConvertible {
         switch self {
         case .closed: "the other side closed the connection"
         case .socket(let error): "\(error)"
+        case .unresolved(let name): "\(name)"
         case .refused(let refusal): "refused: \(refusal)"
         case .refusedByPeer(let refusal): "the other side refuses us: \(refusal)"
         case .badFrame(let error): "\(error)"

@@ -19,14 +19,16 @@ package struct PeerLink: Behavior {
         case timeout
         /// Time to find out whether the peer is alive.
         case check
-        case moved(SocketAddress)
+        case moved(HostAddress)
+        case resolved(HostAddress, Resolution)
         /// Stops the link after one second, to give the last frames time to be sent.
         case retire
         case retired
     }
 
     package struct Configuration: Sendable {
-        package var address: SocketAddress
+        package var address: HostAddress
+        package var resolver: any Resolver = SystemResolver()
         package var greeting: Greeting
         /// Nil connects without a secret.
         package var terms: SecretExchange.Terms?
@@ -42,14 +44,14 @@ package struct PeerLink: Behavior {
         /// For the jitter of `backoff`.
         package var generator: any RandomNumberGenerator & Sendable = SystemRandomNumberGenerator()
 
-        package init(to address: SocketAddress, _ greeting: Greeting) {
+        package init(to address: HostAddress, _ greeting: Greeting) {
             self.address = address
             self.greeting = greeting
         }
     }
 
     private enum State {
-        /// No connection. The timer starts the next attempt. Nil while an attempt starts.
+        /// No connection. The timer starts the next attempt. Nil while an attempt starts or awaits an address.
         case down(retry: ActorTimer?)
         case connecting(ConnectionIO, deadline: ActorTimer)
         /// Connected, and waiting for the peer's next message of `exchange`, or else for its greeting.
@@ -59,6 +61,7 @@ package struct PeerLink: Behavior {
     }
 
     private var configuration: Configuration
+    private var addresses: PeerAddresses
     private let events: any SocketEvents
     private let owner: any PeerLinkOwner
     private var state = State.down(retry: nil)
@@ -81,6 +84,7 @@ package struct PeerLink: Behavior {
         owner: any PeerLinkOwner
     ) {
         self.configuration = configuration
+        addresses = PeerAddresses(of: configuration.address)
         self.events = events
         self.owner = owner
     }
@@ -96,17 +100,13 @@ package struct PeerLink: Behavior {
             send(frame, since: version)
         case .socketReady:
             socketReady(context)
-        case .connect:
-            switch state {
-            case .down(let retry):
-                if let retry { context.cancel(retry) }
-            case .connecting(let io, let deadline):
-                context.cancel(deadline)
-                io.close()
-            case .introducing, .up: return
+        case .connect: if abandonAttempt(context) { connect(context) }
+        case .resolved(let name, let resolution):
+            switch addresses.resolved(name, resolution) {
+            case .proceed: break
+            case .connect: if abandonAttempt(context) { dial(context) }
+            case .fail(let failure): fail(.unresolved(failure), context)
             }
-            state = .down(retry: nil)
-            connect(context)
         case .timeout:
             switch state {
             case .connecting: lateAnswers = 0
@@ -121,9 +121,9 @@ package struct PeerLink: Behavior {
         }
     }
 
-    private mutating func move(to address: SocketAddress, _ context: borrowing Context<Message>) {
-        guard address != configuration.address else { return }
-        configuration.address = address
+    private mutating func move(to address: HostAddress, _ context: borrowing Context<Message>) {
+        guard address != addresses.peer else { return }
+        addresses = PeerAddresses(of: address)
         configuration.backoff.reset()
         fail(.moved, context)
     }
@@ -153,15 +153,38 @@ package struct PeerLink: Behavior {
 
     // MARK: Connecting
 
+    /// Makes room for a new attempt. Returns false if the link is connected.
+    private mutating func abandonAttempt(_ context: borrowing Context<Message>) -> Bool {
+        switch state {
+        case .down(let retry):
+            if let retry { context.cancel(retry) }
+        case .connecting(let io, let deadline):
+            context.cancel(deadline)
+            io.close()
+        case .introducing, .up: return false
+        }
+        state = .down(retry: nil)
+        return true
+    }
+
     private mutating func connect(_ context: borrowing Context<Message>) {
+        if addresses.beginLookup() {
+            let (myself, name) = (context.myself, addresses.peer)
+            configuration.resolver.resolve(name) { myself.send(.resolved(name, $0)) }
+        }
+        dial(context)
+    }
+
+    private mutating func dial(_ context: borrowing Context<Message>) {
+        guard let peer = addresses.current else { return }
         let myself = context.myself
         do {
-            let address = configuration.proxy?.address ?? configuration.address
+            let address = configuration.proxy?.address ?? peer
             let io = try ConnectionIO(connectingTo: address, limits: configuration.limits, events: events) {
                 myself.send(.socketReady)
             }
             if let proxy = configuration.proxy {
-                _ = io.outgoing.append(ProxyRoute(from: proxy.from, to: proxy.to, address: configuration.address).line)
+                _ = io.outgoing.append(ProxyRoute(from: proxy.from, to: proxy.to, address: peer).line)
             }
             var generator = SystemRandomNumberGenerator()
             exchange = configuration.terms.map { SecretExchange(.connecting, $0, using: &generator) }
@@ -307,7 +330,9 @@ package struct PeerLink: Behavior {
             default: configuration.backoff.next(random: configuration.generator.next())
             }
         state = .down(retry: context.after(wait, send: .connect))
-        if case .up = before { owner.linkDown(failure) }
+        // If the peer may know the other secret, try that at the same address before reporting anything.
+        if configuration.terms?.offerAnotherSecret(after: failure) == true { return }
+        if case .up = before { owner.linkDown(failure) } else { addresses.attemptFailed() }
         owner.linkFailed(failure, retryIn: wait)
     }
 }

@@ -13,6 +13,9 @@
 ///   recipient: the hash of the name of the server that the connecting side wants to reach.
 /// - A program that merely connects gets no proof against which it could test guesses.
 ///
+/// While a secret is being changed, a side has two. The accepting side checks the proof against both, and answers with
+/// the one that fits. The connecting side offers one per connection.
+///
 /// Later bytes are neither encrypted nor signed. An attacker who can change the traffic can take over the connection.
 package struct SecretExchange: Sendable {
     package enum Side: Sendable {
@@ -22,13 +25,24 @@ package struct SecretExchange: Sendable {
 
     /// What both sides must agree on.
     package struct Terms: Sendable {
-        fileprivate let secret: Secret
+        /// The current secret, then the old one if there is one.
+        fileprivate let secrets: [Secret]
+        /// The place in `secrets` of the one that the connecting side offers.
+        private var offer = 0
         fileprivate let recipient: [UInt8]
 
         /// - Parameter name: distinguishes the accepting side from all others that have this secret.
-        package init(_ secret: Secret, acceptingSide name: String) {
-            self.secret = secret
+        package init(_ secret: Secret, old: Secret? = nil, acceptingSide name: String) {
+            secrets = old.map { [secret, $0] } ?? [secret]
             recipient = SHA256.hash(name.utf8)
+        }
+
+        fileprivate var offered: Secret { secrets[offer] }
+
+        /// Chooses the secret for the next connection. Returns true if the peer refused one and another is left.
+        mutating func offerAnotherSecret(after failure: LinkFailure) -> Bool {
+            if case .refusedByPeer(.wrongSecret) = failure { offer = (offer + 1) % secrets.count } else { offer = 0 }
+            return offer > 0
         }
     }
 
@@ -70,24 +84,29 @@ package struct SecretExchange: Sendable {
             let nonces = side == .connecting ? nonce + other : other + nonce
             state = .awaitingProof(nonces: nonces)
             answer =
-                side == .accepting ? challenge : Self.magic + terms.recipient + proof(side, nonces, terms.recipient)
+                side == .accepting
+                ? challenge : Self.magic + terms.recipient + proof(side, nonces, terms.recipient, terms.offered)
         }
         guard case .awaitingProof(let nonces) = state,
             let fields = try Self.take(fields: side == .accepting ? 2 : 1, from: &received)
         else { return answer }
 
         let recipient = side == .accepting ? Array(fields.prefix(Self.fieldSizeBytes)) : terms.recipient
-        let expected = Secret(proof(side == .accepting ? .connecting : .accepting, nonces, recipient))
-        guard expected.matches(fields.suffix(Self.fieldSizeBytes)) else { throw .wrongSecret }
+        let (sender, candidates): (Side, [Secret]) =
+            side == .accepting ? (.connecting, terms.secrets) : (.accepting, [terms.offered])
+        let fitting = candidates.filter {
+            Secret(proof(sender, nonces, recipient, $0)).matches(fields.suffix(Self.fieldSizeBytes))
+        }
+        guard let secret = fitting.first else { throw .wrongSecret }
         guard recipient == terms.recipient else { throw .wrongRecipient }
         state = .proven
-        if side == .accepting { answer += Self.magic + proof(side, nonces, recipient) }
+        if side == .accepting { answer += Self.magic + proof(side, nonces, recipient, secret) }
         return answer
     }
 
-    private func proof(_ sender: Side, _ nonces: [UInt8], _ recipient: [UInt8]) -> [UInt8] {
+    private func proof(_ sender: Side, _ nonces: [UInt8], _ recipient: [UInt8], _ secret: Secret) -> [UInt8] {
         let number: [UInt8] = sender == .connecting ? [3] : [4]
-        return SHA256.hmac(Self.magic + number + nonces + recipient, key: terms.secret.revealed)
+        return SHA256.hmac(Self.magic + number + nonces + recipient, key: secret.revealed)
     }
 
     /// Removes a message and returns its fields. Nil if it has not all arrived.

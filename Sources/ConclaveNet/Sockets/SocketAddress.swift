@@ -5,6 +5,8 @@
 #endif
 
 /// A numeric IPv4 or IPv6 address and a port, with no name lookup except for `localhost`.
+///
+/// For a host that may have a name, see ``HostAddress``.
 public struct SocketAddress: Hashable, Sendable {
     package enum Family: Hashable, Sendable {
         case ipv4
@@ -42,6 +44,9 @@ public struct SocketAddress: Hashable, Sendable {
     /// Whether this is 127.0.0.1 or ::1. Other addresses of 127.0.0.0/8 do not count.
     package var isLoopback: Bool { high == 0 && low == (family == .ipv4 ? 0x7F00_0001 : 1) }
 
+    /// Whether this is in 127.0.0.0/8 or is ::1.
+    package var isMachineLocal: Bool { family == .ipv4 ? low >> 24 == 127 : isLoopback }
+
     /// Whether this is 0.0.0.0 or ::, which a listener uses for all addresses of its machine.
     package var isWildcard: Bool { high == 0 && low == 0 }
 }
@@ -66,6 +71,12 @@ extension SocketAddress {
     ///     reached by them: connections are neither encrypted nor authenticated.
     /// - Throws: ``SocketAddressError``, which quotes the text and says what is accepted.
     public init(_ text: String, loopbackOnly: Bool = true) throws(SocketAddressError) {
+        let (host, port) = try Self.split(text)
+        try self.init(host: host, port: port, loopbackOnly: loopbackOnly)
+    }
+
+    /// Separates the port from the host, and removes the brackets around an IPv6 address.
+    static func split(_ text: String) throws(SocketAddressError) -> (host: String, port: UInt16) {
         guard let colon = text.lastIndex(of: ":") else { throw .malformed(text) }
         var host = text[..<colon]
         let digits = text[text.index(after: colon)...]
@@ -78,7 +89,7 @@ extension SocketAddress {
             throw .malformed(text)
         }
         guard !host.isEmpty else { throw .malformed(text) }
-        try self.init(host: String(host), port: port, loopbackOnly: loopbackOnly)
+        return (String(host), port)
     }
 
     private static func numeric(host: String, port: UInt16) -> SocketAddress? {

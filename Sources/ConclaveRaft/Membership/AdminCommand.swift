@@ -23,7 +23,7 @@ extension AdminCommand {
         guard case .change(let steps) = self else { return false }
         return steps.contains { step in
             guard case .add(let record) = step else { return false }
-            return (try? SocketAddress(record.peerAddress, loopbackOnly: false))?.isLoopback == false
+            return (try? HostAddress(record.peerAddress))?.isLoopback == false
         }
     }
 

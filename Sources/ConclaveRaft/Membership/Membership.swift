@@ -65,7 +65,7 @@ struct Membership {
     /// The incarnations of connected servers. A server may return with another data directory, and its old record must
     /// then not be written to the log (rule P28).
     private var incarnationsUp: [NodeID: UInt64] = [:]
-    private var linked: [NodeID: SocketAddress]?
+    private var linked: [NodeID: HostAddress]?
     /// Connected servers that reported an empty log.
     private var emptyPeers: Set<NodeID> = []
     /// The configurations that the links were last updated for. Nil after a server has sent a new record.
@@ -223,7 +223,7 @@ struct Membership {
         let configurations = core.openConfigurations
         guard configurations != followed else { return }
         followed = configurations
-        var peers: [NodeID: SocketAddress] = [:]
+        var peers: [NodeID: HostAddress] = [:]
         for configuration in configurations {
             for record in configuration.records { link(record, &peers) }
         }
@@ -251,8 +251,8 @@ struct Membership {
         outbox.transport.setPeers(peers)
     }
 
-    private func link(_ record: MemberRecord, _ peers: inout [NodeID: SocketAddress]) {
-        guard let address = try? SocketAddress(record.peerAddress, loopbackOnly: false) else { return }
+    private func link(_ record: MemberRecord, _ peers: inout [NodeID: HostAddress]) {
+        guard let address = try? HostAddress(record.peerAddress) else { return }
         peers[record.id] = address
     }
 }

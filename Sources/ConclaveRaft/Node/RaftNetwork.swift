@@ -147,7 +147,7 @@ private final class NetworkStation: Transport {
     }
 
     /// On this network, nodes are found by id.
-    func setPeers(_ peers: [NodeID: SocketAddress]) {}
+    func setPeers(_ peers: [NodeID: HostAddress]) {}
 
     func send(_ frame: [UInt8], to peer: NodeID) {
         network.carry(frame, from: handshake.node, to: peer)

@@ -12,12 +12,15 @@ package final class TCPTransport: Transport {
         package var handshake: Handshake
         package var versions = ProtocolVersion.spoken
         /// The other servers, until `setPeers` is called.
-        package var peers: [NodeID: SocketAddress]
+        package var peers: [NodeID: HostAddress]
+        package var resolver: any Resolver = SystemResolver()
         /// Whether servers outside `peers` may connect. They may be members that this server does not know yet. The
         /// sink can still refuse them.
         package var acceptsStrangers = false
         /// Peers must prove that they know this secret. Without it, the transport connects only to loopback addresses.
         package var secret: Secret?
+        /// Also accepted, and offered to peers that refuse `secret`.
+        package var oldSecret: Secret?
         package var codec = FrameCodec()
         package var limits = ConnectionLimits()
         package var backoff = Backoff.links
@@ -33,11 +36,13 @@ package final class TCPTransport: Transport {
 
         package init(handshake: Handshake, peers: [NodeID: SocketAddress]) {
             self.handshake = handshake
-            self.peers = peers
+            self.peers = peers.mapValues { HostAddress($0) }
         }
 
         fileprivate func terms(toReach node: NodeID) -> SecretExchange.Terms? {
-            secret.map { SecretExchange.Terms($0, acceptingSide: "\(handshake.cluster)/\(node.rawValue)") }
+            secret.map {
+                SecretExchange.Terms($0, old: oldSecret, acceptingSide: "\(handshake.cluster)/\(node.rawValue)")
+            }
         }
     }
 
@@ -47,7 +52,7 @@ package final class TCPTransport: Transport {
     private let state: Mutex<State>
 
     private struct State {
-        var peers: [NodeID: SocketAddress]
+        var peers: [NodeID: HostAddress]
         /// The link to each peer. A link is added before it connects, and its reference stays valid across restarts.
         /// Cleared on stop, because each reference retains this transport and its port through its parent's closure.
         var links: [NodeID: ActorRef<PeerLink.Message>] = [:]
@@ -99,7 +104,7 @@ package final class TCPTransport: Transport {
         state.withLock { $0.links[peer] }?.send(.send(frame, since: version))
     }
 
-    package func setPeers(_ peers: [NodeID: SocketAddress]) {
+    package func setPeers(_ peers: [NodeID: HostAddress]) {
         precondition(peers[configuration.handshake.node] == nil, "a server is not its own peer")
         let group = state.withLock { state in
             state.peers = peers.filter { reachesOtherHosts || $0.value.isLoopback }
@@ -171,6 +176,7 @@ package final class TCPTransport: Transport {
                 configuration.handshake.greeting(versions: configuration.versions)
             )
             linking.terms = configuration.terms(toReach: peer)
+            linking.resolver = configuration.resolver
             linking.codec = configuration.codec
             linking.limits = configuration.limits
             linking.backoff = configuration.backoff

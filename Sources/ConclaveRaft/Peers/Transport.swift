@@ -15,7 +15,7 @@ package protocol Transport: AnyObject, Sendable {
     var reachesOtherHosts: Bool { get }
 
     /// Replaces the set of peers. A removed link flushes its frames first.
-    func setPeers(_ peers: [NodeID: SocketAddress])
+    func setPeers(_ peers: [NodeID: HostAddress])
 
     /// Sends a frame of at least 1 byte. Returns at once. Without a link the frame is dropped.
     func send(_ frame: [UInt8], to peer: NodeID)

@@ -354,7 +354,7 @@ private final class SimulatedTransport: Transport {
         network.connect(peer, generation, sink)
     }
 
-    func setPeers(_ peers: [NodeID: SocketAddress]) {}
+    func setPeers(_ peers: [NodeID: HostAddress]) {}
 
     func send(_ frame: [UInt8], to receiver: NodeID) { network.send(frame, from: peer, generation, to: receiver) }
 }

@@ -352,7 +352,7 @@ final class WatchedTransport: Transport {
         try transport.start(under: context, sink: WatchedSink(id: id, sink: sink, watch: watch))
     }
 
-    func setPeers(_ peers: [NodeID: SocketAddress]) { transport.setPeers(peers) }
+    func setPeers(_ peers: [NodeID: HostAddress]) { transport.setPeers(peers) }
 
     func send(_ frame: [UInt8], to receiver: NodeID) {
         if WireCodec.isPromise(frame),

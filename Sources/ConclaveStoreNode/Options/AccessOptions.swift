@@ -4,10 +4,13 @@ package import ConclaveNet
 package struct AccessOptions: Equatable {
     /// The address to listen on, with port 0.
     package var host = SocketAddress.loopback(port: 0)
+    /// If set, the server resolves this name when it starts, and the result replaces `host`.
+    package var hostName: HostAddress?
     /// The address at which clients and other servers reach this server, with port 0. Never a wildcard.
-    package var advertisedHost = SocketAddress.loopback(port: 0)
+    package var advertisedHost = HostAddress.loopback(port: 0)
     package var passwordFile: SecretFile?
     package var clusterSecretFile: SecretFile?
+    package var oldClusterSecretFile: SecretFile?
 
     package static var defaults: Self { Self() }
 
@@ -22,11 +25,12 @@ package struct AccessOptions: Equatable {
 
     package var arguments: [String] {
         var arguments: [String] = []
-        if host != AccessOptions().host || advertisedHost != host {
+        if host != AccessOptions().host || advertisedHost.numeric != host {
             arguments += ["--host", host.host, "--advertise", advertisedHost.host]
         }
         if let passwordFile { arguments.append("--password-file=\(passwordFile.path)") }
         if let clusterSecretFile { arguments.append("--cluster-secret-file=\(clusterSecretFile.path)") }
+        if let oldClusterSecretFile { arguments.append("--old-secret-file=\(oldClusterSecretFile.path)") }
         return arguments
     }
 
@@ -44,6 +48,12 @@ package struct AccessOptions: Equatable {
         }
         if password != nil, clusterSecret == nil {
             warnings.append("the password does not protect the peer port. Pass --cluster-secret-file too")
+        }
+        if oldClusterSecretFile != nil {
+            warnings.append(
+                "the old cluster secret is still accepted. When all servers have the new one, restart them without "
+                    + "--old-secret-file"
+            )
         }
         return warnings
     }

@@ -5,13 +5,13 @@ package import RaftLog
 /// Allowed clock drift for leases, in percent. Any higher, and a lease would expire before it is renewed.
 package let leaseDriftRange = 1...50
 
-package struct NodeOptions: Equatable {
+package struct NodeOptions: Equatable, Sendable {
     /// Must be in `peers` unless that is empty.
     var id: NodeID
     /// All founders of the cluster, including this server, ordered by id. Empty if the server joins a cluster.
     var peers: [NodePeer]
     /// The client address of a server in the cluster to join.
-    package var join: SocketAddress?
+    package var join: HostAddress?
     /// The port for clients.
     var clientPort: UInt16
     /// The port for other servers. Must match this server's entry in `peers`.
@@ -46,11 +46,11 @@ package struct NodeOptions: Equatable {
     }
 }
 
-package struct NodePeer: Equatable {
+package struct NodePeer: Equatable, Sendable {
     package var id: NodeID
-    package var address: SocketAddress
+    package var address: HostAddress
 
-    package init(id: NodeID, address: SocketAddress) {
+    package init(id: NodeID, address: HostAddress) {
         self.id = id
         self.address = address
     }

@@ -46,8 +46,8 @@ extension Command {
     }
 
     private static func member(_ id: Bytes, _ place: Bytes, isLearner: Bool) throws(ReplyError) -> MemberRecord {
-        let address: SocketAddress
-        do { address = try SocketAddress(place.text, loopbackOnly: false) } catch {
+        let address: HostAddress
+        do { address = try HostAddress(place.text) } catch {
             throw ReplyError(message: "\(error)")
         }
         guard !address.isWildcard else { throw ReplyError(message: "invalid host: use the server's own address") }

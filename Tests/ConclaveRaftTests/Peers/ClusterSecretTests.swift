@@ -40,6 +40,37 @@ extension Loopback {
             }
         }
 
+        @Test("servers link at each step of a change of the secret, and only if they share one")
+        func rotation() async throws {
+            // Each letter is a secret, the current one first.
+            let cases = [
+                ("a", "ba", true), ("ba", "a", true), ("ba", "ba", true), ("b", "ba", true), ("ba", "b", true),
+                ("b", "a", false), ("dc", "ba", false),
+            ]
+            func server(_ node: UInt64, _ letters: String, peers: [NodeID: SocketAddress]) throws -> CarryingServer {
+                try CarryingServer(node, peers: peers) {
+                    $0.secret = Secret(letters.utf8.prefix(1))
+                    $0.oldSecret = letters.utf8.dropFirst().first.map { Secret([$0]) }
+                    $0.acceptsStrangers = true
+                    $0.patience = .seconds(600)
+                }
+            }
+            for (first, second, expected) in cases {
+                let accepting = try server(1, first, peers: [:])
+                let connecting = try server(2, second, peers: [NodeID(1): accepting.address])
+                let isLinked: Bool = await connecting.events.first {
+                    switch $0 {
+                    case .linked: true
+                    case .linkFailed(_, .refusedByPeer(.wrongSecret), _): false
+                    default: nil
+                    }
+                }
+                #expect(isLinked == expected, "\(second) connects to \(first)")
+                await connecting.stop()
+                await accepting.stop()
+            }
+        }
+
         @Test("idle strangers do not lock out a peer that has the secret")
         func crowd() async throws {
             let accepting = try server(1, "a")

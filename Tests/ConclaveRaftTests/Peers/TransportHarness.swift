@@ -80,7 +80,9 @@ final class CarryingServer: Sendable {
         try system.spawn("node") { Supervisor { try transport.start(under: $0, sink: sink) } }
     }
 
-    func setPeers(_ peers: [NodeID: SocketAddress]) { transport.withLock { $0 }?.setPeers(peers) }
+    func setPeers(_ peers: [NodeID: SocketAddress]) {
+        transport.withLock { $0 }?.setPeers(peers.mapValues { HostAddress($0) })
+    }
 
     func send(_ frame: [UInt8], to peer: UInt64) { transport.withLock { $0 }?.send(frame, to: NodeID(peer)) }
 

@@ -1,0 +1,74 @@
+import ConclaveNet
+import TestSupport
+import Testing
+
+@Suite("Host names")
+struct HostAddressTests {
+    private let failure = UnresolvedName(host: "a.test", reason: "no such name")
+
+    private func addresses(_ ports: UInt16...) -> Resolution { .success(ports.map { .loopback(port: $0) }) }
+
+    @Test("names and numeric addresses are read, and printed in one spelling")
+    func spelling() throws {
+        let cases = [
+            ("DB-1.Example.test:7101", "db-1.example.test:7101"), ("a.test.:1", "a.test.:1"), ("3f_a:1", "3f_a:1"),
+            ("10.0.0.1:1", "10.0.0.1:1"), ("[FD00:0::1]:1", "[fd00::1]:1"), ("LocalHost:1", "127.0.0.1:1"),
+        ]
+        for (text, expected) in cases { #expect(try HostAddress(text).description == expected) }
+    }
+
+    @Test("what is neither a name nor an address is refused")
+    func refusals() {
+        let hosts = [
+            "", ".", "a..b", "-a", "a b", "a/b", "a\n", "ä", "10.0.0.256", "10.1", "0x7f000001", "[a]", "::1",
+            "10.0.0.1\0x", String(repeating: "a", count: 64),
+        ]
+        for host in hosts { #expect(throws: SocketAddressError.self, "\(host)") { try HostAddress("\(host):1") } }
+    }
+
+    @Test("the longest address has 255 bytes")
+    func longest() throws {
+        let text = String(repeating: "a.", count: 124) + "a:65535"
+        #expect(try HostAddress(text).description.utf8.count == 255)
+        #expect(throws: SocketAddressError.self) { try HostAddress("a" + text) }
+    }
+
+    @Test("garbage is refused, or read again from its own description")
+    func garbage() throws {
+        var random = TestRandom.seeded()
+        let pieces = ["a", "Z", "0", "1", "0x", ".", "-", ":", "::", "[", "]", "\0", "\u{301}", " ", "127.0.0.1", "%"]
+        for _ in 0..<5_000 {
+            let text = (0..<Int.random(in: 0...6, using: &random)).map { _ in pieces.randomElement(using: &random)! }
+            guard let address = try? HostAddress(text.joined() + ":1") else { continue }
+            #expect(try HostAddress(address.description) == address)
+        }
+    }
+
+    @Test("a link runs one lookup at a time, and none for a numeric address")
+    func lookups() throws {
+        var numeric = PeerAddresses(of: .loopback(port: 1))
+        var named = PeerAddresses(of: try HostAddress("a.test:1"))
+        let begun = [numeric.beginLookup(), named.beginLookup(), named.beginLookup()]
+        #expect(begun == [false, true, false])
+        let steps = [
+            named.resolved(try HostAddress("b.test:1"), addresses(1)), named.resolved(named.peer, .failure(failure)),
+        ]
+        #expect(steps == [.proceed, .fail(failure)])
+        let isBegunAgain = named.beginLookup()
+        #expect(isBegunAgain)
+    }
+
+    @Test("addresses take turns, survive a failed lookup, and go when the name moves")
+    func turns() throws {
+        var named = PeerAddresses(of: try HostAddress("a.test:1"))
+        var tried: [UInt16?] = []
+        var steps: [PeerAddresses.Step] = []
+        for answer in [addresses(1, 2, 3), addresses(1, 3, 2), .failure(failure), addresses(2, 1, 3), addresses(4)] {
+            steps.append(named.resolved(named.peer, answer))
+            tried.append(named.current?.port)
+            named.attemptFailed()
+        }
+        #expect(tried == [1, 2, 3, 1, 4])
+        #expect(steps == [.connect, .proceed, .proceed, .proceed, .connect])
+    }
+}

@@ -1,0 +1,65 @@
+import ConclaveNet
+import RaftCore
+import SocketTestSupport
+import Synchronization
+import Testing
+
+@testable import ConclaveRaft
+
+/// Gives the same answer for every name. Without an answer, a lookup never ends.
+final class FixedResolver: Resolver {
+    let answer = Mutex<Resolution?>(.failure(UnresolvedName(host: "peer.test", reason: "no such name")))
+
+    func resolve(_ name: HostAddress, _ finish: @escaping @Sendable (Resolution) -> Void) {
+        if let answer = answer.withLock({ $0 }) { finish(answer) }
+    }
+}
+
+extension Loopback {
+    @Suite("Links to peers with names")
+    struct NamedPeerTests {
+        private let resolver = FixedResolver()
+
+        private func server(_ node: UInt64, on address: SocketAddress = .loopback(port: 0)) throws -> CarryingServer {
+            let name = try HostAddress("peer.test:1")
+            return try CarryingServer(node, on: address, peers: [:]) {
+                if node == 1 { $0.peers = [NodeID(2): name] }
+                $0.resolver = resolver
+                $0.secret = Secret([1])
+                $0.acceptsStrangers = true
+                $0.patience = .seconds(600)
+            }
+        }
+
+        @Test("a name that appears late is waited for, and one that moves is followed")
+        func moving() async throws {
+            let (first, before, after) = (try server(1), try server(2), try server(2))
+            let _: Bool = await first.events.first { if case .linkFailed(_, .unresolved, _) = $0 { true } else { nil } }
+            for peer in [before, after] {
+                resolver.answer.withLock { $0 = .success([peer.address]) }
+                if peer === after {
+                    await before.stop()
+                    #expect(await first.sink.inbox.next() == .down(NodeID(2)))
+                }
+                #expect(await first.sink.inbox.next() == .up(NodeID(2)))
+                first.send([7], to: 2)
+                #expect(await peer.sink.inbox.next() == .frame([7], from: NodeID(1)))
+            }
+            await first.stop()
+            await after.stop()
+        }
+
+        @Test("a link tries all addresses of a name, also while the name server hangs")
+        func severalAddresses() async throws {
+            let (wrong, one, other) = (try server(3), try server(2), try server(2))
+            resolver.answer.withLock { $0 = .success([wrong.address, one.address, other.address]) }
+            let first = try server(1)
+            #expect(await first.sink.inbox.next() == .up(NodeID(2)))
+            resolver.answer.withLock { $0 = nil }
+            await one.stop()
+            #expect(await first.sink.inbox.next() == .down(NodeID(2)))
+            #expect(await first.sink.inbox.next() == .up(NodeID(2)))
+            for server in [first, wrong, other] { await server.stop() }
+        }
+    }
+}
