@@ -7,7 +7,8 @@
 /// A state machine whose state, commands, queries and responses are `Codable`. The library encodes them as JSON.
 ///
 /// Implement `apply` and `answer`. The rules of `StateMachine` apply. Logs and snapshots outlive a build, so later
-/// builds must decode what earlier ones encoded: add cases and optional properties, and rename nothing.
+/// builds must decode what earlier ones encoded: add cases and optional properties, and rename or remove nothing. A
+/// command or snapshot with a key that this build does not know is unreadable. See <doc:UpgradingYourStateMachine>.
 ///
 /// A snapshot is encoded in memory as a whole. For a large state, implement `writeSnapshot` and `restoreSnapshot`.
 /// Implement `contentHash` to compare replicas in simulations, and `memoryBytes` to apply the memory limit.
@@ -17,52 +18,67 @@ public protocol CodableStateMachine: StateMachine, Codable where Response: Codab
 
     /// Applies a committed command. Called once per command, in log order. Report a rejection in the response.
     mutating func apply(_ command: Command) -> Response
+
+    /// The first `machineVersion` that applies this command as this build does; 0 by default.
+    static func requiredVersion(of command: Command) -> Int
 }
 
 extension CodableStateMachine {
     /// Decodes the command and applies it.
     public mutating func apply(_ command: ArraySlice<UInt8>, wantsResponse: Bool) throws -> Response {
-        apply(try JSON.decode(Command.self, Data(command)))
+        apply(try MachineJSON.decodeWhole(Command.self, Data(command)))
     }
 
-    /// Whether the command can be decoded.
+    /// Every version can apply every command.
+    public static func requiredVersion(of command: Command) -> Int { 0 }
+
+    /// Decodes the command and returns the version that it needs.
+    public static func requiredVersion(of command: ArraySlice<UInt8>) -> Int {
+        guard let decoded = try? MachineJSON.decode(Command.self, Data(command)) else { return machineVersion }
+        return requiredVersion(of: decoded)
+    }
+
+    /// Whether the command can be decoded, and has no key that this build does not know.
     public static func canApply(_ command: ArraySlice<UInt8>) -> Bool {
-        if case .success = Result(catching: { try JSON.decode(Command.self, Data(command)) }) { true } else { false }
+        let result = Result { try MachineJSON.decodeWhole(Command.self, Data(command)) }
+        return if case .success = result { true } else { false }
     }
 
     /// Encodes the response as JSON.
     /// - Precondition: the response's `encode(to:)` does not throw.
     public static func encode(_ response: Response) -> [UInt8] {
-        do { return Array(try JSON.encode(response)) } catch {
+        do { return Array(try MachineJSON.encode(response)) } catch {
             preconditionFailure("a response of \(Self.self) cannot be encoded: \(error)")
         }
     }
 
     /// Decodes the response from JSON.
-    public static func decode(response: [UInt8]) throws -> Response { try JSON.decode(Response.self, Data(response)) }
+    public static func decode(response: [UInt8]) throws -> Response {
+        try MachineJSON.decode(Response.self, Data(response))
+    }
 
     /// Encodes the query as JSON.
-    public static func encode(query: Query) -> [UInt8]? { try? Array(JSON.encode(query)) }
+    public static func encode(query: Query) -> [UInt8]? { try? Array(MachineJSON.encode(query)) }
 
     /// Decodes the query from JSON.
-    public static func decode(query: [UInt8]) throws -> Query { try JSON.decode(Query.self, Data(query)) }
+    public static func decode(query: [UInt8]) throws -> Query { try MachineJSON.decodeWhole(Query.self, Data(query)) }
 
     /// Writes this value as JSON.
     public func writeSnapshot(_ write: (UnsafeRawBufferPointer) throws -> Void) throws {
-        try JSON.encode(self).withUnsafeBytes(write)
+        try MachineJSON.encode(self).withUnsafeBytes(write)
     }
 
     /// Replaces this value with the decoded one.
     public mutating func restoreSnapshot(_ read: ((UnsafeRawBufferPointer) throws -> Void) throws -> Void) throws {
         var data = Data()
         try read { data.append(contentsOf: $0) }
-        self = try JSON.decode(Self.self, data)
+        self = try MachineJSON.decodeWhole(Self.self, data)
     }
 
     /// Encodes a command and checks that it decodes, because an unreadable command in the log would stop every server.
     package static func encode(command: Command) throws -> [UInt8] {
-        let data = try JSON.encode(command)
-        _ = try JSON.decode(Command.self, data)
+        let data = try MachineJSON.encode(command)
+        _ = try MachineJSON.decode(Command.self, data)
         return Array(data)
     }
 }
@@ -74,23 +90,5 @@ extension RaftClient where Machine: CodableStateMachine {
     ///   cannot be encoded and decoded, throws that error and submits nothing.
     public func submit(_ command: Machine.Command, timeout: Duration = .seconds(5)) async throws -> Machine.Response {
         try await submit(Machine.encode(command: command), timeout: timeout)
-    }
-}
-
-/// JSON coding with sorted keys and support for infinity and NaN.
-private enum JSON {
-    static func encode(_ value: some Encodable) throws -> Data {
-        let encoder = JSONEncoder()
-        encoder.outputFormatting = .sortedKeys
-        encoder.nonConformingFloatEncodingStrategy =
-            .convertToString(positiveInfinity: "inf", negativeInfinity: "-inf", nan: "nan")
-        return try encoder.encode(value)
-    }
-
-    static func decode<Value: Decodable>(_ type: Value.Type, _ data: Data) throws -> Value {
-        let decoder = JSONDecoder()
-        decoder.nonConformingFloatDecodingStrategy =
-            .convertFromString(positiveInfinity: "inf", negativeInfinity: "-inf", nan: "nan")
-        return try decoder.decode(type, from: data)
     }
 }

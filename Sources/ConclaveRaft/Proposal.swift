@@ -30,22 +30,29 @@ package enum ProposalPurpose: Hashable, Sendable {
 
 /// The header of a command's log entry. Its encoding, little endian: purpose (1), process (8), sequence (8). Except for
 /// a plain command: the leader's time (8), then the session (8) if there is one, then for a session's command its
-/// sequence (8) and first unanswered command (8). The command follows.
+/// sequence (8) and first unanswered command (8). If the purpose has bit 7 set, the version (4) that the command needs.
+/// The command follows.
 package struct ProposalHeader: Hashable, Sendable {
     package var id: ProposalID
     package var purpose: ProposalPurpose
     /// Log time in nanoseconds. The leader sets it when it appends the entry. 0 until then, and in plain commands.
     package var stamp: UInt64 = 0
+    /// The version of the state machine that the command needs. Version 0 is not encoded, so older builds can read it.
+    package var version: UInt32
 
-    package init(id: ProposalID, purpose: ProposalPurpose, stamp: UInt64 = 0) {
+    package init(id: ProposalID, purpose: ProposalPurpose, stamp: UInt64 = 0, version: UInt32 = 0) {
+        self.version = version
         self.id = id
         self.purpose = purpose
         self.stamp = stamp
     }
 
+    /// Without a version.
     package static let maximumSizeBytes = 49
+    static let versionSizeBytes = 4
 
     private static let stampOffset = 17
+    private static let versionBit: UInt8 = 0x80
 
     private var code: UInt8 {
         switch purpose {
@@ -72,11 +79,12 @@ package struct ProposalHeader: Hashable, Sendable {
     }
 
     func payload(_ command: [UInt8]) -> [UInt8] {
-        guard purpose != .command else { return Self.plainPayload(id, command) }
+        guard purpose != .command || version > 0 else { return Self.plainPayload(id, command) }
         var payload: [UInt8] = []
-        payload.reserveCapacity(Self.maximumSizeBytes + command.count)
-        payload.append(code)
+        payload.reserveCapacity(Self.maximumSizeBytes + Self.versionSizeBytes + command.count)
+        payload.append(version > 0 ? code | Self.versionBit : code)
         for number in numbers { withUnsafeBytes(of: number.littleEndian) { payload.append(contentsOf: $0) } }
+        if version > 0 { withUnsafeBytes(of: version.littleEndian) { payload.append(contentsOf: $0) } }
         payload.append(contentsOf: command)
         return payload
     }
@@ -97,7 +105,7 @@ package struct ProposalHeader: Hashable, Sendable {
 
     /// Sets the leader's time in an entry. Plain commands have none.
     static func stamp(_ payload: inout [UInt8], _ time: UInt64) {
-        guard payload.count >= stampOffset + 8, payload[0] != 0 else { return }
+        guard payload.count >= stampOffset + 8, payload[0] & ~versionBit != 0 else { return }
         withUnsafeBytes(of: time.littleEndian) { payload.replaceSubrange(stampOffset..<stampOffset + 8, with: $0) }
     }
 
@@ -112,12 +120,18 @@ package struct ProposalHeader: Hashable, Sendable {
         }
     }
 
+    /// The version that a valid payload needs. Fast if that is 0, because this runs for every proposal.
+    static func version(of payload: [UInt8]) -> UInt32 {
+        guard let code = payload.first, code & versionBit != 0 else { return 0 }
+        return (try? decode(payload))?.header.version ?? 0
+    }
+
     /// Decodes the header. Also returns the offset of the command.
     /// - Throws: `WireError` if the payload is invalid.
     static func decode(_ payload: [UInt8]) throws(WireError) -> (header: ProposalHeader, commandStart: Int) {
         guard let id = id(of: payload) else { throw .truncated }
         let (purpose, stamp, start): (ProposalPurpose, UInt64, Int)
-        switch payload[0] {
+        switch payload[0] & ~versionBit {
         case 0: (purpose, stamp, start) = (.command, 0, stampOffset)
         case 1:
             let command = SessionCommand(
@@ -134,9 +148,16 @@ package struct ProposalHeader: Hashable, Sendable {
         case 4:
             purpose = .endSession(SessionID(rawValue: try number(1, payload)))
             (stamp, start) = (try number(0, payload), stampOffset + 16)
-        case let code: throw .unknownKind(code)
+        default: throw .unknownKind(payload[0])
         }
-        return (ProposalHeader(id: id, purpose: purpose, stamp: stamp), start)
+        var header = ProposalHeader(id: id, purpose: purpose, stamp: stamp)
+        guard payload[0] & versionBit != 0 else { return (header, start) }
+        guard purpose.hasCommand else { throw .unknownKind(payload[0]) }
+        guard payload.count >= start + versionSizeBytes else { throw .truncated }
+        header.version = payload.withUnsafeBytes {
+            UInt32(littleEndian: $0.loadUnaligned(fromByteOffset: start, as: UInt32.self))
+        }
+        return (header, start + versionSizeBytes)
     }
 
     private static func number(_ position: Int, _ payload: [UInt8]) throws(WireError) -> UInt64 {

@@ -6,6 +6,8 @@ package enum RaftError: Error, Hashable, Sendable {
     case unknown(Doubt)
     /// This attempt was not applied. The refusal says what is known about earlier attempts.
     case session(SessionRefusal)
+    /// This attempt was not applied, because not every member is known to be able to apply the command.
+    case notAdmitted(VersionGap)
 }
 
 extension RaftError {

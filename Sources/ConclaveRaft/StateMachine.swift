@@ -64,8 +64,20 @@ public protocol StateMachine: Sendable {
     /// Whether `apply` can read a command; by default true.
     ///
     /// Each server calls this before it stores a command, because an unreadable command would stop every server. The
-    /// result must be true for every command that an earlier build has accepted.
+    /// result must be true for every command that an earlier build has accepted, and false for a command that this
+    /// build understands only in part.
     static func canApply(_ command: ArraySlice<UInt8>) -> Bool
+
+    /// The version of this build's state machine, from 0 (the default) to `UInt32.max`.
+    ///
+    /// Raise it when you add a command or an argument. See <doc:UpgradingYourStateMachine>.
+    static var machineVersion: Int { get }
+
+    /// The first `machineVersion` that applies this command as this build does; 0 by default.
+    ///
+    /// Until every member runs at least that version, the command fails with `NotDone`. Not called while
+    /// `machineVersion` is 0.
+    static func requiredVersion(of command: ArraySlice<UInt8>) -> Int
 
     /// Whether a command only frees space, and so is accepted when disk or memory is nearly full; false by default.
     static func freesSpace(_ command: [UInt8]) -> Bool
@@ -91,6 +103,12 @@ extension StateMachine {
 
     /// All commands are accepted.
     public static func canApply(_ command: ArraySlice<UInt8>) -> Bool { true }
+
+    /// The first version.
+    public static var machineVersion: Int { 0 }
+
+    /// Every version can apply every command.
+    public static func requiredVersion(of command: ArraySlice<UInt8>) -> Int { 0 }
 
     /// No command frees space.
     public static func freesSpace(_ command: [UInt8]) -> Bool { false }

@@ -14,6 +14,7 @@ extension RaftEvent {
         case .quarantineOver: "has back what it lost"
         case .foundersAwaited: "has no data, and awaits the other founders"
         case .snapshotDamaged(let index, _): "finds its snapshot at \(index) damaged"
+        case .warning(let text): "warns: \(text)"
         }
     }
 }

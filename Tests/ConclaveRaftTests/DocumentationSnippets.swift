@@ -124,3 +124,28 @@ private func startNode(
         }
     }
 }
+
+private struct Shop: CodableStateMachine {
+    enum Command: Codable { case add(amount: Int, bonus: Int?), double }
+
+    static let machineVersion = 1
+
+    static func requiredVersion(of command: Command) -> Int {
+        switch command {
+        case .add(_, bonus: nil): 0
+        case .add, .double: 1
+        }
+    }
+
+    var total = 0
+
+    mutating func apply(_ command: Command) -> Int {
+        switch command {
+        case .add(let amount, let bonus): total += amount + (bonus ?? 0)
+        case .double: total *= 2
+        }
+        return total
+    }
+
+    func answer(_ query: Int) -> Int { total }
+}

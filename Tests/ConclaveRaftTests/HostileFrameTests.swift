@@ -17,7 +17,8 @@ extension TCPCluster {
     }
 
     /// Sends a message to `target` as if from `id`. Returns when the target has closed the connection.
-    func deceive(_ target: NodeID, _ message: WireMessage, as id: NodeID) async throws {
+    /// - Parameter thenGarbage: for a message that does not close the connection by itself.
+    func deceive(_ target: NodeID, _ message: WireMessage, as id: NodeID, thenGarbage: Bool = false) async throws {
         let system = ActorSystem.pauseless("impostor", workers: 1)
         let events = try system.socketEvents(.urgent)
         let address = try SocketAddress(self.address(of: target))
@@ -28,6 +29,7 @@ extension TCPCluster {
         for await isUp in changes {
             if !isUp { break }
             transport.send(WireCodec.encode(message), to: target)
+            if thenGarbage { transport.send([99], to: target) }
         }
         await system.shutdown()
     }
@@ -77,16 +79,16 @@ struct HostileFrameTests {
         let id = ProposalID(process: 1, sequence: 1)
         let payload = ProposalHeader(id: id, purpose: .command).payload([])
         let proposal = ForwardedProposal(term: cluster.server(leader).status.current.term, payload: payload)
-        try await cluster.deceive(leader, .proposal(proposal), as: other)
+        try await cluster.deceive(leader, .proposal(proposal), as: other, thenGarbage: true)
         // As from a server whose disk is full.
-        try await cluster.deceive(leader, .request(1, .command(payload)), as: other)
+        try await cluster.deceive(leader, .request(1, .command(payload)), as: other, thenGarbage: true)
         let registration = ProposalHeader(id: id, purpose: .registerSession).payload([])
         try await cluster.deceive(leader, .request(2, .command(registration)), as: other)
         // As from the leader of the next term.
         var append = AppendEntries.emptyHeartbeat
         append.entries = [Entry(term: proposal.term.next, index: LogIndex(1), kind: .command, payload: payload)]
         let message = RaftMessage(from: other, to: leader, term: proposal.term.next, kind: .appendEntries(append))
-        try await cluster.deceive(leader, .raft(message), as: other)
+        try await cluster.deceive(leader, .raft(message), as: other, thenGarbage: true)
         #expect(await cluster.count(7, on: leader) == 1)
         #expect(cluster.board.facts.failures.isEmpty)
         await cluster.shutdown()

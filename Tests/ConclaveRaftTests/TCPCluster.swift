@@ -105,7 +105,8 @@ final class TCPCluster: Sendable {
                 case .leaderChanged(let leader, _): facts.leaders[id] = leader
                 case .roleChanged(let role, _): facts.roles[id] = role
                 case .configurationChanged(let members, _): facts.configurations[id] = members
-                case .transferAborted, .diskStalled, .foundersAwaited, .lossFound, .quarantineOver, .snapshotDamaged:
+                case .transferAborted, .diskStalled, .foundersAwaited, .lossFound, .quarantineOver, .warning,
+                    .snapshotDamaged:
                     break
                 }
             }

@@ -245,7 +245,7 @@ final class TestCluster: Sendable {
                 case .quarantineOver: facts.repaired.insert(id)
                 case .lossFound: facts.losses.insert(id)
                 case .foundersAwaited: facts.foundersAwaited[id, default: 0] += 1
-                case .configurationChanged, .transferAborted, .diskStalled, .snapshotDamaged: break
+                case .configurationChanged, .transferAborted, .diskStalled, .warning, .snapshotDamaged: break
                 }
             }
         }

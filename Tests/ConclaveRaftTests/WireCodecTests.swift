@@ -91,6 +91,7 @@ struct WireCodecTests {
         let answers: [RemoteAnswer] =
             [
                 .response([]), .response([1, 2]), .unknown, .session(.answerForgotten),
+                .notAdmitted(VersionGap(member: NodeID(3), needed: 2, found: nil)),
             ] + RaftError.Refusal.allCases.map { .notDone($0) }
         let remote: [WireMessage] =
             [.request(1, .query([7])), .request(.max, .command([8, 9])), .request(2, .progress)]
@@ -98,6 +99,12 @@ struct WireCodecTests {
         return raft + refusals + remote + [
             .proposal(ForwardedProposal(term: Term(9), payload: [UInt8](0..<40))),
             .introduction(record), .introduction(MemberRecord(NodeID(1))), .notMember(LogIndex(77)),
+            .machineVersion(7, isQuestion: true),
+            .notAdmitted(
+                ProposalID(process: 1, sequence: 2),
+                Term(3),
+                VersionGap(member: NodeID(4), needed: 6, found: 5)
+            ),
             .hasNoLog(isQuestion: true), .hasNoLog(isQuestion: false),
         ] + commands.map { .adminRequest(.max, $0) } + errors.map { .adminReply(3, $0) }
     }()

@@ -17,5 +17,7 @@ package struct ProtocolVersion: RawRepresentable, Hashable, Comparable, Sendable
     package static let v4 = ProtocolVersion(rawValue: 4)
     /// A server may ask the leader how far its log is replicated.
     package static let v5 = ProtocolVersion(rawValue: 5)
-    package static let spoken = v3...v5
+    /// Servers report the versions of their state machines.
+    package static let v6 = ProtocolVersion(rawValue: 6)
+    package static let spoken = v3...v6
 }

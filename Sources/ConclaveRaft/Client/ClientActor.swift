@@ -175,6 +175,7 @@ extension ClientRequests.Failure {
     var error: any Error {
         switch self {
         case .notDone(let reason): NotDone(reason)
+        case .notAdmitted(let gap): NotDone(gap)
         case .unknown: OutcomeUnknown()
         case .answerLost: AnswerLost()
         }

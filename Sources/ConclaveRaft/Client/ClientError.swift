@@ -8,7 +8,8 @@ public struct NotDone: Error, Hashable, Sendable {
         case overloaded
         /// The command is too large for a log entry; do not retry.
         case tooLarge
-        /// `StateMachine.canApply` rejects the command; do not retry.
+        /// `StateMachine.canApply` rejects the command, or a member runs an older `StateMachine.machineVersion` than
+        /// the command needs. The error's description names that member; retry after its upgrade.
         case unreadable
         /// The nodes' disks are full, and the command does not free space.
         case diskFull
@@ -23,7 +24,14 @@ public struct NotDone: Error, Hashable, Sendable {
     /// Why the request was not applied.
     public let reason: Reason
 
+    private var gap: VersionGap?
+
     package init(_ reason: Reason) { self.reason = reason }
+
+    package init(_ gap: VersionGap) {
+        reason = .unreadable
+        self.gap = gap
+    }
 }
 
 /// The outcome is unknown: the command may or may not be applied, now or later, but at most once.
@@ -41,7 +49,7 @@ extension NotDone: CustomStringConvertible {
         case .noLeader: "not done: no leader was found in time"
         case .overloaded: "not done: the cluster is overloaded"
         case .tooLarge: "not done: the command is too large for the log"
-        case .unreadable: "not done: the state machine cannot read the command"
+        case .unreadable: "not done: \(gap?.description ?? "the state machine cannot read the command")"
         case .diskFull: "not done: the disk is full; delete data or make room on it"
         case .outOfMemory: "not done: the memory limit is reached; delete data or raise the limit"
         case .answerTooLarge: "not done: a node with a full disk cannot give an answer of more than 16 MB"

@@ -26,6 +26,7 @@ struct ClientRequests {
 
     enum Failure: Error, Hashable, Sendable {
         case notDone(NotDone.Reason)
+        case notAdmitted(VersionGap)
         case unknown
         case answerLost
     }
@@ -39,6 +40,8 @@ struct ClientRequests {
         /// The last attempt has no result yet.
         var isUnderWay = false
         var reason = NotDone.Reason.noLeader
+        /// Set if the last attempt waited for a member's version. Replaces `reason`.
+        var gap: VersionGap?
     }
 
     /// Maximum commands per session, counted from the oldest unanswered one. Servers cache this many responses.
@@ -101,6 +104,7 @@ struct ClientRequests {
         // Ignore the failure of an abandoned attempt. A successful response to such an attempt would still count.
         guard var request = requests[id], request.attempts == attempt.number else { return [] }
         request.isUnderWay = false
+        request.gap = nil
         switch error {
         case .notDone(.noLeader): request.reason = .noLeader
         case .notDone(.overloaded): request.reason = .overloaded
@@ -108,6 +112,11 @@ struct ClientRequests {
         case .notDone(.outOfMemory): request.reason = .outOfMemory
         case .notDone(.answerTooLarge): request.reason = .answerTooLarge
         case .notDone(.tooLarge): return finish(id, request.mayBeDone ? .unknown : .notDone(.tooLarge))
+        case .notAdmitted(let gap):
+            guard gap.found == nil else { return finish(id, request.mayBeDone ? .unknown : .notAdmitted(gap)) }
+            request.gap = gap
+            // The command may wait until its timeout, and must not hold the session's window meanwhile.
+            if !request.mayBeDone { release(request.label.take()) }
         case .unknown: request.mayBeDone = true
         case .session(.unknownSession):
             if session == request.label?.session { session = nil }
@@ -143,6 +152,7 @@ struct ClientRequests {
 
     private func failure(of request: Request, isCancelled: Bool) -> Failure {
         let isUnknown = request.operation != .query && (request.mayBeDone || request.isUnderWay)
+        if !isUnknown, !isCancelled, let gap = request.gap { return .notAdmitted(gap) }
         return isUnknown ? .unknown : .notDone(isCancelled ? .cancelled : request.reason)
     }
 
@@ -153,8 +163,10 @@ struct ClientRequests {
         return [.fail(id, failure)] + sendWaiting()
     }
 
-    private mutating func end(_ id: ID) {
-        guard let label = requests.removeValue(forKey: id)?.label, label.session == session else { return }
+    private mutating func end(_ id: ID) { release(requests.removeValue(forKey: id)?.label) }
+
+    private mutating func release(_ label: SessionCommand?) {
+        guard let label, label.session == session else { return }
         open.removeAll { $0 == label.sequence }
     }
 

@@ -28,6 +28,7 @@ final class NodePublisher: Sendable {
 
     func note(_ event: RaftEvent) {
         if let event = RaftNodeEvent(event) { return publish(event) }
+        if case .warning(let text) = event { log(.warning, text) }
         if event == .diskStalled {
             log(.warning, "a write has taken longer than an election timeout. Check for a failing or overloaded disk")
         }

@@ -79,7 +79,7 @@ public final class RaftNetwork: Sendable {
     }
 
     /// Removes a node and notifies its peers immediately, as when a kernel closes connections.
-    fileprivate func disconnect(_ id: NodeID) {
+    func disconnect(_ id: NodeID) {
         let others = state.withLock { state in
             state.stations[id] = nil
             let linked = state.up.filter { $0.to == id && !state.cut.contains(Link(from: id, to: $0.from)) }

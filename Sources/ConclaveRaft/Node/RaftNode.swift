@@ -285,7 +285,7 @@ extension RaftNodeEvent {
         case .lossFound: self = .entriesLost
         case .quarantineOver: self = .repaired
         case .snapshotDamaged(_, let reason): self = .snapshotDamaged(reason: reason)
-        case .configurationChanged, .transferAborted, .diskStalled, .foundersAwaited: return nil
+        case .configurationChanged, .transferAborted, .diskStalled, .warning, .foundersAwaited: return nil
         }
     }
 }

@@ -32,12 +32,13 @@ extension AppliedState {
     /// - Throws: `LogError` for a damaged file, and errors of the machine.
     init(_ fresh: Machine, snapshot info: SnapshotInfo, from files: SnapshotFiles) throws {
         let reader = try files.read(info)
+        let sessions = try SessionTable(decoding: try reader.sessions())
+        try Machine.require(version: sessions.versionInUse)
         var machine = fresh
         try machine.restoreSnapshot { take in try reader.readState(take) }
         guard let configuration = Configuration(decoding: try reader.configuration()) else {
             throw WireError.badConfiguration
         }
-        let sessions = try SessionTable(decoding: try reader.sessions())
         self.init(machine: machine, sessions: sessions, configuration: configuration, last: info.position)
     }
 }
@@ -171,6 +172,7 @@ struct Applier<Machine: StateMachine>: Behavior {
     private func publish() {
         status.setApplied(applied, sizeBytes: state.memoryBytes)
         status.setLogTime(state.sessions.time)
+        status.setVersionInUse(state.sessions.versionInUse)
     }
 
     // MARK: Entries
@@ -189,6 +191,11 @@ struct Applier<Machine: StateMachine>: Behavior {
 
     private mutating func applyCommand(_ entry: Entry, _ completion: Completion?) throws {
         let (header, commandStart) = try ProposalHeader.decode(entry.payload)
+        if header.version > state.sessions.versionInUse {
+            try Machine.require(version: header.version)
+            state.sessions.versionInUse = header.version
+            status.setVersionInUse(header.version)
+        }
         let command = entry.payload[commandStart...]
         guard case .command = header.purpose else { return try applySession(header, command, entry.index, completion) }
         let response = try state.machine.apply(command, wantsResponse: completion != nil)

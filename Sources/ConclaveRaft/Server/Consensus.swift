@@ -63,6 +63,8 @@ struct Consensus: Behavior {
     /// The number of terms in which this server knew a leader, and the latest such term.
     private var leaders = (count: 0, term: Term.zero)
     private var trace: ConsensusTrace?
+    var versions: VersionGate
+    var unreadableLogs = UnreadableLogs()
 
     init(
         core: RaftCore,
@@ -85,6 +87,7 @@ struct Consensus: Behavior {
         self.process = process
         remoteRequests = RemoteRequests(process: process)
         leaderWait = LeaderWait(ticks: options.leaderWaitTicks)
+        versions = VersionGate(id: core.id, version: codec.machineVersion)
         self.membership = membership
         self.outbox = outbox
         self.applier = applier
@@ -114,10 +117,13 @@ struct Consensus: Behavior {
             membership.answerStranger(message, core)
             // A server that is low on disk space declines a leadership transfer.
             if case .timeoutNow = message.kind, disk.space != .ample { break }
+            if unreadableLogs.ignores(message) { break }
             core.step(message)
         case .forwarded(let proposal, let peer): accept(proposal, from: peer)
         case .refused(let refused): wasRefused(refused)
-        case .propose(let purpose, let command, let completion): propose(purpose, command, completion)
+        case .propose(let purpose, let command, let completion, let version):
+            propose(purpose, command, version: version, completion)
+        case .versions(let message): receive(message)
         case .read(let completion): read(completion)
         case .reportProgress(let completion): reportProgress(to: completion)
         case .persisted(let ticket, let writes):
@@ -145,7 +151,10 @@ struct Consensus: Behavior {
             // A leader that moved to another address still runs, so its followers have no reason for an election.
             if !hasMoved || core.role == .leader { core.peerDisconnected(peer) }
             membership.linkDown(peer, hasMoved: hasMoved, core)
-        case .membership(let message): passToMembership(message)
+            renewVersion(of: peer, isLinked: false)
+        case .membership(let message):
+            if case .linkUp(let peer, _) = message { renewVersion(of: peer, isLinked: true) }
+            passToMembership(message)
         case .timerFired: checkTimeouts()
         case .inspect(let isTracing, let reply): reply(inspect(isTracing: isTracing, at: context.now.nanoseconds))
         }
@@ -278,11 +287,12 @@ struct Consensus: Behavior {
         for sequence in proposals.waiting(upToBytes: Self.retriedBytes) { submit(sequence) }
     }
 
-    mutating func propose(_ purpose: ProposalPurpose, _ command: [UInt8], _ completion: Completion) {
+    mutating func propose(_ purpose: ProposalPurpose, _ command: [UInt8], version: UInt32, _ completion: Completion) {
         if let refusal = refusal(of: purpose, command) { return completion.fail(.notDone(refusal)) }
-        if passOn(purpose, command, completion) { return }
+        if passOn(purpose, command, version: version, completion) { return }
         guard core.leader != nil || mayHoldCommand() else { return completion.fail(.noLeader) }
-        guard command.count <= WriteAheadLog.maximumPayloadBytes - ProposalHeader.maximumSizeBytes else {
+        let headerBytes = ProposalHeader.maximumSizeBytes + (version > 0 ? ProposalHeader.versionSizeBytes : 0)
+        guard command.count <= WriteAheadLog.maximumPayloadBytes - headerBytes else {
             return completion.fail(.tooLarge)
         }
         guard proposals.count < options.pendingProposals, !hasTooMuchUncommitted,
@@ -290,7 +300,7 @@ struct Consensus: Behavior {
         else { return completion.fail(.overloaded) }
         let sequence = proposals.nextSequence
         let id = ProposalID(process: process, sequence: sequence)
-        let payload = ProposalHeader(id: id, purpose: purpose).payload(command)
+        let payload = ProposalHeader(id: id, purpose: purpose, version: version).payload(command)
         proposals.add(.init(payload: payload, completion: completion, term: nil, deadline: deadline))
         submit(sequence)
     }
@@ -302,6 +312,10 @@ struct Consensus: Behavior {
             proposals.changePayload(sequence) { stamp.write(into: &$0) }
         }
         guard let payload = proposals.payload(sequence) else { return }
+        if let gap = gap(toVersion: ProposalHeader.version(of: payload)) {
+            proposals.complete(sequence)?.fail(.notAdmitted(gap))
+            return
+        }
         switch obstacle(to: payload) {
         case nil: break
         case .refusal(let refusal):
@@ -324,6 +338,9 @@ struct Consensus: Behavior {
     private mutating func accept(_ proposal: consuming ForwardedProposal, from peer: NodeID) {
         guard core.role == .leader, proposal.term == core.term else { return refuse(proposal, .notLeading, from: peer) }
         guard !hasTooMuchUncommitted else { return refuse(proposal, .overloaded, from: peer) }
+        if let gap = gap(toVersion: ProposalHeader.version(of: proposal.payload)) {
+            return refuse(proposal, gap, from: peer)
+        }
         if let reason = refusal(ofForwarded: proposal.payload) { return refuse(proposal, reason, from: peer) }
         stamp.write(into: &proposal.payload)
         switch core.propose(proposal.payload) {
@@ -352,6 +369,12 @@ struct Consensus: Behavior {
             proposals.setTerm(refused.id.sequence, nil)
             if core.leader != nil, core.term > refused.term { submit(refused.id.sequence) }
         }
+    }
+
+    /// Fails a command that the leader of `term` has refused, unless it was proposed again since.
+    mutating func failForwarded(_ id: ProposalID, in term: Term, _ error: RaftError) {
+        guard id.process == process, proposals.isProposed(id.sequence, in: term) else { return }
+        proposals.complete(id.sequence)?.fail(error)
     }
 
     /// The timestamp for new entries: the log time at this leader's election, plus the monotonic time elapsed since
@@ -462,6 +485,8 @@ struct Consensus: Behavior {
         return proposals.complete(id.sequence)
     }
 
+    func warn(_ text: String) { onEvent(.warning(text)) }
+
     private mutating func announce(_ event: RaftEvent) {
         if case .roleChanged(.leader, _) = event { leadership = (status.logTime, now) }
         publishStatus()
@@ -479,7 +504,7 @@ struct Consensus: Behavior {
         case .configurationChanged: membership.follow(core)
         case .leaderChanged(nil, _): leaderWait.reset()
         case .roleChanged, .diskStalled, .lossFound, .quarantineOver, .foundersAwaited,
-            .snapshotDamaged:
+            .snapshotDamaged, .warning:
             break
         }
     }

@@ -7,7 +7,8 @@ enum ConsensusMessage: Sendable {
     case forwarded(ForwardedProposal, from: NodeID)
     case refused(RefusedProposal)
     /// A client of this server sends a command or a request for its session.
-    case propose(ProposalPurpose, [UInt8], Completion)
+    case propose(ProposalPurpose, [UInt8], Completion, version: UInt32 = 0)
+    case versions(VersionMessage)
     case read(Completion)
     case reportProgress(ProgressCompletion)
     /// Writes are durable, up to the ticket if there is one.

@@ -26,6 +26,8 @@ struct ConsensusSink: TransportSink {
     let id: NodeID
     let incarnations: KnownIncarnations
     let status: StatusBoard
+    /// The version of the state machine.
+    let version: UInt32
     let canApply: @Sendable (ArraySlice<UInt8>) -> Bool
 
     func received(_ frame: UnsafeRawBufferPointer, from peer: NodeID) throws {
@@ -36,12 +38,16 @@ struct ConsensusSink: TransportSink {
             }
             try check(message.term)
             if case .appendEntries(let append) = message.kind {
-                for entry in append.entries where entry.kind == .command { _ = try checkCommand(in: entry.payload) }
+                for entry in append.entries where try entry.kind == .command && !canRead(entry.payload) {
+                    return consensus.send(.versions(.unreadableEntry(entry.index, leader: peer, message.term)))
+                }
             }
             consensus.send(.peer(message))
         case .proposal(let proposal):
             try check(proposal.term)
-            _ = try checkCommand(in: proposal.payload)
+            guard try canRead(proposal.payload) else {
+                return consensus.send(.versions(.unreadableProposal(proposal, from: peer)))
+            }
             consensus.send(.forwarded(proposal, from: peer))
         case .proposalRefused(let refused):
             try check(refused.term)
@@ -55,22 +61,27 @@ struct ConsensusSink: TransportSink {
         case .adminRequest(let request, let command):
             consensus.send(.membership(.passedOn(command, request: request, from: peer)))
         case .request(let id, let request):
-            // Only commands may be forwarded in this way, because session requests have a different answer type.
-            if case .command(let payload) = request, try !checkCommand(in: payload).hasCommand {
-                throw WireError.badCommand
+            if case .command(let payload) = request {
+                // Only commands may be forwarded in this way, because session requests have a different answer type.
+                guard try ProposalHeader.decode(payload).header.purpose.hasCommand else { throw WireError.badCommand }
+                guard try canRead(payload) else {
+                    return consensus.send(.versions(.unreadableRequest(id, payload: payload, from: peer)))
+                }
             }
             consensus.send(.request(id, request, from: peer))
+        case .machineVersion(let version, let isQuestion):
+            consensus.send(.versions(.reported(version, by: peer, isQuestion: isQuestion)))
+        case .notAdmitted(let id, let term, let gap): consensus.send(.versions(.notAdmitted(id, term, gap)))
         case .answer(let id, let answer): consensus.send(.answer(id, answer))
         case .adminReply(let request, let error):
             consensus.send(.membership(.answered(request: request, by: peer, error)))
         }
     }
 
-    /// Rejects an unreadable command. Once in the log, such a command would stop every server, even after a restart.
-    private func checkCommand(in payload: [UInt8]) throws -> ProposalPurpose {
+    /// Once in the log, an unreadable command would stop this server, even after a restart.
+    private func canRead(_ payload: [UInt8]) throws -> Bool {
         let (header, commandStart) = try ProposalHeader.decode(payload)
-        guard !header.purpose.hasCommand || canApply(payload[commandStart...]) else { throw WireError.badCommand }
-        return header.purpose
+        return !header.purpose.hasCommand || header.version <= version && canApply(payload[commandStart...])
     }
 
     private func check(_ term: Term) throws(ImplausibleTerm) {

@@ -214,12 +214,13 @@ package final class RaftServer<Machine: StateMachine>: Sendable {
     /// fail with `diskFull` if the disk of this server or the leader is full, and with `outOfMemory` if the leader has
     /// reached its memory limit.
     package func propose(_ command: [UInt8], _ completion: CommandCompletion<Machine>) {
-        consensus.send(.propose(.command, command, completion))
+        consensus.send(.propose(.command, command, completion, version: Machine.storedVersion(of: command)))
     }
 
     /// Proposes a command of a session. It is applied once, even if it is repeated on any server.
     package func propose(_ label: SessionCommand, _ command: [UInt8], _ completion: CommandCompletion<Machine>) {
-        consensus.send(.propose(.sessionCommand(label), command, completion))
+        let version = Machine.storedVersion(of: command)
+        consensus.send(.propose(.sessionCommand(label), command, completion, version: version))
     }
 
     package func registerSession(_ completion: SessionCompletion) {

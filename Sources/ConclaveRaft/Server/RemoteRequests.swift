@@ -20,10 +20,12 @@ package enum RemoteAnswer: Hashable, Sendable {
     case notDone(RaftError.Refusal)
     case unknown
     case session(SessionRefusal)
+    case notAdmitted(VersionGap)
 }
 
 /// Gives consensus access to the state machine's requests and responses, without their types.
 struct RequestCodec: Sendable {
+    let machineVersion: UInt32
     let freesSpace: @Sendable ([UInt8]) -> Bool
     /// Nil if the query is local, or the state machine cannot encode queries.
     let encodeQuery: @Sendable (Completion) -> [UInt8]?
@@ -37,6 +39,7 @@ struct RequestCodec: Sendable {
     let answerCommand: @Sendable (Completion, [UInt8]) -> Bool
 
     init<Machine: StateMachine>(_ machine: Machine.Type) {
+        machineVersion = Machine.storedVersion
         freesSpace = { Machine.freesSpace($0) }
         encodeQuery = { completion in
             let read = unsafeDowncast(completion, to: QueryCompletion<Machine>.self)
@@ -75,6 +78,7 @@ extension RemoteAnswer {
             case .failure(.notDone(let refusal)): .notDone(refusal)
             case .failure(.unknown): .unknown
             case .failure(.session(let refusal)): .session(refusal)
+            case .failure(.notAdmitted(let gap)): .notAdmitted(gap)
             }
     }
 }
@@ -131,13 +135,20 @@ extension Consensus {
     }
 
     /// Forwards a command whose result this server could not observe. Returns false to handle it locally.
-    mutating func passOn(_ purpose: ProposalPurpose, _ command: [UInt8], _ completion: Completion) -> Bool {
+    mutating func passOn(_ purpose: ProposalPurpose, _ command: [UInt8], version: UInt32, _ completion: Completion)
+        -> Bool
+    {
         guard let leader = leaderToAsk else { return false }
         switch purpose {
         case .command, .sessionCommand: break
         case .registerSession, .keepSessionAlive, .endSession: return false
         }
-        let payload = ProposalHeader(id: ProposalID(process: 0, sequence: 0), purpose: purpose).payload(command)
+        if let gap = gap(toVersion: version) {
+            completion.fail(.notAdmitted(gap))
+            return true
+        }
+        let id = ProposalID(process: 0, sequence: 0)
+        let payload = ProposalHeader(id: id, purpose: purpose, version: version).payload(command)
         passOn(.command(payload), payload.count, completion, to: leader)
         return true
     }
@@ -172,7 +183,7 @@ extension Consensus {
             read(completion)
         case .command(let payload):
             guard let (header, start) = try? ProposalHeader.decode(payload) else { return answer(.notDone(.noLeader)) }
-            propose(header.purpose, Array(payload[start...]), codec.command(answer))
+            propose(header.purpose, Array(payload[start...]), version: header.version, codec.command(answer))
         case .progress: answer(ReplicationProgress(core).map { .response($0.encoded) } ?? .notDone(.noLeader))
         }
     }
@@ -192,6 +203,7 @@ extension Consensus {
         case .notDone(let refusal): request.completion.fail(.notDone(refusal))
         case .unknown: fail(request)
         case .session(let refusal): request.completion.fail(.session(refusal))
+        case .notAdmitted(let gap): request.completion.fail(.notAdmitted(gap))
         }
     }
 

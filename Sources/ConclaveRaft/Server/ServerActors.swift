@@ -52,6 +52,7 @@ struct ServerActors<Machine: StateMachine>: Sendable {
                 id: configuration.id,
                 incarnations: incarnations,
                 status: status,
+                version: Machine.storedVersion,
                 canApply: Machine.canApply
             )
         )

@@ -61,6 +61,7 @@ package final class StatusBoard: Sendable {
     private let logSize = Atomic<Int>(0)
     private let snapshot = Atomic<UInt64>(0)
     private let memory = Atomic<Int>(0)
+    private let version = Atomic<UInt32>(0)
     private let plausibleTerm = Atomic<UInt64>(0)
 
     init(_ status: RaftStatus) { self.status = Mutex(status) }
@@ -111,6 +112,11 @@ package final class StatusBoard: Sendable {
     func shrinkState(toBytes sizeBytes: Int) {
         if sizeBytes < stateBytes { memory.store(sizeBytes, ordering: .releasing) }
     }
+
+    /// See `SessionTable.versionInUse`. Relaxed: an older value only makes the `VersionGate` stricter.
+    var versionInUse: UInt32 { version.load(ordering: .relaxed) }
+
+    func setVersionInUse(_ inUse: UInt32) { version.store(inUse, ordering: .relaxed) }
 
     /// The log time of the last applied entry, in nanoseconds.
     var logTime: UInt64 { time.load(ordering: .relaxed) }

@@ -75,6 +75,9 @@ struct SessionTable: Hashable, Sendable {
     let limits: SessionLimits
     /// Log time: the highest stamp so far.
     private(set) var time: UInt64 = 0
+    /// The highest version of the state machine that an applied command has needed. Stored with the sessions, which are
+    /// the library's part of a snapshot.
+    var versionInUse: UInt32 = 0
     private var sessions: [SessionID: Session] = [:]
     private(set) var bytes = 0
     private var answerCount = 0
@@ -187,6 +190,7 @@ extension SessionTable {
                 if let bytes = answer.bytes { writer.put(bytes) }
             }
         }
+        if versionInUse > 0 { writer.put(versionInUse) }
         return writer.bytes
     }
 
@@ -198,6 +202,7 @@ extension SessionTable {
                 time = try reader.take()
                 let count: UInt32 = try reader.take()
                 for _ in 0..<count { try takeSession(&reader) }
+                if reader.remaining == MemoryLayout<UInt32>.size { versionInUse = try reader.take() }
                 guard reader.remaining == 0 else { throw WireError.trailingBytes(reader.remaining) }
             }
         } catch let error as WireError {

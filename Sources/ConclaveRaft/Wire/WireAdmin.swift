@@ -43,7 +43,7 @@ extension WireWriter {
         case nil: put(0 as UInt8)
         case .refused(let refusal): put((1, refusal.rawValue))
         case .request(.notDone(.overloaded)): put((2, 1))
-        case .request(.notDone), .request(.session): put((2, 0))
+        case .request(.notDone), .request(.session), .request(.notAdmitted): put((2, 0))
         case .request(.unknown): put((3, 0))
         }
     }

@@ -52,6 +52,10 @@ package enum WireMessage: Hashable, Sendable {
     /// A server asks the leader to handle a request from one of its clients.
     case request(UInt64, RemoteRequest)
     case answer(UInt64, RemoteAnswer)
+    /// The version of the sender's state machine. With `isQuestion`, the receiver replies with its own.
+    case machineVersion(UInt32, isQuestion: Bool)
+    /// The leader of the term refuses a forwarded command, because a member may be unable to apply it.
+    case notAdmitted(ProposalID, Term, VersionGap)
 }
 
 extension WireMessage {
@@ -59,6 +63,7 @@ extension WireMessage {
     var since: ProtocolVersion {
         switch self {
         case .proposalRefused(let refused): refused.reason.since
+        case .machineVersion, .notAdmitted, .answer(_, .notAdmitted): .v6
         case .request(_, .progress): .v5
         case .request, .answer: .v4
         case .raft(let message): if case .acknowledged = message.kind { .v4 } else { .v3 }
@@ -117,6 +122,8 @@ package enum WireCodec {
         static let hasNoLog: UInt8 = 23
         static let request: UInt8 = 24
         static let answer: UInt8 = 25
+        static let machineVersion: UInt8 = 32
+        static let notAdmitted: UInt8 = 33
     }
 
     package static func encode(_ message: WireMessage) -> [UInt8] {
@@ -144,6 +151,18 @@ package enum WireCodec {
             }
         case .request(let id, let request): encode(request, id: id)
         case .answer(let id, let answer): encode(answer, id: id)
+        case .machineVersion(let version, let isQuestion):
+            encoded(kind: Kind.machineVersion, reserving: 8) { writer in
+                writer.put(version)
+                writer.put(isQuestion)
+            }
+        case .notAdmitted(let id, let term, let gap):
+            encoded(kind: Kind.notAdmitted, reserving: 48) { writer in
+                writer.put(id.process)
+                writer.put(id.sequence)
+                writer.put(term.rawValue)
+                writer.put(gap)
+            }
         case .adminReply(let request, let error):
             encoded(kind: Kind.adminReply, reserving: 16) { writer in
                 writer.put(request)
@@ -175,11 +194,13 @@ package enum WireCodec {
             case .notDone(let refusal): (1, [refusal.rawValue])
             case .unknown: (2, [])
             case .session(let refusal): (3, [refusal.rawValue])
+            case .notAdmitted: (4, [])
             }
         return encoded(kind: Kind.answer, reserving: bytes.count + 16) { writer in
             writer.put(id)
             writer.put(code)
             writer.put(bytes)
+            if case .notAdmitted(let gap) = answer { writer.put(gap) }
         }
     }
 
@@ -296,6 +317,10 @@ package enum WireCodec {
         case Kind.answer:
             let id: UInt64 = try reader.take()
             message = .answer(id, try reader.takeRemoteAnswer())
+        case Kind.machineVersion: message = .machineVersion(try reader.take(), isQuestion: try reader.takeFlag())
+        case Kind.notAdmitted:
+            let id = ProposalID(process: try reader.take(), sequence: try reader.take())
+            message = .notAdmitted(id, try reader.takeTerm(), try reader.takeGap())
         case Kind.adminReply:
             let request: UInt64 = try reader.take()
             message = .adminReply(request, try reader.takeAdminError())

@@ -22,6 +22,13 @@ struct WireWriter {
         put(position.term.rawValue)
     }
 
+    mutating func put(_ gap: VersionGap) {
+        put(gap.member.rawValue)
+        put(gap.needed)
+        put(gap.found != nil)
+        if let found = gap.found { put(found) }
+    }
+
     mutating func put(_ chunk: SnapshotChunk) {
         put(chunk.snapshot.last)
         put(chunk.snapshot.configuration.encoded())
@@ -105,6 +112,12 @@ struct WireReader {
         return RefusedProposal(id: id, term: term, reason: reason)
     }
 
+    mutating func takeGap() throws(WireError) -> VersionGap {
+        var gap = VersionGap(member: NodeID(try take()), needed: try take())
+        if try takeFlag() { gap.found = try take() as UInt32 }
+        return gap
+    }
+
     mutating func takeRemoteRequest() throws(WireError) -> RemoteRequest {
         let code: UInt8 = try take()
         let bytes = try takePayload()
@@ -129,6 +142,7 @@ struct WireReader {
         case 3:
             guard bytes.count == 1, let refusal = SessionRefusal(rawValue: bytes[0]) else { throw .badRequest }
             return .session(refusal)
+        case 4 where bytes.isEmpty: return .notAdmitted(try takeGap())
         default: throw .badRequest
         }
     }

@@ -58,5 +58,7 @@ struct ComparedMachine<Machine: StateMachine>: StateMachine {
     static func encode(query: Machine.Query) -> [UInt8]? { Machine.encode(query: query) }
     static func decode(query: [UInt8]) throws -> Machine.Query { try Machine.decode(query: query) }
     static func canApply(_ command: ArraySlice<UInt8>) -> Bool { Machine.canApply(command) }
+    static var machineVersion: Int { Machine.machineVersion }
+    static func requiredVersion(of command: ArraySlice<UInt8>) -> Int { Machine.requiredVersion(of: command) }
     static func freesSpace(_ command: [UInt8]) -> Bool { Machine.freesSpace(command) }
 }

@@ -121,9 +121,13 @@ extension SimulatedCluster {
         while true {
             guard let server = server(node).running else { throw NotDone(.noLeader) }
             let result = await attempt(server)
-            guard case .failure(.notDone(.noLeader)) = result, site.simulation.time < end else {
-                return try answer(result)
-            }
+            let mayPass =
+                switch result {
+                case .failure(.notDone(.noLeader)): true
+                case .failure(.notAdmitted(let gap)): gap.found == nil
+                default: false
+                }
+            guard mayPass, site.simulation.time < end else { return try answer(result) }
             await site.simulation.sleep(for: .milliseconds(50))
         }
     }
@@ -137,6 +141,7 @@ extension SimulatedCluster {
         case .failure(.notDone(.diskFull)): throw NotDone(.diskFull)
         case .failure(.notDone(.outOfMemory)): throw NotDone(.outOfMemory)
         case .failure(.notDone(.answerTooLarge)): throw NotDone(.answerTooLarge)
+        case .failure(.notAdmitted(let gap)): throw NotDone(gap)
         case .failure(.unknown), .failure(.session): throw OutcomeUnknown()
         }
     }

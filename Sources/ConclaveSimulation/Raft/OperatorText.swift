@@ -26,6 +26,7 @@ enum OperatorText {
         case .failure(.refused(let refusal)): "refused, \(refusal)"
         case .failure(.request(.notDone(let refusal))): "not done, \(refusal)"
         case .failure(.request(.unknown(let doubt))): "unknown, \(doubt)"
+        case .failure(.request(.notAdmitted(let gap))): "refused, \(gap)"
         case .failure(.request(.session(let refusal))): "refused, \(refusal)"
         }
     }

@@ -16,6 +16,7 @@ extension RaftError {
                 "MISCONF",
                 "The server's disk is full, and the reply is too long to get from the leader: ask another server"
             )
+        case .notAdmitted(let gap): .error("ERR", "Not applied: \(gap)")
         case .session(.unknownSession): .error("NOSESSION", "No such session: it has expired or never existed")
         case .session(.answerForgotten):
             .error("DONE", "The command was already applied; its reply is no longer stored")

@@ -1,0 +1,46 @@
+#if canImport(FoundationEssentials)
+    package import FoundationEssentials
+#else
+    package import Foundation
+#endif
+
+/// JSON has keys that the decoded type does not know.
+package struct UnknownKeys: Error, CustomStringConvertible {
+    let type: String
+    let paths: [String]
+
+    package var description: String {
+        """
+        \(type) does not know \(paths.prefix(5).map(\.debugDescription).joined(separator: ", ")). If a newer build wrote \
+        this data, run that build. If you removed the property, declare it again as an optional
+        """
+    }
+}
+
+/// JSON coding with sorted keys and support for infinity and NaN.
+package enum MachineJSON {
+    /// Decodes a value, and throws `UnknownKeys` if that leaves out a part of the input.
+    package static func decodeWhole<Value: Codable>(_ type: Value.Type, _ data: Data) throws -> Value {
+        let watched = try decode(Watched<Value>.self, data)
+        guard !watched.skipped.isEmpty else { return watched.value }
+        // A type may write keys that it never reads, such as computed ones.
+        let unknown = watched.skipped.subtracting(try decode(Watched<Value>.self, encode(watched.value)).skipped)
+        guard unknown.isEmpty else { throw UnknownKeys(type: "\(type)", paths: unknown.sorted()) }
+        return watched.value
+    }
+
+    package static func encode(_ value: some Encodable) throws -> Data {
+        let encoder = JSONEncoder()
+        encoder.outputFormatting = .sortedKeys
+        encoder.nonConformingFloatEncodingStrategy =
+            .convertToString(positiveInfinity: "inf", negativeInfinity: "-inf", nan: "nan")
+        return try encoder.encode(value)
+    }
+
+    static func decode<Value: Decodable>(_ type: Value.Type, _ data: Data) throws -> Value {
+        let decoder = JSONDecoder()
+        decoder.nonConformingFloatDecodingStrategy =
+            .convertFromString(positiveInfinity: "inf", negativeInfinity: "-inf", nan: "nan")
+        return try decoder.decode(type, from: data)
+    }
+}

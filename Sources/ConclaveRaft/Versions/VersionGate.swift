@@ -1,0 +1,29 @@
+import RaftCore
+
+/// Decides whether all members can apply a command. A pure value.
+///
+/// The first command of a version needs a report from every member. A report ends with its link, because the member may
+/// restart with an older build. Later commands of that version need none: a member that cannot apply them cannot apply
+/// the first one either. So a member that is down blocks only the first use of a version.
+struct VersionGate {
+    let id: NodeID
+    let own: UInt32
+    private var reported: [NodeID: UInt32] = [:]
+
+    init(id: NodeID, version: UInt32) {
+        self.id = id
+        own = version
+    }
+
+    mutating func report(_ version: UInt32?, of member: NodeID) { reported[member] = version }
+
+    /// Nil if the command is admitted. Names a member that is known to be older before one that has not reported.
+    /// - Parameter inUse: the highest version that an applied command has needed.
+    func gap(needed: UInt32, inUse: UInt32, members: [NodeID]) -> VersionGap? {
+        guard needed <= own else { return VersionGap(member: id, needed: needed, found: own) }
+        guard needed > inUse else { return nil }
+        let gaps = members.filter { $0 != id && reported[$0] ?? 0 < needed }
+            .map { VersionGap(member: $0, needed: needed, found: reported[$0]) }
+        return gaps.first { $0.found != nil } ?? gaps.first
+    }
+}
