@@ -221,5 +221,12 @@ extension Progress {
         return true
     }
 
+    /// The chunk in flight may still be on its way, so the time until it is sent again starts anew.
+    mutating func postponeResend(now: UInt64) {
+        guard case .snapshot(var transfer) = state, transfer.sentAt != nil else { return }
+        transfer.sentAt = now
+        state = .snapshot(transfer)
+    }
+
     mutating func snapshotLost() { become(.probe) }
 }

@@ -6,6 +6,7 @@ extension RaftCore {
     mutating func sendHeartbeats() {
         timeoutAt = now + UInt64(timing.heartbeatTicks)
         renewLease()
+        leading.isHeartbeatDue = true
         requestMessageToAll()
     }
 
@@ -31,27 +32,33 @@ extension RaftCore {
         for place in peers.indices {
             if needsSnapshot(leading.peers[place]) { beginSnapshot(toPeerAt: place) }
             sendDueChunk(toPeerAt: place)
+            let isMessageDue = leading.peers[place].messageDue
             while leading.peers[place].next <= last && leading.peers[place].acceptsEntries {
                 let first = leading.peers[place].next
                 if batch.first != first {
                     let count = min(limits.entriesPerMessage, last - first + 1)
                     batch = log.batch(from: first, count: count, bytes: limits.bytesPerMessage)
                 }
-                sendAppend(batch.entries, toPeerAt: place)
+                // A probe may be rejected or sent again, so it carries no bulk.
+                let isBare = !leading.peers[place].isReplicating && isBulk(batch.bytes)
+                sendAppend(isBare ? [] : batch.entries, toPeerAt: place)
                 leading.peers[place].sent(upTo: first + (batch.entries.count - 1), bytes: batch.bytes)
             }
             if leading.peers[place].messageDue { sendAppend([], toPeerAt: place) }
+            if isMessageDue { overtakeEntries(toPeerAt: place) }
         }
+        leading.isHeartbeatDue = false
     }
 
     private mutating func sendAppend(_ entries: [Entry], toPeerAt place: Int) {
-        let append = AppendEntries(
+        var append = AppendEntries(
             previous: previous(ofPeerAt: place),
             entries: entries,
             leaderCommit: commitIndex,
             readRound: leading.reads.startedRound,
             session: leading.peers[place].session
         )
+        append.mayOvertake = entries.isEmpty && limits.bulkBytes != nil && leading.peers[place].inflight.count == 0
         leading.peers[place].messageDue = false
         leading.peers[place].commitSent = commitIndex
         send(.appendEntries(append), to: leading.peers[place].id)

@@ -88,6 +88,8 @@ package struct AppendEntries: Hashable, Sendable {
     package var readRound: ReadRound
     /// Echoed in the response (rule P12).
     package var session: ReplicationSession
+    /// The message has no entries, and needs none that are in flight. Only the sender uses this; it is not sent.
+    package var mayOvertake = false
 
     package init(
         previous: LogPosition,

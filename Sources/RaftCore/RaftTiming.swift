@@ -73,6 +73,9 @@ package struct RaftLimits: Hashable, Sendable {
     /// Whether a leader holds back new entries until the previous batch is locally durable or committed. Each disk
     /// write then takes one message per peer.
     package var groupsEntries = false
+    /// Payload bytes from which entries can delay other messages on a thin link. Set it if the transport lets messages
+    /// overtake, see `RaftMessage.mayOvertake`.
+    package var bulkBytes: Int?
 
     package init(
         entriesPerMessage: Int = 4096,

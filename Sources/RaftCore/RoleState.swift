@@ -75,6 +75,8 @@ package struct LeaderState: Sendable {
     /// The index of this term's first entry, the no-op.
     package var termStart: LogIndex
     var reads = LeaderReads()
+    /// The next output has the periodic heartbeats.
+    var isHeartbeatDue = false
     /// Saves an allocation for each acknowledgement.
     private var scratch: [LogIndex] = []
 

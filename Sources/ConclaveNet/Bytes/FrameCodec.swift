@@ -13,16 +13,20 @@ import ConclavePlatform
 package struct FrameCodec: Hashable, Sendable {
     package static let maximumHeaderSizeBytes = 12
     package static let defaultMaximumSizeBytes = 64 * 1024 * 1024
+    /// The longest payload of a frame that is not `FrameKind.whole`.
+    package static let maximumPartBytes = (1 << 20) - 1
 
     /// The longest payload to accept or to send.
     package let maximumSizeBytes: Int
     /// Whether frames have checksums. Both sides of a connection must agree on it.
     package let hasChecksums: Bool
+    /// Whether there are pieces and marks, see `FrameKind`. Both sides of a connection must agree on it.
+    package private(set) var hasParts = false
 
     package init(maximumSizeBytes: Int = FrameCodec.defaultMaximumSizeBytes, hasChecksums: Bool = false) {
         precondition(
-            maximumSizeBytes > 0 && maximumSizeBytes <= Int(UInt32.max),
-            "a frame's bound must be from 1 to 2^32 - 1 bytes"
+            maximumSizeBytes > 0 && maximumSizeBytes <= Int(Int32.max),
+            "a frame's bound must be from 1 to 2^31 - 1 bytes"
         )
         self.maximumSizeBytes = maximumSizeBytes
         self.hasChecksums = hasChecksums
@@ -30,7 +34,9 @@ package struct FrameCodec: Hashable, Sendable {
 
     /// A codec with the same limit that writes frames as `version` of the protocol does.
     package func speaking(_ version: ProtocolVersion) -> FrameCodec {
-        FrameCodec(maximumSizeBytes: maximumSizeBytes, hasChecksums: version >= .v4)
+        var codec = FrameCodec(maximumSizeBytes: maximumSizeBytes, hasChecksums: version >= .v4)
+        codec.hasParts = version >= .v6
+        return codec
     }
 
     @inlinable package var headerSizeBytes: Int { hasChecksums ? Self.maximumHeaderSizeBytes : 4 }
@@ -40,7 +46,7 @@ package struct FrameCodec: Hashable, Sendable {
     /// - Throws: `FrameError` if the bytes are not a frame. Then the rest of the stream is useless.
     @inlinable package func firstFrame(in bytes: UnsafeRawBufferPointer) throws(FrameError) -> UnsafeRawBufferPointer? {
         guard bytes.count >= 4 else { return nil }
-        let size = Int(UInt32(littleEndian: bytes.loadUnaligned(as: UInt32.self)))
+        let size = Int(Self.number(bytes, at: 0) - kind(ofFirstIn: bytes).rawValue << 20)
         guard size != 0 || hasChecksums else { throw .empty }
         guard size <= maximumSizeBytes else { throw .tooLong(sizeBytes: size, maximumSizeBytes: maximumSizeBytes) }
         guard bytes.count >= headerSizeBytes else { return nil }
@@ -54,6 +60,11 @@ package struct FrameCodec: Hashable, Sendable {
             guard Self.checksum(bytes, headerSizeBytes..<end) == Self.number(bytes, at: 8) else { throw .damaged }
         }
         return UnsafeRawBufferPointer(rebasing: bytes[headerSizeBytes..<end])
+    }
+
+    /// Requires at least 4 bytes.
+    @inlinable func kind(ofFirstIn bytes: UnsafeRawBufferPointer) -> FrameKind {
+        bytes[3] >= 0x80 && hasParts ? FrameKind(rawValue: Self.number(bytes, at: 0) >> 20) ?? .whole : .whole
     }
 
     @usableFromInline static func checksum(_ bytes: UnsafeRawBufferPointer, _ range: Range<Int>) -> UInt32 {
@@ -75,6 +86,15 @@ package struct FrameCodec: Hashable, Sendable {
         limit: Int = .max,
         _ body: (UnsafeRawBufferPointer) -> Void
     ) throws(FrameError) -> Int {
+        try drainParts(&queue, limit: limit) { _, payload in body(payload) }
+    }
+
+    /// Like `drain`, for a codec that has parts.
+    @inlinable @discardableResult package func drainParts(
+        _ queue: inout ByteQueue,
+        limit: Int = .max,
+        _ body: (FrameKind, UnsafeRawBufferPointer) -> Void
+    ) throws(FrameError) -> Int {
         let bytes = queue.bytes
         var offset = 0
         var frames = 0
@@ -82,7 +102,7 @@ package struct FrameCodec: Hashable, Sendable {
         while frames < limit {
             let rest = UnsafeRawBufferPointer(rebasing: bytes[offset...])
             guard let payload = try firstFrame(in: rest) else { break }
-            if !payload.isEmpty { body(payload) }
+            if !payload.isEmpty { body(kind(ofFirstIn: rest), payload) }
             offset += headerSizeBytes + payload.count
             frames += 1
         }
@@ -99,6 +119,7 @@ package struct FrameCodec: Hashable, Sendable {
     /// Appends a frame. `encode` must write the whole payload. If there is no room, returns false without encoding.
     @inlinable package func append(
         sizeBytes size: Int,
+        as kind: FrameKind = .whole,
         to buffer: inout SendBuffer,
         _ encode: (UnsafeMutableRawBufferPointer) -> Void
     ) -> Bool {
@@ -106,8 +127,10 @@ package struct FrameCodec: Hashable, Sendable {
             size >= (hasChecksums ? 0 : 1) && size <= maximumSizeBytes,
             "a frame must have from 1 to maximumSizeBytes bytes"
         )
+        assert(kind == .whole || hasParts && size <= Self.maximumPartBytes, "the peer could not read this part")
         return buffer.append(sizeBytes: headerSizeBytes + size) { memory in
-            memory.storeBytes(of: UInt32(truncatingIfNeeded: size).littleEndian, as: UInt32.self)
+            let length = kind.rawValue << 20 | UInt32(truncatingIfNeeded: size)
+            memory.storeBytes(of: length.littleEndian, as: UInt32.self)
             encode(UnsafeMutableRawBufferPointer(rebasing: memory[headerSizeBytes...]))
             guard hasChecksums else { return }
             let written = UnsafeRawBufferPointer(memory)

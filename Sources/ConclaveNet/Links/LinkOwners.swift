@@ -20,6 +20,9 @@ package protocol PeerLinkOwner: Sendable {
     /// Frames were dropped because too many bytes are waiting to be sent.
     /// - Parameter total: the number of frames dropped since the link's actor started.
     func framesDropped(total: Int)
+
+    /// A long transfer makes progress: the peer has read more of it. See `ProgressNotice`.
+    func bytesDelivered()
 }
 
 /// The owner of the receiving end.
@@ -39,6 +42,8 @@ package struct AcceptedPeer: Sendable {
     package var patience: Duration?
     /// Handles a frame, whose bytes are valid only during the call. A decoding error closes the connection.
     package var receive: @Sendable (UnsafeRawBufferPointer) throws -> Void
+    /// Called while a frame arrives that takes long. See `ProgressNotice`.
+    package var bytesArrived: @Sendable () -> Void = {}
 
     package init(patience: Duration? = nil, receive: @escaping @Sendable (UnsafeRawBufferPointer) throws -> Void) {
         self.patience = patience

@@ -54,6 +54,8 @@ package struct PeerConnection: Behavior {
     private var patience: Duration
     /// The peer's introduction, once it has arrived.
     private var offered: [UInt8]?
+    private var receiver = LinkReceiver()
+    private var progress: ProgressNotice
 
     package init(
         _ configuration: Configuration,
@@ -66,6 +68,7 @@ package struct PeerConnection: Behavior {
         self.events = events
         self.owner = owner
         patience = configuration.patience
+        progress = ProgressNotice(patience: configuration.patience)
     }
 
     package mutating func started(_ context: borrowing Context<Message>) throws {
@@ -129,16 +132,13 @@ package struct PeerConnection: Behavior {
         if case .introducing(let deadline) = state { readGreeting(deadline, context) }
         guard case .open(let peer, let codec) = state else { return }
         if Greeting.begins(io.received.bytes) { return readRefusal(context) }
-        var badPayload: (any Error)?
-        do throws(FrameError) {
-            try codec.drain(&io.received) { frame in
-                guard badPayload == nil else { return }
-                do { try peer.receive(frame) } catch { badPayload = error }
-            }
-            if let badPayload { end(.badPayload(badPayload), context) }
-        } catch {
-            end(.badFrame(error), context)
-        }
+        let mark: UInt64?
+        do { mark = try receiver.read(&io.received, codec, peer.receive) } catch { return end(error, context) }
+        let isIncomplete = receiver.hasPieces || !io.received.isEmpty
+        if progress.isDue(isTransferring: isIncomplete, at: context.now.nanoseconds) { peer.bytesArrived() }
+        guard let mark else { return }
+        _ = codec.append(mark: mark, to: &io.outgoing)
+        do { try io.flush() } catch { end(.socket(error), context) }
     }
 
     private mutating func readProof(

@@ -7,11 +7,15 @@ package import Conclave
 /// than `patience`. From version 4 of the protocol on, peers answer keepalive frames. With an older peer, the link
 /// relies on the kernel (`Socket.setUserTimeout`).
 ///
+/// A `LinkSender` keeps the queues on the way short, so that urgent frames are not delayed by large ones.
+///
 /// Without a connection, frames are dropped. All frames of one mailbox batch are written in one system call.
 package struct PeerLink: Behavior {
     package enum Message: Sendable {
         /// Sends a frame; dropped if the peer speaks an older version.
         case send([UInt8], since: ProtocolVersion)
+        /// Like `send`, for a small frame that may overtake those of `send`. Urgent frames keep their own order.
+        case sendUrgent([UInt8], since: ProtocolVersion)
         /// Time to connect, perhaps because the peer has just connected to this process. Replaces an attempt in
         /// progress, whose first packet may have been lost.
         case connect
@@ -67,6 +71,8 @@ package struct PeerLink: Behavior {
     private var state = State.down(retry: nil)
     /// Nil if there is no secret, or once the peer has authenticated on this connection.
     private var exchange: SecretExchange?
+    /// Replaced for each connection.
+    private var sender: LinkSender
     /// The next check. Nil if the peer does not answer keepalive frames.
     private var nextCheck: ActorTimer?
     /// Checks since the peer sent a keepalive frame.
@@ -87,6 +93,9 @@ package struct PeerLink: Behavior {
         addresses = PeerAddresses(of: configuration.address)
         self.events = events
         self.owner = owner
+        sender = LinkSender(configuration.codec, patience: configuration.patience)
+        // Input causes no output here. A link that paused it would miss the keepalives of a working peer.
+        self.configuration.limits.highWaterBytes = .max
     }
 
     package mutating func started(_ context: borrowing Context<Message>) {
@@ -97,7 +106,11 @@ package struct PeerLink: Behavior {
     package mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
         switch consume message {
         case .send(let frame, let version):
-            send(frame, since: version)
+            guard let io = connection(speaking: version) else { return }
+            if !sender.send(frame, to: &io.outgoing, at: context.now.nanoseconds) { droppedFrames += 1 }
+        case .sendUrgent(let frame, let version):
+            guard let io = connection(speaking: version) else { return }
+            if !sender.sendUrgent(frame, to: &io.outgoing) { droppedFrames += 1 }
         case .socketReady:
             socketReady(context)
         case .connect: if abandonAttempt(context) { connect(context) }
@@ -134,6 +147,7 @@ package struct PeerLink: Behavior {
             owner.framesDropped(total: droppedFrames)
         }
         guard case .up(let io, _) = state else { return }
+        if sender.hasWaitingFrames { sender.release(to: &io.outgoing, at: context.now.nanoseconds) }
         do { try io.flush() } catch { fail(.socket(error), context) }
     }
 
@@ -146,9 +160,9 @@ package struct PeerLink: Behavior {
         }
     }
 
-    private mutating func send(_ frame: [UInt8], since oldest: ProtocolVersion) {
-        guard case .up(let io, let version) = state, version >= oldest else { return }
-        if !configuration.codec.speaking(version).append(frame, to: &io.outgoing) { droppedFrames += 1 }
+    private func connection(speaking oldest: ProtocolVersion) -> ConnectionIO? {
+        guard case .up(let io, let version) = state, version >= oldest else { return nil }
+        return io
     }
 
     // MARK: Connecting
@@ -189,7 +203,6 @@ package struct PeerLink: Behavior {
             var generator = SystemRandomNumberGenerator()
             exchange = configuration.terms.map { SecretExchange(.connecting, $0, using: &generator) }
             _ = io.outgoing.append(exchange?.challenge ?? configuration.greeting.encode())
-            try io.setUserTimeout(configuration.patience)
             state = .connecting(io, deadline: context.after(configuration.patience / 2, send: .timeout))
         } catch {
             fail(.socket(error), context)
@@ -198,11 +211,11 @@ package struct PeerLink: Behavior {
 
     /// Sends a keepalive frame. Closes the connection instead if the last `checks` keepalives went unanswered.
     private mutating func check(_ context: borrowing Context<Message>) {
-        guard case .up(let io, let version) = state else { return }
+        guard case .up(let io, _) = state else { return }
         guard openChecks < Self.checks else { return fail(.silent, context) }
         openChecks += 1
         // If the buffer is full, skip the keepalive. The peer also answers the frames that are already queued.
-        _ = configuration.codec.speaking(version).append([], to: &io.outgoing)
+        _ = sender.sendUrgent([], to: &io.outgoing)
         // All links check at the same moments, so that an idle server wakes less often.
         let (now, period) = (context.now.nanoseconds, (configuration.patience / Self.checks).nanoseconds)
         let next = ((now + period / 2) / period + 1) * period
@@ -262,7 +275,7 @@ package struct PeerLink: Behavior {
         }
     }
 
-    /// After its greeting, a peer sends only keepalive frames on this connection.
+    /// After its greeting, a peer sends only keepalive frames and echoes on this connection.
     private mutating func read(_ io: ConnectionIO, _ context: borrowing Context<Message>) {
         guard case .introducing(_, let deadline) = state else { return readKeepalives(io, context) }
         guard exchange == nil else { return readProof(io, deadline, context) }
@@ -280,7 +293,9 @@ package struct PeerLink: Behavior {
             configuration.backoff.reset()
             state = .up(io, version)
             (openChecks, lateAnswers) = (0, 0)
-            if version >= .v4 { check(context) }
+            sender = LinkSender(configuration.codec.speaking(version), patience: configuration.patience)
+            // The kernel's timeout is only a fallback. It also ends connections that lose packets but make progress.
+            if version >= .v4 { check(context) } else { try? io.setUserTimeout(configuration.patience) }
             owner.linkUp(answer.introduction)
         } catch {
             // Send the refusal, or the peer would believe that it is connected. Skip programs that speak another
@@ -292,14 +307,10 @@ package struct PeerLink: Behavior {
 
     private mutating func readKeepalives(_ io: ConnectionIO, _ context: borrowing Context<Message>) {
         guard case .up(_, let version) = state, version >= .v4 else { return fail(.unexpectedBytes, context) }
-        var isEmpty = true
-        do throws(FrameError) {
-            try configuration.codec.speaking(version).drain(&io.received) { _ in isEmpty = false }
-            openChecks = 0
-            if !isEmpty { fail(.unexpectedBytes, context) }
-        } catch {
-            fail(.badFrame(error), context)
-        }
+        let now = context.now.nanoseconds
+        do { try sender.read(&io.received, at: now) } catch { return fail(error, context) }
+        openChecks = 0
+        if sender.hasProgressed(unsentBytes: io.outgoing.count, at: now) { owner.bytesDelivered() }
     }
 
     private func sendRefusal(_ refusal: LinkRefusal, _ io: ConnectionIO) {
@@ -322,6 +333,8 @@ package struct PeerLink: Behavior {
             io.close()
             if let nextCheck { context.cancel(nextCheck) }
             nextCheck = nil
+            // Frees the waiting frames.
+            sender = LinkSender(configuration.codec, patience: configuration.patience)
         }
         // A timeout or silence has already delayed the retry, so use the shortest wait.
         let wait =

@@ -18,6 +18,7 @@ package struct ProtocolVersion: RawRepresentable, Hashable, Comparable, Sendable
     /// A server may ask the leader how far its log is replicated.
     package static let v5 = ProtocolVersion(rawValue: 5)
     /// Servers report the versions of their state machines.
+    /// Large frames travel in pieces, which urgent frames overtake. The accepting side echoes marks. See `FrameKind`.
     package static let v6 = ProtocolVersion(rawValue: 6)
     package static let spoken = v3...v6
 }

@@ -39,12 +39,14 @@ struct ClientActor<Machine: StateMachine>: Behavior {
         let completion: ClientCompletion<Machine.Response>
         /// In nanoseconds of the actor's clock.
         let deadline: UInt64
+        let attemptNanoseconds: UInt64
         /// Fires at the deadline, or earlier if the current attempt has taken too long.
         var timer: ActorTimer
     }
 
-    /// The per-attempt timeout, in case the node is disconnected. Longer than an election.
-    private static var tryNanoseconds: UInt64 { 1_000_000_000 }
+    /// The per-attempt timeout, in case the node is disconnected. Longer than an election, and 1 s more for each MB: on
+    /// a thin link, another attempt would only queue behind the first one.
+    private static func attemptNanoseconds(sizeBytes: Int) -> UInt64 { 1_000_000_000 + 1000 * UInt64(sizeBytes) }
 
     private let servers: [RaftServer<Machine>]
     private var requests: ClientRequests
@@ -59,7 +61,7 @@ struct ClientActor<Machine: StateMachine>: Behavior {
     mutating func receive(_ message: consuming ClientMessage<Machine>, _ context: borrowing Context<Message>) {
         switch consume message {
         case .command(let id, let command, let timeout, let completion):
-            wait(id, query: nil, timeout, completion, context)
+            wait(id, query: nil, sizeBytes: command.count, timeout, completion, context)
             perform(requests.submit(id, .command(command)), context)
         case .query(let id, let query, let timeout, let completion):
             wait(id, query: query, timeout, completion, context)
@@ -108,6 +110,7 @@ struct ClientActor<Machine: StateMachine>: Behavior {
     private mutating func wait(
         _ id: ClientRequests.ID,
         query: Machine.Query?,
+        sizeBytes: Int = 0,
         _ timeout: Duration,
         _ completion: ClientCompletion<Machine.Response>,
         _ context: borrowing Context<Message>
@@ -115,27 +118,32 @@ struct ClientActor<Machine: StateMachine>: Behavior {
         completion.take()
         let (sum, isBeyond) = context.now.nanoseconds.addingReportingOverflow(timeout.nanoseconds)
         let deadline = isBeyond ? .max : sum
-        let timer = startTimer(id, deadline, context)
+        let attempt = Self.attemptNanoseconds(sizeBytes: sizeBytes)
+        let timer = startTimer(id, deadline, attempt, context)
         waiting[id] = Waiting(
             query: query,
             completion: completion,
             deadline: deadline,
+            attemptNanoseconds: attempt,
             timer: timer
         )
     }
 
-    private func startTimer(_ id: ClientRequests.ID, _ deadline: UInt64, _ context: borrowing Context<Message>)
-        -> ActorTimer
-    {
+    private func startTimer(
+        _ id: ClientRequests.ID,
+        _ deadline: UInt64,
+        _ attemptNanoseconds: UInt64,
+        _ context: borrowing Context<Message>
+    ) -> ActorTimer {
         let now = context.now.nanoseconds
-        let nanoseconds = min(deadline > now ? deadline - now : 0, Self.tryNanoseconds)
+        let nanoseconds = min(deadline > now ? deadline - now : 0, attemptNanoseconds)
         return context.after(.nanoseconds(Int64(nanoseconds)), send: .timerFired(id))
     }
 
     private mutating func timerFired(_ id: ClientRequests.ID, _ context: borrowing Context<Message>) {
-        guard let deadline = waiting[id]?.deadline else { return }
+        guard let deadline = waiting[id]?.deadline, let attempt = waiting[id]?.attemptNanoseconds else { return }
         if deadline <= context.now.nanoseconds { return perform(requests.giveUp(id), context) }
-        let timer = startTimer(id, deadline, context)
+        let timer = startTimer(id, deadline, attempt, context)
         waiting[id]?.timer = timer
         perform(requests.attemptTimedOut(id), context)
     }

@@ -104,6 +104,10 @@ package final class TCPTransport: Transport {
         state.withLock { $0.links[peer] }?.send(.send(frame, since: version))
     }
 
+    package func sendUrgent(_ frame: [UInt8], to peer: NodeID, since version: ProtocolVersion) {
+        state.withLock { $0.links[peer] }?.send(.sendUrgent(frame, since: version))
+    }
+
     package func setPeers(_ peers: [NodeID: HostAddress]) {
         precondition(peers[configuration.handshake.node] == nil, "a server is not its own peer")
         let group = state.withLock { state in
@@ -246,6 +250,8 @@ private struct LinkToPeer: PeerLinkOwner {
     }
 
     func framesDropped(total: Int) { onEvent(.framesDropped(peer, total: total)) }
+
+    func bytesDelivered() { sink.bytesDelivered(to: peer) }
 }
 
 private struct ConnectionsFromPeers: PeerConnectionOwner {
@@ -261,9 +267,11 @@ private struct ConnectionsFromPeers: PeerConnectionOwner {
             throw refusal
         }
         onPeer(handshake.node)
-        return AcceptedPeer(patience: handshake.timing.linkPatience) { [sink] frame in
+        var peer = AcceptedPeer(patience: handshake.timing.linkPatience) { [sink] frame in
             try sink.received(frame, from: handshake.node)
         }
+        peer.bytesArrived = { [sink] in sink.bytesArrived(from: handshake.node) }
+        return peer
     }
 
     func connectionEnded(_ introduction: [UInt8]?, _ failure: LinkFailure) {

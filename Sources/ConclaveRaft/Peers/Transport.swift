@@ -5,7 +5,8 @@ package import RaftCore
 /// Carries frames between servers: TCP in production, a simulated network in tests.
 ///
 /// Each frame arrives whole and once, or not at all. The transport never sends one again, because a forwarded command
-/// must not be applied twice. While the link is up, frames from one server to another arrive in the order sent.
+/// must not be applied twice. While the link is up, frames from one server to another arrive in the order sent,
+/// except that urgent frames may overtake the others.
 package protocol Transport: AnyObject, Sendable {
     /// Connects to the peers and passes their frames to `sink`. Called once. Spawns the transport's actors as children
     /// of `context`, so they stop with it, and rethrows spawn errors.
@@ -22,6 +23,9 @@ package protocol Transport: AnyObject, Sendable {
 
     /// Sends a frame, or discards it if the peer's protocol is older than `version`.
     func send(_ frame: [UInt8], to peer: NodeID, since version: ProtocolVersion)
+
+    /// Like `send`, for a small frame that must not wait behind large ones. Urgent frames keep their own order.
+    func sendUrgent(_ frame: [UInt8], to peer: NodeID, since version: ProtocolVersion)
 }
 
 extension Transport {
@@ -29,6 +33,11 @@ extension Transport {
 
     /// For in-process transports, where all servers run the same build.
     package func send(_ frame: [UInt8], to peer: NodeID, since version: ProtocolVersion) { send(frame, to: peer) }
+
+    /// For transports in which no frame waits.
+    package func sendUrgent(_ frame: [UInt8], to peer: NodeID, since version: ProtocolVersion) {
+        send(frame, to: peer, since: version)
+    }
 }
 
 /// Called on the transport's actors, serially for each peer. Must not block.
@@ -42,10 +51,20 @@ package protocol TransportSink: Sendable {
     /// Frames sent from now on are dropped, and the last ones may be lost. Called once for each `linkUp`, in order.
     func linkDown(_ peer: NodeID, _ reason: LinkFailure)
 
+    /// Called repeatedly while a frame from `peer` arrives that takes long.
+    func bytesArrived(from peer: NodeID)
+
+    /// Called repeatedly while `peer` reads frames that take long.
+    func bytesDelivered(to peer: NodeID)
+
     /// Why to refuse a server of this cluster, for example because of its incarnation. Nil to accept it.
     func refusal(of handshake: Handshake) -> Handshake.Refusal?
 }
 
 extension TransportSink {
+    package func bytesArrived(from peer: NodeID) {}
+
+    package func bytesDelivered(to peer: NodeID) {}
+
     package func refusal(of handshake: Handshake) -> Handshake.Refusal? { nil }
 }

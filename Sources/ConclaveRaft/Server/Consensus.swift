@@ -155,6 +155,8 @@ struct Consensus: Behavior {
         case .membership(let message):
             if case .linkUp(let peer, _) = message { renewVersion(of: peer, isLinked: true) }
             passToMembership(message)
+        case .bytesArrived(let peer): core.bytesArrived(from: peer)
+        case .bytesDelivered(let peer): core.bytesDelivered(to: peer)
         case .timerFired: checkTimeouts()
         case .inspect(let isTracing, let reply): reply(inspect(isTracing: isTracing, at: context.now.nanoseconds))
         }

@@ -28,6 +28,9 @@ enum ConsensusMessage: Sendable {
     case answer(UInt64, RemoteAnswer)
     /// The connection to a peer was lost, or closed by this server because the peer has moved to another address.
     case linkDown(NodeID, hasMoved: Bool)
+    /// A long transfer makes progress.
+    case bytesArrived(from: NodeID)
+    case bytesDelivered(to: NodeID)
     case membership(MembershipMessage)
     case timerFired
     case inspect(isTracing: Bool, @Sendable (ConsensusInspection) -> Void)
@@ -57,7 +60,10 @@ package struct ConsensusOptions: Sendable {
     /// How much of the log to keep before a snapshot, in memory and on disk, for followers that are slightly behind.
     package var logTail = LogTail()
 
-    package init() { limits.groupsEntries = true }
+    package init() {
+        limits.groupsEntries = true
+        limits.bulkBytes = 16 << 10
+    }
 
     /// Allowed heartbeat intervals.
     package static let heartbeatRange: ClosedRange<Duration> = .milliseconds(5) ... .seconds(10)

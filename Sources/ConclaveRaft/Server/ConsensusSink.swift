@@ -89,6 +89,10 @@ struct ConsensusSink: TransportSink {
         guard term <= latest else { throw ImplausibleTerm(term: term, latest: latest) }
     }
 
+    func bytesArrived(from peer: NodeID) { consensus.send(.bytesArrived(from: peer)) }
+
+    func bytesDelivered(to peer: NodeID) { consensus.send(.bytesDelivered(to: peer)) }
+
     func linkUp(_ peer: NodeID, incarnation: UInt64) {
         consensus.send(.membership(.linkUp(peer, incarnation: incarnation)))
     }

@@ -375,6 +375,11 @@ struct Outbox: Sendable {
     }
 
     func send(_ message: WireMessage, to server: NodeID) {
-        transport.send(WireCodec.encode(message), to: server, since: message.since)
+        let frame = WireCodec.encode(message)
+        if message.isUrgent {
+            transport.sendUrgent(frame, to: server, since: message.since)
+        } else {
+            transport.send(frame, to: server, since: message.since)
+        }
     }
 }

@@ -13,14 +13,18 @@ extension Loopback {
         private static let keepalive = framesWithChecksums([[]])
 
         /// A server 1 with a link to a socket of the test, which acts as peer 2.
-        private static func linked(_ clock: TestClock) async throws -> (CarryingServer, Socket) {
+        private static func linked(
+            _ clock: TestClock,
+            versions: ClosedRange<ProtocolVersion> = ProtocolVersion.spoken
+        ) async throws -> (CarryingServer, Socket) {
             let listener = try Socket.listen(on: .loopback(port: 0))
             let a = try CarryingServer(1, peers: [NodeID(2): try #require(listener.localAddress)], clock: clock)
             blockUntilReady(listener, for: .readable)
             guard case .accepted(let accepted) = listener.accept() else { throw SocketError(.accept, code: 0) }
             blockUntilReady(accepted, for: .readable)
             #expect(receive(HandshakeTests.sizeBytes, on: accepted).1.count == HandshakeTests.sizeBytes)
-            #expect(send(HandshakeTests.hello.greeting().encode(), on: accepted) == .bytes(HandshakeTests.sizeBytes))
+            let greeting = HandshakeTests.hello.greeting(versions: versions).encode()
+            #expect(send(greeting, on: accepted) == .bytes(HandshakeTests.sizeBytes))
             #expect(await a.sink.inbox.next() == .up(NodeID(2)))
             return (a, accepted)
         }
@@ -78,6 +82,24 @@ extension Loopback {
             }
             #expect(received.last == 7)
             await a.stop()
+        }
+
+        @Test("a link with a backlog reads keepalive frames", arguments: [ProtocolVersion.v5, .v6])
+        func backlog(version: ProtocolVersion) async throws {
+            let clock = TestClock()
+            let (a, accepted) = try await Self.linked(clock, versions: .v3...version)
+            // More than the kernel's buffers hold.
+            a.send([UInt8](repeating: 7, count: 30_000_000), to: 2)
+            var count = 0
+            while count < 1000, blockUntilReady(accepted, for: .readable) { count += receive(99, on: accepted).1.count }
+            for _ in 0..<6 {
+                try await clock.advanceToAlarm()
+                #expect(send(Self.keepalive, on: accepted) == .bytes(Self.keepalive.count))
+                try await Self.waitUntilRead(accepted)
+            }
+            await a.stop()
+            let ended = await a.sink.endings.next()
+            #expect("\(ended)" == "\(LinkFailure.stopped)")
         }
 
         @Test("a server answers keepalive frames, and closes connections that send none")

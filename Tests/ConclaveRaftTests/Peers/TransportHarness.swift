@@ -33,13 +33,17 @@ struct BadPayload: Error {}
 struct CollectingSink: TransportSink {
     static let nonsense: UInt8 = 0xEE
     let inbox = Inbox<Brought>()
+    let endings = Inbox<LinkFailure>()
 
     func received(_ frame: UnsafeRawBufferPointer, from peer: NodeID) throws {
         if frame.first == Self.nonsense { throw BadPayload() }
         inbox.add(.frame(Array(frame), from: peer))
     }
     func linkUp(_ peer: NodeID, incarnation: UInt64) { inbox.add(.up(peer)) }
-    func linkDown(_ peer: NodeID, _ reason: LinkFailure) { inbox.add(.down(peer)) }
+    func linkDown(_ peer: NodeID, _ reason: LinkFailure) {
+        endings.add(reason)
+        inbox.add(.down(peer))
+    }
     func refusal(of handshake: Handshake) -> LinkRefusal? {
         handshake.incarnation == HandshakeTests.strangeIncarnation ? .incarnation : nil
     }

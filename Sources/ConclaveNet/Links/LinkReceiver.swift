@@ -1,0 +1,46 @@
+/// Reads what a `LinkSender` writes: joins pieces to frames, and finds the marks to echo. A pure value.
+struct LinkReceiver {
+    /// The pieces of an incomplete frame. Invariant: at most the codec's `maximumSizeBytes`.
+    private var pieces: [UInt8] = []
+
+    var hasPieces: Bool { !pieces.isEmpty }
+
+    /// Passes each complete frame to `receive`, whose bytes are valid only during the call. Frames before a bad one are
+    /// delivered.
+    ///
+    /// - Returns: the position of the last mark, if there was one.
+    mutating func read(
+        _ queue: inout ByteQueue,
+        _ codec: FrameCodec,
+        _ receive: (UnsafeRawBufferPointer) throws -> Void
+    ) throws(LinkFailure) -> UInt64? {
+        var mark: UInt64?
+        var failure: LinkFailure?
+        do throws(FrameError) {
+            try codec.drainParts(&queue) { kind, payload in
+                guard failure == nil else { return }
+                do {
+                    switch kind {
+                    case .whole: try receive(payload)
+                    case .mark:
+                        mark = FrameCodec.position(ofMark: payload)
+                        if mark == nil { failure = .unexpectedBytes }
+                    case .piece, .lastPiece:
+                        let (size, limit) = (pieces.count + payload.count, codec.maximumSizeBytes)
+                        guard size <= limit else {
+                            return failure = .badFrame(.tooLong(sizeBytes: size, maximumSizeBytes: limit))
+                        }
+                        pieces.append(contentsOf: payload)
+                        if kind == .lastPiece { try exchange(&pieces, with: []).withUnsafeBytes(receive) }
+                    }
+                } catch {
+                    failure = .badPayload(error)
+                }
+            }
+        } catch {
+            throw .badFrame(error)
+        }
+        if let failure { throw failure }
+        return mark
+    }
+}
