@@ -3,7 +3,7 @@ package import ConclaveNet
 import ConclaveProgram
 import Synchronization
 
-/// Relays the connections between servers, and cuts or slows them on request.
+/// Relays the connections between servers, and cuts, delays or throttles them on request.
 ///
 /// A server that runs with `--peer-proxy` connects here instead of to its peers, and names the peer in a `ProxyRoute`.
 /// The membership therefore keeps the real addresses, and the proxy needs no list of servers.

@@ -25,6 +25,8 @@ package enum LinkCondition: Hashable {
     case healthy
     /// Messages are delayed by this duration.
     case slow(Duration)
+    /// The bandwidth is limited, to at least 1,000 bits per second. Bytes queue as in a router with a large buffer.
+    case thin(bitsPerSecond: Int)
     /// Nothing arrives, and the sender gets no error. As with lost packets, bytes arrive late if the link is healed
     /// before the sender closes its connection.
     case cut

@@ -4,8 +4,8 @@ import RaftCore
 
 /// Relays one connection of a `FaultProxy` from the server that opened it to that server's peer.
 ///
-/// The receiver sends only its greeting and keepalives on this connection. A cut stops them too. A slow link does not
-/// delay them.
+/// The receiver sends only its greeting, keepalives and echoes on this connection. A cut stops them too. A slow or thin
+/// link does not delay them.
 struct LinkRelay: Behavior {
     enum Message {
         case senderReady
@@ -26,8 +26,9 @@ struct LinkRelay: Behavior {
     /// Nil until the route is known and the link is not cut.
     private var receiver: ConnectionIO?
     private var route: (link: Link, address: SocketAddress)?
-    /// Invariant: once the route is known, this covers exactly the bytes in `sender.received`.
+    /// Invariant: once the route is known, these two cover exactly the bytes in `sender.received`.
     private var delayed = DelayLine()
+    private var throttle = Throttle()
     private var isTimerSet = false
     private var hasSenderEnded = false
     private var hasReceiverEnded = false
@@ -94,11 +95,13 @@ struct LinkRelay: Behavior {
             Self.limitInput(of: sender, to: self.receiver)
             if let receiver = self.receiver { Self.limitInput(of: receiver, to: sender) }
         }
-        let delay: Duration
+        var delay = Duration.zero
+        var bitsPerSecond: Int?
         switch proxy.condition(of: route.link) {
         case .cut: return !hasSenderEnded
         case .slow(let time): delay = time
-        case .healthy: delay = .zero
+        case .thin(let rate): bitsPerSecond = rate
+        case .healthy: break
         }
         if receiver == nil {
             let myself = context.myself
@@ -106,7 +109,9 @@ struct LinkRelay: Behavior {
         }
         guard let receiver, try Self.move(receiver.received.count, from: receiver, to: sender), !hasReceiverEnded
         else { return false }
-        let (bytes, wait) = delayed.release(after: delay, at: now)
+        let due = delayed.release(after: delay, at: now)
+        let bytes = throttle.release(adding: due.bytes, bitsPerSecond: bitsPerSecond, at: now)
+        let wait = throttle.waitingBytes > 0 ? Throttle.interval : due.wait
         proxy.count(bytes: bytes, on: route.link)
         guard try Self.move(bytes, from: sender, to: receiver) else { return false }
         if let wait, !isTimerSet {

@@ -76,6 +76,7 @@ extension TortureKind {
         case .partition: "P"
         case .oneWay: "O"
         case .slow: "S"
+        case .thin: "T"
         case .disk: "D"
         case .membership: "M"
         }

@@ -4,7 +4,7 @@ import SeededRandom
 package enum TortureKind: String, CaseIterable {
     case kill, pause, partition
     case oneWay = "one-way"
-    case slow, disk, membership
+    case slow, thin, disk, membership
 }
 
 /// One fault of a torture run.
@@ -17,6 +17,7 @@ struct PlannedFault: Equatable {
         case partition(hasBridge: Bool)
         case oneWay(isOutgoing: Bool)
         case slow(Duration)
+        case thin(kilobitsPerSecond: Int)
         case damage(LogDamage)
         case replace(killsLeader: Bool)
     }
@@ -72,6 +73,7 @@ struct TorturePlan: Equatable {
         case .partition: return (.partition(hasBridge: isRare), minority)
         case .oneWay: return (.oneWay(isOutgoing: Bool.random(using: &random)), 1)
         case .slow: return (.slow(.milliseconds(10 * Int.random(in: 2...25, using: &random))), minority)
+        case .thin: return (.thin(kilobitsPerSecond: 250 << Int.random(in: 0...4, using: &random)), minority)
         case .disk: return (.damage(isRare ? .tornTail : .flippedBit), 1)
         case .membership: return (.replace(killsLeader: isRare), 1)
         }

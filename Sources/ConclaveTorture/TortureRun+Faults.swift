@@ -12,10 +12,11 @@ extension TortureRun {
         let victims = fault.victims.map { ranking[$0] }
         let others = members.filter { !victims.ids.contains($0.id) }
         func announce(_ text: String) { note(text, kind: fault.kind) }
-        func disturb(_ links: [Link], _ condition: LinkCondition, _ text: String) throws {
+        func disturb(_ links: [Link], _ condition: LinkCondition, _ text: String, load: () -> Void = {}) throws {
             announce(text)
             for link in links { proxy.set(condition, on: link) }
             defer { proxy.healAll() }
+            load()
             try hold()
             note("heal the links")
         }
@@ -46,6 +47,12 @@ extension TortureRun {
         case .slow(let delay):
             let text = "delay messages to and from \(victims.names) by \(delay.hundredthsText)"
             try disturb(Link.between(victims.ids, and: members.ids), .slow(delay), text)
+        case .thin(let rate):
+            let text = "limit the links of \(victims.names) to \(rate) kbit/s, and write a large value"
+            try disturb(Link.between(victims.ids, and: members.ids), .thin(bitsPerSecond: rate * 1000), text) {
+                // The value fills a link for 0.8 s, which is longer than an election timeout.
+                victims[0].ask(["SET", "bulk", String(repeating: "x", count: rate * 100)])
+            }
         case .damage(let damage):
             crash(victims)
             let disk = try PosixDisk(directory: victims[0].plan.directory, createIfMissing: false)

@@ -91,6 +91,19 @@ struct FaultProxyTests {
         }
     }
 
+    @Test("a thin link passes bytes at its rate, and all of them once it is healed")
+    func throttle() {
+        var throttle = Throttle()
+        // An idle second allows no more than a short burst.
+        var passed = throttle.release(adding: 10_000, bitsPerSecond: 8000, at: .seconds(1))
+        #expect(passed == 20)
+        for step in 1...200 {
+            passed += throttle.release(adding: 0, bitsPerSecond: 8000, at: .seconds(1) + Throttle.interval * step)
+        }
+        #expect(passed == 1020)
+        #expect(throttle.release(adding: 5, bitsPerSecond: nil, at: .seconds(2)) == 8985)
+    }
+
     @Test("a full delay line releases bytes late, never early")
     func fullDelayLine() {
         var line = DelayLine()

@@ -18,11 +18,12 @@ struct TortureTests {
     @Test("a plan follows from its seed, has all kinds, and its faults do not overlap")
     func plans() {
         for seed: UInt64 in 0..<70 {
-            let options = TortureOptions(seconds: 7 + Int(seed), nodes: 3 + Int(seed % 7))
+            let kinds = TortureKind.allCases.count
+            let options = TortureOptions(seconds: kinds + Int(seed), nodes: 3 + Int(seed % 7))
             let faults = TorturePlan(options, seed: seed).faults
             #expect(faults == TorturePlan(options, seed: seed).faults)
             #expect(faults != TorturePlan(options, seed: seed + 1).faults)
-            #expect(Set(faults.prefix(7).map(\.kind)).count == 7)
+            #expect(Set(faults.prefix(kinds).map(\.kind)).count == kinds)
             for (fault, next) in zip(faults, faults.dropFirst().map(\.start) + [.seconds(options.seconds)]) {
                 let isMinority = 2 * fault.victims.count < options.nodes
                 #expect(fault.start + fault.duration < next)

@@ -30,6 +30,7 @@ extension TortureOptions {
           partition    cut the links between two groups; sometimes one server still reaches both
           one-way      cut only the links from one server, or only those to it
           slow         delay all messages to and from some servers
+          thin         limit the bandwidth to and from some servers, and write a large value
           disk         kill a server, leave a torn write or a flipped bit in its log, and restart it
           membership   add a new server and remove an old one; sometimes kill the leader meanwhile
 

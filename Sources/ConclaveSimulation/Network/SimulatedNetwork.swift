@@ -22,6 +22,10 @@ package final class SimulatedNetwork: Sendable {
     private struct LinkState {
         var isCut = false
         var slowBy: UInt64 = 0
+        /// Nil means no limit.
+        var bitsPerSecond: Int?
+        /// Set while frames wait for bandwidth. Its next step is scheduled then.
+        var thin: ThinLink?
         /// Nil until the next frame opens one.
         var connection: Connection?
         /// A connection has closed, and the sender does not know it yet.
@@ -132,6 +136,13 @@ package final class SimulatedNetwork: Sendable {
         }
     }
 
+    package func limitBandwidth(from: NodeID, to: NodeID, bitsPerSecond: Int) {
+        state.withLock {
+            $0[Link(from: from, to: to)].bitsPerSecond = bitsPerSecond
+            $0.faultCount += 1
+        }
+    }
+
     /// Closes the connections between two servers. Both notice. The next frames open new ones.
     package func disconnect(_ one: NodeID, _ other: NodeID) {
         state.withLock { $0.faultCount += 1 }
@@ -144,7 +155,7 @@ package final class SimulatedNetwork: Sendable {
         let now = world.now
         state.withLock { state in
             for link in state.allLinks {
-                (state[link].isCut, state[link].slowBy) = (false, 0)
+                (state[link].isCut, state[link].slowBy, state[link].bitsPerSecond) = (false, 0, nil)
                 if let since = state[link].stalledSince.take() { state[link].carriesAt = now + (now - since) }
             }
         }
@@ -232,9 +243,48 @@ package final class SimulatedNetwork: Sendable {
         }
     }
 
-    fileprivate func send(_ frame: [UInt8], from sender: NodeID, _ generation: Int, to receiver: NodeID) {
+    fileprivate func send(_ frame: [UInt8], isUrgent: Bool, from sender: NodeID, _ generation: Int, to receiver: NodeID)
+    {
         let link = Link(from: sender, to: receiver)
         guard let connection = connection(for: link, generation) else { return }
+        let (waits, isFirst) = state.withLock { state in
+            let isFirst = state[link].thin?.connection != connection
+            if isFirst, state[link].bitsPerSecond == nil { return (false, false) }
+            if isFirst { state[link].thin = ThinLink(connection: connection, patience: linkPatience) }
+            state[link].thin?.add(frame, isUrgent: isUrgent)
+            return (true, isFirst)
+        }
+        if !waits { carry(frame, link, connection) } else if isFirst { scheduleStep(link, connection) }
+    }
+
+    private func scheduleStep(_ link: Link, _ connection: Int) {
+        world.at(world.now + ThinLink.step.nanoseconds) { [self] in step(link, connection) }
+    }
+
+    /// Carries what a thin link allows, and tells both ends if a long transfer makes progress.
+    private func step(_ link: Link, _ connection: Int) {
+        let now = world.now
+        typealias Ends = (sender: (any TransportSink)?, receiver: any TransportSink)
+        let step = state.withLock { state -> (frames: [[UInt8]], isOver: Bool, isCut: Bool, notified: Ends?)? in
+            guard state[link].thin?.connection == connection, var thin = state[link].thin.take(),
+                state[link].connection?.number == connection
+            else { return nil }
+            let frames = thin.advance(bitsPerSecond: state[link].bitsPerSecond)
+            let isDue = thin.progress.isDue(isTransferring: !thin.isEmpty, at: now) && now >= state[link].carriesAt
+            if !thin.isEmpty { state[link].thin = thin }
+            let ends = state.listener(of: link).map { Ends(state.listener(of: link.back), $0) }
+            return (frames, thin.isEmpty, state[link].isCut, isDue ? ends : nil)
+        }
+        guard let step else { return }
+        if step.isCut { stall(link, connection) }
+        for frame in step.frames { carry(frame, link, connection) }
+        step.notified?.receiver.bytesArrived(from: link.from)
+        step.notified?.sender?.bytesDelivered(to: link.to)
+        if !step.isOver { scheduleStep(link, connection) }
+    }
+
+    /// Exposes a frame to the faults of the network, and schedules its arrival.
+    private func carry(_ frame: [UInt8], _ link: Link, _ connection: Int) {
         let now = world.now
         if state.withLock({ $0[link].isCut }) { return stall(link, connection) }
         let (arrival, second): (UInt64?, UInt64?) = state.withLock { state in
@@ -356,5 +406,11 @@ private final class SimulatedTransport: Transport {
 
     func setPeers(_ peers: [NodeID: HostAddress]) {}
 
-    func send(_ frame: [UInt8], to receiver: NodeID) { network.send(frame, from: peer, generation, to: receiver) }
+    func send(_ frame: [UInt8], to receiver: NodeID) {
+        network.send(frame, isUrgent: false, from: peer, generation, to: receiver)
+    }
+
+    func sendUrgent(_ frame: [UInt8], to receiver: NodeID, since version: ProtocolVersion) {
+        network.send(frame, isUrgent: true, from: peer, generation, to: receiver)
+    }
 }

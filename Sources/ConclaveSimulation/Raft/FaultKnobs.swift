@@ -2,7 +2,7 @@ internal import Conclave
 internal import ConclaveActorSimulation
 
 package enum FaultKind: CaseIterable, Sendable {
-    case network, cut, isolate, shape, slowLink, disconnect, heal
+    case network, cut, isolate, shape, slowLink, thinLinks, disconnect, heal
     case pause, kill, powerCut, restart, clockRate, clockJump
     case failSync, failWrite, failRead, slowDisk, hangDisk, fillDisk, freeDisk, rot, rotIdentity, rotSnapshot,
         misdirectWrite, loseWrites, oldCopy
@@ -12,6 +12,7 @@ package enum FaultKind: CaseIterable, Sendable {
         switch self {
         case .network, .cut, .isolate, .shape, .slowLink, .disconnect, .heal, .pause, .clockRate, .clockJump:
             profile.hasNetworkFaults
+        case .thinLinks: profile.hasNetworkFaults
         case .kill, .powerCut, .restart, .failSync, .failWrite, .failRead, .slowDisk, .hangDisk, .fillDisk, .freeDisk,
             .rot, .rotIdentity, .rotSnapshot, .misdirectWrite, .loseWrites, .oldCopy:
             profile.hasDiskFaults
@@ -32,6 +33,8 @@ package struct FaultKnobs: Hashable, Sendable {
     package var pause: ClosedRange<Duration> = .milliseconds(10) ... .seconds(3)
     /// Added delay of a slow link; 5 to 200 ms by default.
     package var slowLink: ClosedRange<Duration> = .milliseconds(5) ... .milliseconds(200)
+    /// Bandwidth of thin links in kbit/s; 8 to 256 by default. The simulated clients cause about 100 kbit/s.
+    package var thinLinks = [8, 16, 32, 64, 128, 256]
     /// Error of a clock's rate in millionths; -50,000 to 50,000 by default, at most ±100,000.
     package var clockRate: ClosedRange<Int> = -50_000...50_000
     /// How far a clock jumps ahead; 1 ms to 2 s by default.

@@ -13,6 +13,8 @@ package enum Fault: Hashable, Sendable {
     /// Leaves only the links of the shape, which starts at this server.
     case shape(LinkShape, NodeID)
     case slowLink(from: NodeID, to: NodeID, Duration)
+    /// Limits the bandwidth of each link to and from a server.
+    case thinLinks(NodeID, kilobitsPerSecond: Int)
     /// Closes the connections between two servers. Both notice.
     case disconnect(NodeID, NodeID)
     case heal
@@ -145,6 +147,7 @@ package struct FaultPlan: Hashable, Sendable {
         case .isolate: return .isolate(node)
         case .shape: return .shape(LinkShape.allCases.randomElement(using: &random) ?? .hub, node)
         case .slowLink: return .slowLink(from: node, to: other, knobs.slowLink.draw(&random))
+        case .thinLinks: return .thinLinks(node, kilobitsPerSecond: knobs.thinLinks.randomElement(using: &random) ?? 64)
         case .disconnect: return .disconnect(node, other)
         case .heal: return .heal
         case .pause: return .pause(node, knobs.pause.draw(&random))

@@ -53,6 +53,7 @@ extension Fault: CustomStringConvertible {
         case .shape(let shape, let node): "\(shape.rawValue) \(node.rawValue)"
         case .slowLink(let from, let to, let delay):
             "slow-link \(from.rawValue) \(to.rawValue) \(delay.milliseconds) ms"
+        case .thinLinks(let node, let rate): "thin-links \(node.rawValue) \(rate) kbit/s"
         case .disconnect(let one, let other): "disconnect \(one.rawValue) \(other.rawValue)"
         case .heal: "heal"
         case .pause(let node, let duration): "pause \(node.rawValue) \(duration.milliseconds) ms"
@@ -88,7 +89,7 @@ extension Fault: CustomStringConvertible {
             self = .network(faults)
             return
         }
-        let isMeasured = words.count >= 3 && (words.last == "ms" || words.last == "ppm")
+        let isMeasured = words.count >= 3 && ["ms", "ppm", "kbit/s"].contains(words.last)
         let numbers = words.dropFirst().dropLast(isMeasured ? 2 : 0)
         let nodes = numbers.compactMap { UInt64($0) }.map { NodeID($0) }
         guard nodes.count == numbers.count,
@@ -133,6 +134,11 @@ extension Fault: CustomStringConvertible {
         if name == "clock-rate", nodes.count == 1, unit == "ppm" {
             guard (-100_000...100_000).contains(number) else { return nil }
             self = .clockRate(nodes[0], partsPerMillion: Int(number))
+            return
+        }
+        if name == "thin-links", nodes.count == 1, unit == "kbit/s" {
+            guard (1...100_000_000).contains(number) else { return nil }
+            self = .thinLinks(nodes[0], kilobitsPerSecond: Int(number))
             return
         }
         guard unit == "ms", (0...86_400_000).contains(number) else { return nil }

@@ -355,12 +355,21 @@ final class WatchedTransport: Transport {
     func setPeers(_ peers: [NodeID: HostAddress]) { transport.setPeers(peers) }
 
     func send(_ frame: [UInt8], to receiver: NodeID) {
+        recordPromise(in: frame)
+        transport.send(frame, to: receiver)
+    }
+
+    func sendUrgent(_ frame: [UInt8], to receiver: NodeID, since version: ProtocolVersion) {
+        recordPromise(in: frame)
+        transport.sendUrgent(frame, to: receiver, since: version)
+    }
+
+    private func recordPromise(in frame: [UInt8]) {
         if WireCodec.isPromise(frame),
             case .raft(let message)? = try? frame.withUnsafeBytes({ try WireCodec.decode($0) })
         {
             watch.promised(message)
         }
-        transport.send(frame, to: receiver)
     }
 }
 
@@ -376,6 +385,8 @@ private struct WatchedSink: TransportSink {
 
     func linkUp(_ peer: NodeID, incarnation: UInt64) { sink.linkUp(peer, incarnation: incarnation) }
     func linkDown(_ peer: NodeID, _ reason: LinkFailure) { sink.linkDown(peer, reason) }
+    func bytesArrived(from peer: NodeID) { sink.bytesArrived(from: peer) }
+    func bytesDelivered(to peer: NodeID) { sink.bytesDelivered(to: peer) }
 
     func received(_ frame: UnsafeRawBufferPointer, from peer: NodeID) throws {
         guard watch.lets(peer, talkTo: id) else { return }

@@ -22,6 +22,7 @@ extension RaftWorld {
         case .shape(let shape, let place): form(shape, around: place)
         case .slowLink(let from, let to, let delay):
             if let from = id(from), let to = id(to) { network.slow(from: from, to: to, by: delay) }
+        case .thinLinks(let place, let rate): limitLinks(of: place, bitsPerSecond: rate * 1000)
         case .disconnect(let one, let other):
             if let one = id(one), let other = id(other) { network.disconnect(one, other) }
         case .heal: network.healLinks()
@@ -89,6 +90,14 @@ extension RaftWorld {
     }
 
     // MARK: Partitions
+
+    private func limitLinks(of place: NodeID, bitsPerSecond: Int) {
+        guard let id = id(place) else { return }
+        for other in ids where other != id {
+            network.limitBandwidth(from: id, to: other, bitsPerSecond: bitsPerSecond)
+            network.limitBandwidth(from: other, to: id, bitsPerSecond: bitsPerSecond)
+        }
+    }
 
     private func form(_ shape: LinkShape, around place: NodeID) {
         network.healLinks()

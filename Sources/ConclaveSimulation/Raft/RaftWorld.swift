@@ -87,6 +87,8 @@ final class RaftWorld: Sendable {
                 configuration.options.timing.leaseDriftPercent = leaseDriftPercent
                 configuration.options.snapshotPolicy.entries = 40
                 configuration.options.logTail.entries = 10
+                // Commands are tiny here. Every third server treats a few of them as bulk.
+                if id.rawValue.isMultiple(of: 3) { configuration.options.limits.bulkBytes = 200 }
                 configuration.onEvent = { [weak self] in self?.count($0) }
             },
             makeMachine: { [watch] in
