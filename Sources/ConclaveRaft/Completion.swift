@@ -37,22 +37,25 @@ package typealias CommandCompletion<Machine: StateMachine> = EntryCompletion<Mac
 
 package typealias SessionCompletion = EntryCompletion<SessionID>
 
+/// A read without a query. Ends when this server has applied every command that was acknowledged before it began.
+package final class ReadBarrier: Completion, @unchecked Sendable {
+    // SAFETY: see `Completion`.
+    let end: EntryCompletion<Void>
+
+    package init(_ finish: @escaping @Sendable (Result<Void, RaftError>) -> Void) { end = EntryCompletion(finish) }
+
+    package override func fail(_ error: RaftError) { end.fail(error) }
+}
+
 /// Awaits a query's result. Reports `noLeader` if released unfinished, because retrying a query is always safe.
 package final class QueryCompletion<Machine: StateMachine>: Completion, @unchecked Sendable {
     // SAFETY: see `Completion`.
     let query: Machine.Query
-    /// Whether only this server may answer. Otherwise a server with a full disk forwards the query to the leader.
-    let isLocal: Bool
     private let finish: @Sendable (Result<Machine.Response, RaftError>) -> Void
     private var isFinished = false
 
-    package init(
-        _ query: Machine.Query,
-        isLocal: Bool = false,
-        _ finish: @escaping @Sendable (Result<Machine.Response, RaftError>) -> Void
-    ) {
+    package init(_ query: Machine.Query, _ finish: @escaping @Sendable (Result<Machine.Response, RaftError>) -> Void) {
         self.query = query
-        self.isLocal = isLocal
         self.finish = finish
     }
 

@@ -3,7 +3,6 @@ import ConclaveProgram
 package import ConclaveRaft
 import KeyValue
 import RaftCore
-import RaftLog
 
 /// Runs one server until SIGTERM or SIGINT.
 ///
@@ -30,7 +29,7 @@ package func runNode(_ options: NodeOptions, probe: (any ServerProbe)?) async th
     }
     defer { withExtendedLifetime(signals) { watching.cancel() } }
 
-    options.awaitNames { start.yield(with: $0.mapError(failure(of:))) }
+    options.awaitNames { [options] in start.yield(with: $0.mapError(options.failure(of:))) }
     guard let options = try await starts.first(where: { _ in true }) else { return }
     let system = ActorSystem("node-\(options.id.rawValue)", workers: options.threads)
     let service: KeyValueService
@@ -38,33 +37,12 @@ package func runNode(_ options: NodeOptions, probe: (any ServerProbe)?) async th
         service = try startNode(options, in: system, probe: probe) { end.yield($0) }
     } catch {
         await system.shutdown()
-        throw failure(of: error)
+        throw options.failure(of: error)
     }
     for await reason in ends {
         if reason == nil { await service.finish(within: .seconds(1)) }
         await system.shutdown()
         guard let reason else { return }
         throw CommandFailure(code: .ioError, message: "server \(options.id.rawValue) stopped: \(reason)")
-    }
-}
-
-private func failure(of error: any Error) -> any Error {
-    switch error {
-    case let error as LogError: CommandFailure(code: error.exitCode, message: "\(error)")
-    case let error as RestoreError: CommandFailure(code: .dataError, message: "\(error)")
-    case let error as DiskError: CommandFailure(code: .ioError, message: "\(error)")
-    default: error
-    }
-}
-
-extension LogError {
-    fileprivate var exitCode: ExitCode {
-        switch self {
-        case .wrongCluster, .wrongNode, .unknownVersion, .corrupt, .noServerToRepairFrom, .missing, .lost, .gap,
-            .snapshotDamaged:
-            .dataError
-        case .alreadyInUse: .unavailable
-        case .diskFull, .io, .failed: .ioError
-        }
     }
 }

@@ -6,7 +6,7 @@ import KeyValue
 import RaftCore
 import RaftLog
 
-/// Assembles one server in `system`: its log, its links to peers, Raft, the store, and the page.
+/// Assembles one server in `system`: a `RaftNode` with the store, the port for clients, and the page.
 func startNode(
     _ options: NodeOptions,
     in system: ActorSystem,
@@ -17,31 +17,29 @@ func startNode(
     let clientSocket = try orFail { () throws(SocketError) in
         try Socket.listen(on: options.access.host.with(port: options.clientPort))
     }
-    let (log, recovered) = try openData(options)
-    let identity = recovered.identity
+    let clientPort = clientSocket.localAddress?.port ?? options.clientPort
+    let peerPort = try RaftPort(on: HostAddress(options.access.host.with(port: options.peerPort)))
     let reporter = try NodeReporter.start(in: system, id: options.id) {
         $0.print(json: options.json, host: options.access.host)
     }
-    var configuration = options.raftConfiguration
-    let transport = try listenForPeers(options, configuration, identity, in: system) { reporter.send(.network($0)) }
-
-    let clientPort = clientSocket.localAddress?.port ?? options.clientPort
-    let peerPort = transport.localAddress?.port ?? options.peerPort
-    configuration.own = options.record(clientPort: clientPort, peerPort: peerPort, identity)
-    configuration.onEvent = { reporter.send(.changed($0)) }
-    if let lost = recovered.missing { reporter.send(.tell(.quarantined(id: options.id, entries: lost))) }
-    configuration.onStanding = { reporter.send(.standing($0)) }
+    var raft = options.raftOptions(cluster: try options.findClusterID())
+    raft.internals.clientAddress = options.access.advertisedHost.with(port: clientPort)
+    raft.internals.observer = ReportingObserver(id: options.id, reporter: reporter, onFailure: onFailure)
+    raft.internals.probe = probe
     let store = StoreBoard()
-    let server = try RaftServer(
-        configuration,
+    let node = try RaftNode(
+        raft,
         machine: KeyValueMachine(board: store),
-        log: log,
-        recovered: recovered,
-        transport: transport,
-        in: system,
-        probe: probe,
-        onFailure: onFailure
+        storage: .directory(options.dataDirectory),
+        transport: .tcp(
+            peerPort,
+            addresses: options.addresses(peerPort: peerPort.number),
+            secret: options.access.clusterSecret,
+            oldSecret: options.access.oldClusterSecretFile?.secret
+        ),
+        in: system
     )
+    let (server, identity) = (node.server, node.identity)
     let information = ServerInformation(
         of: server,
         store: store,
@@ -60,7 +58,7 @@ func startNode(
     )
     try service.listen(on: clientSocket, in: system)
     try NodePage(server: server, service: service, store: store, reporter: reporter).start(options, in: system)
-    reporter.send(.tell(.ready(id: options.id, clientPort: clientPort, peerPort: peerPort)))
+    reporter.send(.tell(.ready(id: options.id, clientPort: clientPort, peerPort: peerPort.number)))
     return service
 }
 
@@ -79,33 +77,20 @@ private func clientLimits(_ options: NodeOptions) throws -> ClientLimits {
     return limits
 }
 
-private func listenForPeers(
-    _ options: NodeOptions,
-    _ configuration: RaftServerConfiguration,
-    _ identity: LogIdentity,
-    in system: ActorSystem,
-    onEvent: @escaping @Sendable (NetworkEvent) -> Void
-) throws -> TCPTransport {
-    let handshake = Handshake(
-        cluster: identity.cluster.number,
-        node: options.id,
-        incarnation: identity.incarnation,
-        timing: configuration.options.leaseTiming
-    )
-    // There are no peers yet: consensus adds them when it starts.
-    var links = TCPTransport.Configuration(handshake: handshake, peers: [:])
-    links.secret = options.access.clusterSecret
-    links.oldSecret = options.access.oldClusterSecretFile?.secret
-    links.acceptsStrangers = true
-    links.maximumConnections = OpenFiles.peerConnections
-    links.proxy = options.peerProxy
-    links.patience = configuration.options.linkPatience
-    links.onEvent = onEvent
-    return try orFail { () throws(SocketError) in
-        // Urgent, so that peers do not wait for thousands of clients.
-        let events = try system.socketEvents(.urgent)
-        return try TCPTransport(listeningOn: options.access.host.with(port: options.peerPort), links, events: events)
+private struct ReportingObserver: NodeObserver {
+    let id: NodeID
+    let reporter: ActorRef<NodeReporter.Message>
+    let onFailure: @Sendable (ExitReason) -> Void
+
+    func opened(_ recovered: Recovered) {
+        for note in recovered.notes { StandardStreams.log("server \(id.rawValue): \(note)") }
+        if let lost = recovered.missing { reporter.send(.tell(.quarantined(id: id, entries: lost))) }
     }
+
+    func note(_ event: RaftEvent) { reporter.send(.changed(event)) }
+    func note(_ event: NetworkEvent) { reporter.send(.network(event)) }
+    func note(_ standing: MemberStanding) { reporter.send(.standing(standing)) }
+    func failed(_ reason: ExitReason) { onFailure(reason) }
 }
 
 /// Converts a socket error, which has an external cause, to a `CommandFailure`.

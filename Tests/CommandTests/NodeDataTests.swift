@@ -17,9 +17,15 @@ import Testing
         return options
     }
 
+    private func openLog(_ options: NodeOptions, on disk: MemoryDisk) throws -> (WriteAheadLog, Recovered) {
+        do { return try options.raftOptions(cluster: .unnamed).openLog(on: disk) } catch {
+            throw options.failure(of: error)
+        }
+    }
+
     /// Opens the log and closes it again.
     private func open(_ words: String, _ disk: MemoryDisk) throws -> Recovered {
-        let (log, recovered) = try openLog(options(words), of: .unnamed, on: disk)
+        let (log, recovered) = try openLog(options(words), on: disk)
         log.close()
         return recovered
     }
@@ -31,7 +37,7 @@ import Testing
         #expect(refusal?.code == .dataError && refusal?.message.contains("pass --new-cluster") == true)
         #expect(try open("\(peers) --new-cluster", disk).isUnused)
         #expect(try open("\(peers),2=127.0.0.1:3", disk).isUnused)
-        let (log, _) = try openLog(options("\(peers) --new-cluster"), of: .unnamed, on: disk)
+        let (log, _) = try openLog(options("\(peers) --new-cluster"), on: disk)
         try log.append(hardState: HardState(term: Term(1)))
         try log.sync()
         log.close()
@@ -43,7 +49,7 @@ import Testing
         let (disk, peers) = (MemoryDisk(), "--peers 1=127.0.0.1:1,2=127.0.0.1:3")
         let refusal = #expect(throws: CommandFailure.self) { try open("\(peers) --adopt-term 9", disk) }
         #expect(refusal?.message.contains("--adopt-term is for a server with data") == true)
-        let (log, recovered) = try openLog(options(peers), of: .unnamed, on: disk)
+        let (log, recovered) = try openLog(options(peers), on: disk)
         #expect(recovered.isUnused)
         try log.append(hardState: HardState(term: Term(1), vote: NodeID(2)))
         try log.sync()

@@ -42,7 +42,7 @@ struct ResourceOptionsTests {
             guard case .node(let node) = try CommandLineRequest(arguments: plan.arguments(for: plan.servers[0])) else {
                 throw UsageError(message: "not a server", verb: .node)
             }
-            let options = node.raftConfiguration.options
+            let options = node.raftOptions(cluster: .unnamed).consensus
             #expect(options.requestTimeout == expected)
             #expect(options.waitsForLeader)
         }

@@ -37,17 +37,34 @@ private struct Scores: StateMachine {
 private func startNode(
     _ id: NodeID,
     on port: RaftPort,
-    peers: [NodeID: UInt16],
+    addresses: [NodeID: HostAddress],
+    secret: Secret,
     directory: String,
     in system: ActorSystem
 ) throws -> RaftNode<Scores> {
     try RaftNode(
-        RaftNodeOptions(cluster: "scores", id: id, members: Set(peers.keys)),
+        RaftNodeOptions(cluster: "scores", id: id, members: Set(addresses.keys)),
         machine: Scores(),
         storage: .directory(directory),
-        transport: .tcp(port, peers: peers),
+        transport: .tcp(port, addresses: addresses, secret: secret),
         in: system
     )
+}
+
+private func restore(
+    _ node: RaftNode<Scores>,
+    through backup: String,
+    into emptyDirectory: String,
+    _ transport: RaftTransport,
+    _ system: ActorSystem
+) async throws -> RaftNode<Scores> {
+    try await node.saveBackup(to: backup)
+
+    let storage = RaftStorage.directory(emptyDirectory)
+    try storage.restore(backup: backup, cluster: "scores-2", id: NodeID(1))
+    let options = RaftNodeOptions(cluster: "scores-2", id: NodeID(1), members: [NodeID(1)])
+    let restored = try RaftNode(options, machine: Scores(), storage: storage, transport: transport, in: system)
+    return restored
 }
 
 @Suite(.timeLimit(.minutes(1))) struct DocumentationSnippets {
@@ -113,7 +130,8 @@ private func startNode(
                 try startNode(
                     id,
                     on: try #require(ports[id]),
-                    peers: ports.mapValues(\.number),
+                    addresses: ports.mapValues { try HostAddress("localhost:\($0.number)") },
+                    secret: Secret("the same on all nodes".utf8),
                     directory: directory.appending(path: "\(id)").path,
                     in: system
                 )

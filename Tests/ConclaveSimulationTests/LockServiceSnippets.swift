@@ -2,6 +2,7 @@
 
 import ConclaveRaft
 import ConclaveSimulation
+import Foundation
 import Testing
 
 struct Grant: Codable, Equatable { let owner: String, token: Int }
@@ -29,17 +30,14 @@ struct Locks: CodableStateMachine {
     func answer(_ lock: String) -> Grant? { grants[lock] }
 }
 
-@MainActor func serveLocks() async throws {
-    let ports: [NodeID: UInt16] = [NodeID(1): 7101, NodeID(2): 7102, NodeID(3): 7103]
-    let id = NodeID(UInt64(CommandLine.arguments.last ?? "") ?? 0)
-    guard let port = ports[id] else { return print("usage: locks 1|2|3") }
+@MainActor func serveLocks(_ id: NodeID, over transport: RaftTransport) async throws {
     let system = ActorSystem("locks", failureOutput: .none)
     system.onLog { print("\($0.level): \($0.text)") }
     let node = try RaftNode(
-        RaftNodeOptions(cluster: "locks", id: id, members: Set(ports.keys)),
+        RaftNodeOptions(cluster: "locks", id: id, members: [NodeID(1), NodeID(2), NodeID(3)]),
         machine: Locks(),
         storage: .directory("locks-\(id)"),
-        transport: .tcp(RaftPort(port), peers: ports),
+        transport: transport,
         in: system
     )
     let client = try RaftClient([node], in: system)
@@ -57,6 +55,26 @@ struct Locks: CodableStateMachine {
         }
     }
     await system.shutdown()
+}
+
+@MainActor func serveOnThisMachine() async throws {
+    let ports: [NodeID: UInt16] = [NodeID(1): 7101, NodeID(2): 7102, NodeID(3): 7103]
+    let id = NodeID(UInt64(CommandLine.arguments.last ?? "") ?? 0)
+    guard let port = ports[id] else { return print("usage: locks 1|2|3") }
+    try await serveLocks(id, over: .tcp(RaftPort(port), peers: ports))
+}
+
+@MainActor func serveOnThreeMachines() async throws {
+    let addresses = [
+        NodeID(1): try HostAddress("locks-1:7101"),
+        NodeID(2): try HostAddress("locks-2:7101"),
+        NodeID(3): try HostAddress("locks-3:7101"),
+    ]
+    let id = NodeID(UInt64(CommandLine.arguments.last ?? "") ?? 0)
+    guard addresses[id] != nil else { return print("usage: locks 1|2|3") }
+    let secret = Secret(try Data(contentsOf: URL(filePath: "cluster-secret")))
+    let port = try RaftPort(on: HostAddress("0.0.0.0:7101"))
+    try await serveLocks(id, over: .tcp(port, addresses: addresses, secret: secret))
 }
 
 func checkTokens<Machine: CodableStateMachine>(of machine: Machine, seed: UInt64) throws

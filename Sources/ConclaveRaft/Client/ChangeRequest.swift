@@ -12,6 +12,8 @@ struct ChangeRequest {
     enum Outcome: Hashable, Sendable {
         case done
         case refused(ChangeRefused.Reason)
+        /// The change names another host, and the cluster has no secret.
+        case needsSecret
         case notDone(NotDone.Reason)
         case unknown
     }
@@ -100,7 +102,7 @@ struct ChangeRequest {
         case .addressTaken: .end(.refused(.portTaken))
         case .noSuccessor: .end(.refused(.noSuccessor))
         case .snapshotFailed: preconditionFailure("\(command) is not a snapshot")
-        case .noSecret: preconditionFailure("\(command) names another host")
+        case .noSecret: .end(.needsSecret)
         }
     }
 }
@@ -110,6 +112,8 @@ extension ChangeRequest.Outcome {
         switch self {
         case .done: .success(())
         case .refused(let reason): .failure(ChangeRefused(reason))
+        case .needsSecret:
+            .failure(ChangeRefused(.unreachable, "an address other than loopback needs nodes with a secret"))
         case .notDone(let reason): .failure(NotDone(reason))
         case .unknown: .failure(OutcomeUnknown())
         }

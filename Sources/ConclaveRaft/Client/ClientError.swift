@@ -74,7 +74,7 @@ public struct ChangeRefused: Error, Hashable, Sendable {
     public enum Reason: Hashable, Sendable, CaseIterable {
         /// A member already has this id.
         case alreadyMember
-        /// Another member already uses this port.
+        /// Another member already uses this address.
         case portTaken
         /// A multi-step change promotes a member that is already a voter.
         case alreadyVoter
@@ -88,7 +88,8 @@ public struct ChangeRefused: Error, Hashable, Sendable {
         case notCaughtUp
         /// The transfer target is not a voter.
         case notVoter
-        /// The leader has not recently received a message from the transfer target.
+        /// The leader has not recently received a message from the transfer target, or a new node's address is
+        /// unusable.
         case unreachable
         /// The transfer target did not take over in time, so the leader is unchanged.
         case notTakenOver
@@ -102,15 +103,22 @@ public struct ChangeRefused: Error, Hashable, Sendable {
     /// Why the change was refused.
     public let reason: Reason
 
-    init(_ reason: Reason) { self.reason = reason }
+    /// Replaces the reason's usual text.
+    private let detail: String?
+
+    init(_ reason: Reason, _ detail: String? = nil) {
+        self.reason = reason
+        self.detail = detail
+    }
 }
 
 extension ChangeRefused: CustomStringConvertible {
     /// A human-readable description.
     public var description: String {
-        switch reason {
+        if let detail { return "refused: \(detail)" }
+        return switch reason {
         case .alreadyMember: "refused: a member already has this id"
-        case .portTaken: "refused: another member already uses this port"
+        case .portTaken: "refused: another member already uses this address"
         case .alreadyVoter: "refused: a node to be promoted already has a vote"
         case .alreadyLearner: "refused: a node to be demoted already has no vote"
         case .namedTwice: "refused: the change names a node twice"

@@ -1,3 +1,4 @@
+public import ConclaveNet
 public import RaftCore
 
 /// The role of a new member.
@@ -29,7 +30,7 @@ extension RaftClient {
     ///
     /// - Parameters:
     /// - node: an id that is not in use.
-    /// - port: over TCP, the node's peer port (`RaftPort.number`). Nil on an in-memory network.
+    /// - port: over TCP, the node's port on 127.0.0.1 (`RaftPort.number`). Nil on an in-memory network.
     /// - part: a `voter` is promoted once it catches up, after this method returns. Until then it does not count toward
     ///   a majority.
     /// - timeout: the total time for all attempts.
@@ -42,6 +43,21 @@ extension RaftClient {
         timeout: Duration = .seconds(10)
     ) async throws {
         try await change([.add(node, port: port, as: part)], timeout: timeout)
+    }
+
+    /// Adds a node that listens at `address`, which may be on another machine. See `add(_:port:as:timeout:)`.
+    ///
+    /// The members connect to the node as soon as its name resolves. This method does not wait for that.
+    ///
+    /// - Throws: also `ChangeRefused` with `unreachable` if the address is a wildcard or has port 0, or if it is not a
+    ///   loopback address and the cluster has no secret.
+    public func add(
+        _ node: NodeID,
+        at address: HostAddress,
+        as part: MemberPart = .voter,
+        timeout: Duration = .seconds(10)
+    ) async throws {
+        try await change([.add(node, as: part)], addresses: [node: address], timeout: timeout)
     }
 
     /// Promotes a learner to voter once it has caught up; does nothing for a voter.
@@ -70,19 +86,31 @@ extension RaftClient {
     /// - timeout: the total time for all attempts, including waiting for learners to catch up.
     /// - Throws: the same errors as `promote`, for the first change that is not possible. None of the changes is made.
     public func change(_ changes: [MemberChange], timeout: Duration = .seconds(60)) async throws {
-        precondition((1...AdminCommand.stepBound).contains(changes.count), "a change has 1 to 32 steps")
-        try await change(.change(changes.map(step)), timeout)
+        try await change(changes, addresses: [:], timeout: timeout)
     }
 
-    private func step(_ change: MemberChange) -> ConfigurationStep {
+    /// As `change(_:timeout:)`, with the addresses of the nodes that are added without a port.
+    public func change(
+        _ changes: [MemberChange],
+        addresses: [NodeID: HostAddress],
+        timeout: Duration = .seconds(60)
+    ) async throws {
+        precondition((1...AdminCommand.stepBound).contains(changes.count), "a change has 1 to 32 steps")
+        try await change(.change(changes.map { try step($0, addresses) }), timeout)
+    }
+
+    private func step(_ change: MemberChange, _ addresses: [NodeID: HostAddress]) throws -> ConfigurationStep {
         switch change {
         case .add(let node, let port, let part):
+            let address = port.map { HostAddress.loopback(port: $0) } ?? addresses[node]
             precondition(
-                (port != nil) == usesAddresses,
-                "a node is added with its port over TCP, and without one in memory"
+                (address != nil) == usesAddresses,
+                "a node is added with its port or address over TCP, and without one in memory"
             )
-            let address = port.map { "127.0.0.1:\($0)" } ?? ""
-            return .add(MemberRecord(node, peerAddress: address, isToBePromoted: part == .voter))
+            if let address, address.isWildcard || address.port == 0 {
+                throw ChangeRefused(.unreachable, "no node can connect to \(address). Pass the node's host and port")
+            }
+            return .add(MemberRecord(node, peerAddress: address?.description ?? "", isToBePromoted: part == .voter))
         case .promote(let node): return .promote(node)
         case .demote(let node): return .demote(node)
         case .remove(let node): return .remove(node)

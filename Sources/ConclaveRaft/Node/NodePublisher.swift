@@ -1,16 +1,17 @@
 import Conclave
 import ConclaveNet
 import RaftCore
+import RaftLog
 import Synchronization
 
 /// Publishes what happens in a node: as events, and as lines for `ActorSystem.onLog`.
-final class NodePublisher: Sendable {
+final class NodePublisher: NodeObserver {
     let events = Topic<RaftNodeEvent>()
     private let id: NodeID
     private let lines: Topic<LogLine>
     private let hasAwaitedFounders = Atomic(false)
-    /// Peers for which an authentication failure was logged since their link was last up.
-    private let unprovenPeers = Mutex<Set<NodeID>>([])
+    /// Peers for which an authentication failure or an unresolved name was logged since their link was last up.
+    private let troubledPeers = Mutex<[NodeID: LogLine.Level]>([:])
 
     init(_ id: NodeID, in system: ActorSystem) {
         self.id = id
@@ -25,6 +26,12 @@ final class NodePublisher: Sendable {
         log(event.level, "\(event)")
         events.publish(event)
     }
+
+    func opened(_ recovered: Recovered) { for note in recovered.notes { log(.warning, note) } }
+
+    func failed(_ reason: ExitReason) { log(.error, "the node has stopped and must be restarted: \(reason)") }
+
+    func note(_ standing: MemberStanding) { publish(.standingChanged(standing)) }
 
     func note(_ event: RaftEvent) {
         if let event = RaftNodeEvent(event) { return publish(event) }
@@ -44,11 +51,13 @@ final class NodePublisher: Sendable {
         switch event {
         case .linked(let peer, let hasConflictingTiming):
             log(.debug, "the link to \(peer) is up")
-            unprovenPeers.withLock { _ = $0.remove(peer) }
+            troubledPeers.withLock { $0[peer] = nil }
             if hasConflictingTiming { publish(.timingConflicts(with: peer)) }
         case .linkFailed(let peer, let failure, _):
-            let isNews = failure.concernsSecret && unprovenPeers.withLock { $0.insert(peer).inserted }
-            log(isNews ? .error : .debug, "the link to \(peer) failed: \(failure)")
+            var level = failure.concernsSecret ? LogLine.Level.error : .debug
+            if case .unresolved = failure { level = .warning }
+            let isNews = level != .debug && troubledPeers.withLock { $0.updateValue(level, forKey: peer) != level }
+            log(isNews ? level : .debug, "the link to \(peer) failed: \(failure)")
         case .peerConnectionEnded(_, let failure): log(.debug, "a connection to this node ended: \(failure)")
         case .framesDropped(let peer, let total): log(.debug, "\(total) frames to \(peer) were discarded")
         case .listener(let event): log(.warning, "the listener for other nodes reports: \(event)")

@@ -1,7 +1,7 @@
 public import Conclave
-import ConclaveNet
+public import ConclaveNet
 public import RaftCore
-import RaftLog
+package import RaftLog
 import Synchronization
 
 /// The settings of a node.
@@ -60,6 +60,12 @@ public struct RaftNodeOptions: Sendable {
     /// To keep the log small, snapshots may be taken more often. Use the same limit on all nodes, because the leader's
     /// limit applies.
     public var memoryLimitBytes: Int?
+    /// Raises the term in the node's storage to at least this one; nil by default. The node must have data.
+    ///
+    /// A node rejects messages whose term is implausibly far ahead of its own, and logs that term. If the other nodes
+    /// really are in it, start the node once with this option.
+    public var adoptedTerm: Term?
+    package var internals = NodeInternals()
 
     /// Settings for a founder of a cluster.
     public init(cluster: String, id: NodeID, members: Set<NodeID>) {
@@ -93,6 +99,7 @@ public struct RaftNodeOptions: Sendable {
             electionTimeout: electionTimeout ?? ConsensusOptions.defaultElectionTimeout(heartbeat: heartbeat)
         )
         consensus.requestTimeout = requestTimeout
+        consensus.waitsForLeader = internals.waitsForLeader
         consensus.snapshotPolicy.logBytes = snapshotAfterBytes
         consensus.snapshotPolicy.entries = snapshotAfterEntries
         consensus.logTail = LogTail(entries: logTailEntries, bytes: logTailBytes)
@@ -130,7 +137,9 @@ public enum RaftNodeEvent: Hashable, Sendable {
     case timingConflicts(with: NodeID)
 }
 
-/// Why a node did not start. Its actors are stopped. Its storage is unchanged or newly initialized.
+/// Why a node did not start, or why a snapshot, a backup or a recovery failed.
+///
+/// After a failed start, the node's actors are stopped, and its storage is unchanged or newly initialized.
 public struct RaftNodeError: Error, Sendable, CustomStringConvertible {
     /// What prevented the start.
     public enum Reason: Hashable, Sendable {
@@ -138,7 +147,7 @@ public struct RaftNodeError: Error, Sendable, CustomStringConvertible {
         case storage
         /// The state machine threw an error while it read its snapshot.
         case machine
-        /// The operating system provides no sockets.
+        /// The operating system provides no sockets, or the addresses are unusable or need a secret.
         case sockets
         /// The actor system already has a node or is shutting down.
         case system
@@ -159,7 +168,7 @@ public struct RaftNodeError: Error, Sendable, CustomStringConvertible {
     init(starting cause: any Error) {
         let reason: Reason =
             switch cause {
-            case is LogError, is RestoreError, is WireError, is DiskError, is UnconfirmedFounder: .storage
+            case is LogError, is RestoreError, is WireError, is DiskError: .storage
             case is SpawnError: .system
             case is SocketError: .sockets
             default: .machine
@@ -174,7 +183,8 @@ public struct RaftNodeError: Error, Sendable, CustomStringConvertible {
 /// when the system shuts down. If one of its actors fails, for example because of a disk error, the whole node stops.
 /// Restart it from its storage.
 public struct RaftNode<Machine: StateMachine>: Sendable {
-    let server: RaftServer<Machine>
+    package let server: RaftServer<Machine>
+    package let identity: LogIdentity
     /// Problems found in the log at startup, such as a torn last batch or damaged entries; empty if it is intact.
     public let recoveryNotes: [String]
     /// The node's events. Subscriptions end when the node stops. To see startup events too, use `ActorSystem.onLog`.
@@ -199,23 +209,14 @@ public struct RaftNode<Machine: StateMachine>: Sendable {
         in system: ActorSystem
     ) throws(RaftNodeError) {
         let consensus = options.consensus
-        let cluster = ClusterID(stableHash(options.cluster))
-        let (log, recovered) = try storage.open(options.id, of: cluster)
+        if case .tcp(let settings) = transport.kind { try settings.check(options) }
+        let (log, recovered) = try storage.open(options)
+        identity = recovered.identity
         recoveryNotes = recovered.notes
-        let watcher = try transport.socketEvents(in: system)
         let (publisher, failure) = (NodePublisher(options.id, in: system), NodeFailure())
-        for note in recoveryNotes { publisher.log(.warning, note) }
-        let way = transport.open(
-            Handshake(
-                cluster: cluster.number,
-                node: options.id,
-                incarnation: recovered.identity.incarnation,
-                timing: consensus.leaseTiming
-            ),
-            patience: consensus.linkPatience,
-            watcher: watcher,
-            publisher
-        )
+        let observer = options.internals.observer ?? publisher
+        observer.opened(recovered)
+        let way = try transport.open(identity, consensus, options.internals, in: system, observer, publisher)
         var configuration = RaftServerConfiguration(
             id: options.id,
             founders: transport.founders(options.members),
@@ -224,11 +225,10 @@ public struct RaftNode<Machine: StateMachine>: Sendable {
         )
         configuration.options = consensus
         configuration.isNewCluster = options.isNewCluster
-        configuration.own = transport.record(of: options.id, incarnation: recovered.identity.incarnation)
-        configuration.onEvent = { publisher.note($0) }
-        configuration.onStanding = { publisher.publish(.standingChanged($0)) }
+        configuration.own = transport.record(of: identity, clientAddress: options.internals.clientAddress)
+        configuration.onEvent = { observer.note($0) }
+        configuration.onStanding = { observer.note($0) }
         do {
-            try configuration.checkFounding(recovered)
             server = try RaftServer(
                 configuration,
                 machine: machine,
@@ -236,9 +236,10 @@ public struct RaftNode<Machine: StateMachine>: Sendable {
                 recovered: recovered,
                 transport: way,
                 in: system,
+                probe: options.internals.probe,
                 onFailure: { reason in
                     failure.note(reason)
-                    publisher.log(.error, "the node has stopped and must be restarted: \(reason)")
+                    observer.failed(reason)
                 }
             )
         } catch {
@@ -291,58 +292,66 @@ extension RaftNodeEvent {
 }
 
 extension RaftTransport {
-    fileprivate func socketEvents(in system: ActorSystem) throws(RaftNodeError) -> (any SocketEvents)? {
-        guard case .tcp = kind else { return nil }
-        do { return try system.socketEvents(.urgent) } catch { throw RaftNodeError(.sockets, error) }
-    }
-
-    /// - Parameter watcher: required for TCP.
     fileprivate func open(
-        _ handshake: Handshake,
-        patience: Duration,
-        watcher: (any SocketEvents)?,
+        _ identity: LogIdentity,
+        _ options: ConsensusOptions,
+        _ internals: NodeInternals,
+        in system: ActorSystem,
+        _ observer: any NodeObserver,
         _ publisher: NodePublisher
-    ) -> any Transport {
+    ) throws(RaftNodeError) -> any Transport {
+        let handshake = Handshake(
+            cluster: identity.cluster.number,
+            node: identity.node,
+            incarnation: identity.incarnation,
+            timing: options.leaseTiming
+        )
         switch kind {
         case .network(let network):
             return network.transport(of: handshake, onRefusal: { publisher.publish(.refused(by: $0)) })
-        case .tcp(let port, _, let secret):
-            guard let watcher else { preconditionFailure("TCP without a watcher") }
+        case .tcp(let settings):
             // There are no peers yet: consensus adds them when it starts.
-            var configuration = TCPTransport.Configuration(handshake: handshake, peers: [:])
-            configuration.acceptsStrangers = true
-            configuration.patience = patience
-            configuration.secret = secret
-            configuration.onEvent = { publisher.note($0) }
-            return TCPTransport(listeningOn: port.socket, configuration, events: watcher)
+            var links = TCPTransport.Configuration(handshake: handshake, peers: [:])
+            links.acceptsStrangers = true
+            links.patience = options.linkPatience
+            links.secret = settings.secret
+            links.oldSecret = settings.oldSecret
+            links.maximumConnections = internals.maximumConnections ?? links.maximumConnections
+            links.proxy = internals.proxy
+            links.onEvent = { observer.note($0) }
+            do {
+                // Urgent, so that peers do not wait for thousands of clients.
+                return TCPTransport(listeningOn: settings.port.socket, links, events: try system.socketEvents(.urgent))
+            } catch {
+                throw RaftNodeError(.sockets, error)
+            }
         }
     }
 
     /// The configuration that the cluster starts with, with the known addresses.
     fileprivate func founders(_ members: Set<NodeID>) -> Configuration {
         guard !members.isEmpty else { return .unknown }
-        guard case .tcp(_, let peers, _) = kind else { return Configuration(voters: members.sorted()) }
+        guard case .tcp(let settings) = kind else { return Configuration(voters: members.sorted()) }
         let records = members.sorted().compactMap { id in
-            peers[id].map { MemberRecord(id, peerAddress: "\(SocketAddress.loopback(port: $0))") }
+            settings.addresses[id].map { MemberRecord(id, peerAddress: "\($0)") }
         }
         return Configuration(voters: members.sorted(), records: records)
     }
 
     /// This node's own record, without an address if nodes are found by id.
-    fileprivate func record(of id: NodeID, incarnation: UInt64) -> MemberRecord {
-        guard case .tcp(let port, _, _) = kind else { return MemberRecord(id, incarnation: incarnation) }
-        return MemberRecord(
-            id,
-            peerAddress: "\(SocketAddress.loopback(port: port.number))",
-            incarnation: incarnation
-        )
+    fileprivate func record(of identity: LogIdentity, clientAddress: HostAddress?) -> MemberRecord {
+        var record = MemberRecord(identity.node, incarnation: identity.incarnation)
+        if case .tcp(let settings) = kind { record.peerAddress = "\(settings.ownAddress(identity.node))" }
+        record.clientAddress = clientAddress?.description ?? ""
+        return record
     }
 }
 
-/// 128-bit FNV-1a of the UTF-8 bytes. Stable across processes and builds.
-private func stableHash(_ text: String) -> UInt128 {
-    let prime = UInt128(1) << 88 + 0x13B
-    var hash = UInt128(0x6C62_272E_07BB_0142) << 64 | UInt128(0x62B8_2175_6295_C58D)
-    for byte in text.utf8 { hash = (hash ^ UInt128(byte)) &* prime }
-    return hash
+extension RaftStatus {
+    /// Where the members are reached, as far as the node's log has their addresses. Empty on a network in memory.
+    public var addresses: [NodeID: HostAddress] {
+        var addresses: [NodeID: HostAddress] = [:]
+        for record in configuration.records { addresses[record.id] = try? HostAddress(record.peerAddress) }
+        return addresses
+    }
 }

@@ -16,19 +16,26 @@ public struct RaftStorage: Sendable {
     /// In-memory storage, for tests. A node that is restarted with the same value keeps its data.
     public static func memory() -> RaftStorage { RaftStorage(place: .memory(MemoryDisk())) }
 
-    func open(_ id: NodeID, of cluster: ClusterID) throws(RaftNodeError) -> (log: WriteAheadLog, recovered: Recovered) {
+    func open(_ options: RaftNodeOptions) throws(RaftNodeError) -> (log: WriteAheadLog, recovered: Recovered) {
         do {
-            return try WriteAheadLog.openServer(id, of: cluster, on: disk(), options: logOptions)
+            return try options.openLog(on: completeDisk(createIfMissing: true), options: logOptions)
         } catch {
             throw RaftNodeError(.storage, error)
         }
     }
 
-    private func disk() throws(DiskError) -> any Disk {
+    func disk(createIfMissing: Bool) throws(DiskError) -> any Disk {
         switch place {
-        case .directory(let path): try PosixDisk(directory: path, createIfMissing: true)
+        case .directory(let path): try PosixDisk(directory: path, createIfMissing: createIfMissing)
         case .memory(let disk): disk
         }
+    }
+
+    /// Throws if a restore or a recovery into this storage has not finished.
+    func completeDisk(createIfMissing: Bool) throws -> any Disk {
+        let disk = try disk(createIfMissing: createIfMissing)
+        guard try disk.list().contains(Self.incompleteName) else { return disk }
+        throw Unusable("\(disk.location) holds an incomplete restore or recovery. Repeat that first")
     }
 
     /// In-memory storage uses small segments and does not zero them in advance.

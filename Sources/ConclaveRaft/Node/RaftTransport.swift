@@ -1,12 +1,11 @@
 public import ConclaveNet
 public import RaftCore
-import RaftLog
 
 /// The connection between the nodes of a cluster.
 public struct RaftTransport: Sendable {
     enum Kind: Sendable {
         case network(RaftNetwork)
-        case tcp(RaftPort, peers: [NodeID: UInt16], secret: Secret?)
+        case tcp(TCPSettings)
     }
 
     let kind: Kind
@@ -23,35 +22,80 @@ public struct RaftTransport: Sendable {
     /// - secret: at least 16 random bytes, the same on all nodes. Nodes prove to each other that they know it. Without
     ///   a secret, any program on this machine can connect as a node.
     public static func tcp(_ port: RaftPort, peers: [NodeID: UInt16], secret: Secret? = nil) -> RaftTransport {
-        RaftTransport(kind: .tcp(port, peers: peers, secret: secret))
+        let addresses = peers.mapValues { HostAddress.loopback(port: $0) }
+        return RaftTransport(kind: .tcp(TCPSettings(port: port, addresses: addresses, secret: secret, isLocal: true)))
+    }
+
+    /// TCP between machines, without encryption.
+    ///
+    /// A node looks up a peer's name at each attempt to connect, and never on a worker. So it waits for a name that
+    /// does not resolve yet, and follows a name that moves.
+    ///
+    /// - Parameters:
+    /// - port: where this node listens.
+    /// - addresses: where each founder is reached, including this node. A node that joins passes only its own address:
+    ///   the members connect to it when it is added.
+    /// - secret: at least 16 random bytes, the same on all nodes. Nodes prove to each other that they know it. Without
+    ///   a secret, `RaftNode` refuses every host except 127.0.0.1, ::1 and localhost.
+    /// - oldSecret: a second secret that the node accepts, and offers to peers that refuse `secret`. To change the
+    ///   secret without an outage, restart one node after the other with both, and then again with only the new one.
+    public static func tcp(
+        _ port: RaftPort,
+        addresses: [NodeID: HostAddress],
+        secret: Secret?,
+        oldSecret: Secret? = nil
+    ) -> RaftTransport {
+        RaftTransport(kind: .tcp(TCPSettings(port: port, addresses: addresses, secret: secret, oldSecret: oldSecret)))
     }
 }
 
-/// A port on 127.0.0.1 where a node listens for other nodes. It is opened immediately, so that its number can be passed
-/// to the other nodes before any node starts. The port is free again when the node has stopped and this value is
-/// released.
+/// A port where a node listens for other nodes. It is opened immediately, so that its number can be passed to the other
+/// nodes before any node starts. The port is free again when the node has stopped and this value is released.
 public struct RaftPort: Sendable {
     let socket: Socket
+    /// Has the port that the kernel chose.
+    let address: SocketAddress
 
+    /// Listens on 127.0.0.1.
+    ///
     /// - Parameter number: 0 selects a free port.
     /// - Throws: `RaftPortTaken`.
-    public init(_ number: UInt16 = 0) throws {
-        do { socket = try Socket.listen(on: .loopback(port: number)) } catch {
-            throw RaftPortTaken(number: number, reason: "\(error)")
+    public init(_ number: UInt16 = 0) throws { try self.init(on: .loopback(port: number)) }
+
+    /// Listens on an address of this machine.
+    ///
+    /// - Parameter address: `0.0.0.0:7101` listens on all IPv4 addresses, even if they change, and `[::]:7101` on all
+    ///   IPv6 addresses. A name must already point to this machine. It is looked up once, which blocks the caller.
+    ///   Port 0 selects a free port.
+    /// - Throws: `RaftPortTaken`.
+    public init(on address: HostAddress) throws {
+        do {
+            let local = try address.numeric ?? address.ownAddress(in: SystemResolver.resolveBlocking(address))
+            socket = try Socket.listen(on: local)
+            self.address = socket.localAddress ?? local
+        } catch {
+            throw RaftPortTaken(address: address, reason: "\(error)")
         }
     }
 
     /// The port number for the other nodes.
-    public var number: UInt16 { socket.localAddress?.port ?? 0 }
+    public var number: UInt16 { address.port }
 }
 
 /// A port cannot be opened.
 public struct RaftPortTaken: Error, Sendable, CustomStringConvertible {
+    private let address: HostAddress
     /// The requested port.
     public let number: UInt16
     /// The reason from the operating system.
     public let reason: String
 
+    fileprivate init(address: HostAddress, reason: String) {
+        self.address = address
+        number = address.port
+        self.reason = reason
+    }
+
     /// A human-readable description.
-    public var description: String { "cannot listen on 127.0.0.1:\(number): \(reason)" }
+    public var description: String { "cannot listen on \(address): \(reason)" }
 }

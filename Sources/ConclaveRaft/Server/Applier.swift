@@ -268,7 +268,11 @@ struct Applier<Machine: StateMachine>: Behavior {
     private func answer(_ completions: [Completion]) {
         let machine = state.machine  // otherwise copied for each query
         for completion in completions {
-            unsafeDowncast(completion, to: QueryCompletion<Machine>.self).answer(from: machine)
+            if type(of: completion) == ReadBarrier.self {
+                unsafeDowncast(completion, to: ReadBarrier.self).end.succeed(())
+            } else {
+                unsafeDowncast(completion, to: QueryCompletion<Machine>.self).answer(from: machine)
+            }
         }
     }
 }

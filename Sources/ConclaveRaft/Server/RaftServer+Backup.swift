@@ -5,12 +5,9 @@ extension RaftServer {
     package typealias ExportHandler = @Sendable (Result<SnapshotExport, AdminError>) -> Void
 
     /// Takes a snapshot that has every command that any server acknowledged before this call, and opens its file.
-    ///
-    /// - Parameter barrier: any query. Reads are linearizable, so this server has applied all those commands when it
-    ///   answers the query from its own state.
-    package func exportSnapshot(after barrier: Machine.Query, _ finish: @escaping ExportHandler) {
+    package func exportSnapshot(_ finish: @escaping ExportHandler) {
         read(
-            QueryCompletion(barrier, isLocal: true) { [self] result in
+            ReadBarrier { [self] result in
                 if case .failure(let error) = result { return finish(.failure(.request(error))) }
                 exportSnapshot(including: status.appliedIndex, attempts: 3, finish)
             }

@@ -34,7 +34,7 @@ package struct RaftServerConfiguration: Sendable {
 
     /// Throws if a sole founder has no data and `isNewCluster` is not set. Such a server would wait forever (rule P28).
     package func checkFounding(_ recovered: Recovered) throws(UnconfirmedFounder) {
-        if !isNewCluster, founders.voters == [id], recovered.isUnused { throw UnconfirmedFounder(id: id) }
+        try UnconfirmedFounder.check(id, founders: founders.voters, isNewCluster: isNewCluster, recovered)
     }
 }
 
@@ -44,6 +44,10 @@ package struct RaftServerConfiguration: Sendable {
 /// empty cluster instead.
 package struct UnconfirmedFounder: Error, Hashable, CustomStringConvertible {
     package let id: NodeID
+
+    static func check(_ id: NodeID, founders: [NodeID], isNewCluster: Bool, _ recovered: Recovered) throws(Self) {
+        if !isNewCluster, founders == [id], recovered.isUnused { throw UnconfirmedFounder(id: id) }
+    }
 
     package var description: String {
         """
@@ -258,6 +262,8 @@ package final class RaftServer<Machine: StateMachine>: Sendable {
     package func reportProgress(_ completion: ProgressCompletion) { consensus.send(.reportProgress(completion)) }
 
     package func read(_ completion: QueryCompletion<Machine>) { consensus.send(.read(completion)) }
+
+    package func read(_ barrier: ReadBarrier) { consensus.send(.read(barrier)) }
 }
 
 /// Why a server stopped although none of the linked actors failed.

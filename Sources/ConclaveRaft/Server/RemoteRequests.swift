@@ -42,8 +42,8 @@ struct RequestCodec: Sendable {
         machineVersion = Machine.storedVersion
         freesSpace = { Machine.freesSpace($0) }
         encodeQuery = { completion in
-            let read = unsafeDowncast(completion, to: QueryCompletion<Machine>.self)
-            return read.isLocal ? nil : Machine.encode(query: read.query)
+            guard !(completion is ReadBarrier) else { return nil }
+            return Machine.encode(query: unsafeDowncast(completion, to: QueryCompletion<Machine>.self).query)
         }
         query = { bytes, answer in
             guard let query = try? Machine.decode(query: bytes) else { return nil }

@@ -23,36 +23,30 @@ extension NodeOptions {
         return MemoryLimit(totalBytes: resources.memoryBytes ?? share())
     }
 
-    /// What this server tells the others about itself.
-    func record(clientPort: UInt16, peerPort: UInt16, _ identity: LogIdentity) -> MemberRecord {
-        let peerAddress = peers.first { $0.id == id }?.address ?? access.advertisedHost.with(port: peerPort)
-        return MemberRecord(
-            id,
-            peerAddress: "\(peerAddress)",
-            clientAddress: "\(access.advertisedHost.with(port: clientPort))",
-            incarnation: identity.incarnation
-        )
+    /// The addresses of the founders and of this server.
+    func addresses(peerPort: UInt16) -> [NodeID: HostAddress] {
+        var addresses = [id: access.advertisedHost.with(port: peerPort)]
+        for peer in peers { addresses[peer.id] = peer.address }
+        return addresses
     }
 
-    /// The founders are unknown if the server joins a cluster.
-    var raftConfiguration: RaftServerConfiguration {
-        var configuration = RaftServerConfiguration(
-            id: id,
-            founders: Configuration(
-                voters: peers.map(\.id),
-                records: peers.map { MemberRecord($0.id, peerAddress: "\($0.address)") }
-            ),
-            seed: UInt64.random(in: .min ... .max),
-            process: UInt64.random(in: .min ... .max)
-        )
-        configuration.isNewCluster = isNewCluster
-        configuration.options.timing.leaseDriftPercent = leaseDriftPercent
-        configuration.options.memoryLimit = memoryLimit
-        configuration.options.requestTimeout = .milliseconds(resources.requestTimeoutMilliseconds)
-        configuration.options.waitsForLeader = true
-        configuration.options.snapshotPolicy.logBytes = resources.snapshotBytes
-        configuration.options.snapshotPolicy.entries = resources.snapshotEntries
-        configuration.options.setTimes(heartbeat: times.heartbeat, electionTimeout: times.electionTimeout)
-        return configuration
+    /// The store's clusters have an id in place of a name.
+    func raftOptions(cluster: ClusterID) -> RaftNodeOptions {
+        var options = RaftNodeOptions(joining: "\(cluster)", id: id)
+        options.members = Set(peers.map(\.id))
+        options.isNewCluster = isNewCluster
+        options.heartbeat = times.heartbeat
+        options.electionTimeout = times.electionTimeout
+        options.requestTimeout = .milliseconds(resources.requestTimeoutMilliseconds)
+        options.leaseReadDriftPercent = leaseDriftPercent
+        options.memoryLimitBytes = memoryLimit.totalBytes
+        options.snapshotAfterBytes = resources.snapshotBytes
+        options.snapshotAfterEntries = resources.snapshotEntries
+        options.adoptedTerm = adoptedTerm
+        options.internals.clusterID = cluster
+        options.internals.waitsForLeader = true
+        options.internals.maximumConnections = OpenFiles.peerConnections
+        options.internals.proxy = peerProxy
+        return options
     }
 }

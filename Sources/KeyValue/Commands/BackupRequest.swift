@@ -21,7 +21,7 @@ package enum BackupRequest: Hashable, Sendable {
     func execute(on server: RaftServer<KeyValueMachine>, reply: @escaping @Sendable (RESPReply) -> Void) {
         switch self {
         case .open:
-            server.exportSnapshot(after: []) { result in
+            server.exportSnapshot { result in
                 switch result {
                 case .success(let export): reply(.array([export.id, export.sizeBytes].map { .integer(Int64($0)) }))
                 case .failure(let error): reply(error.reply)

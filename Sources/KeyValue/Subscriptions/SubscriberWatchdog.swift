@@ -29,9 +29,7 @@ struct SubscriberWatchdog: Behavior {
             scheduleCheck(context)
         case .check:
             let myself = context.myself
-            service.server.read(
-                QueryCompletion([], isLocal: true) { myself.send(.checked(isCurrent: (try? $0.get()) != nil)) }
-            )
+            service.server.read(ReadBarrier { myself.send(.checked(isCurrent: (try? $0.get()) != nil)) })
         case .checked(let isCurrent):
             failureCount = isCurrent ? 0 : failureCount + 1
             if failureCount >= Self.failureLimit || service.server.status.current.standing == .removed {

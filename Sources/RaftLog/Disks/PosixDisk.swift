@@ -151,9 +151,16 @@ package final class PosixDisk: Disk {
 }
 
 extension PosixDisk {
-    private func openFile(_ name: String, _ flags: Int32, _ operation: DiskError.Operation) throws(DiskError) -> Int32 {
+    /// Creates a file that only its owner can read. Fails if the name exists.
+    package func createPrivate(_ name: String) throws(DiskError) -> DiskFile {
+        DiskFile(number: try openFile(name, O_RDWR | O_CREAT | O_EXCL, .create, mode: 0o600), name: name)
+    }
+
+    private func openFile(_ name: String, _ flags: Int32, _ operation: DiskError.Operation, mode: mode_t = 0o644)
+        throws(DiskError) -> Int32
+    {
         while true {
-            let descriptor = openat(directory, name, flags | O_CLOEXEC, 0o644)
+            let descriptor = openat(directory, name, flags | O_CLOEXEC, mode)
             if descriptor >= 0 { return descriptor }
             if errno != EINTR { throw failure(operation, name, errno) }
         }

@@ -1,0 +1,33 @@
+package import Conclave
+package import ConclaveNet
+package import RaftCore
+package import RaftLog
+
+/// The settings of a `RaftNode` that only the `conclave` command needs. None of them changes a guarantee.
+package struct NodeInternals: Sendable {
+    /// Replaces the hash of the cluster's name.
+    package var clusterID: ClusterID?
+    /// Stored in the membership, so that operators find all servers.
+    package var clientAddress: HostAddress?
+    /// Receives what the node would otherwise publish as events and log lines.
+    package var observer: (any NodeObserver)?
+    /// See `ConsensusOptions.waitsForLeader`. A `RaftClient` retries instead.
+    package var waitsForLeader = false
+    /// The limit of connections from peers. Nil keeps the transport's default.
+    package var maximumConnections: Int?
+    /// A fault proxy for all links.
+    package var proxy: SocketAddress?
+    /// Only for tests.
+    package var probe: (any ServerProbe)?
+}
+
+/// Receives what happens in a node. Its methods are called on the node's actors, and must not block.
+package protocol NodeObserver: Sendable {
+    /// Called once, before the node's actors start.
+    func opened(_ recovered: Recovered)
+    func note(_ event: RaftEvent)
+    func note(_ event: NetworkEvent)
+    func note(_ standing: MemberStanding)
+    /// The node has stopped, because one of its actors failed.
+    func failed(_ reason: ExitReason)
+}

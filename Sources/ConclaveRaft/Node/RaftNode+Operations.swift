@@ -1,0 +1,141 @@
+import Dispatch
+public import RaftCore
+import RaftLog
+
+#if canImport(FoundationEssentials)
+    import FoundationEssentials
+#else
+    import Foundation
+#endif
+
+extension RaftNode {
+    /// Takes a snapshot now, so that the node can compact its log.
+    ///
+    /// - Throws: `RaftNodeError` if the snapshot cannot be written; `NotDone` if the node has stopped.
+    public func takeSnapshot() async throws {
+        try await withCheckedThrowingContinuation { (continuation: CheckedContinuation<Void, any Error>) in
+            server.takeSnapshot(AdminCompletion { continuation.resume(with: $0.mapError(\.ofSnapshot)) })
+        }
+    }
+
+    /// The machine's `contentHash` and the last entry that it has applied. Nodes at the same index have the same hash.
+    ///
+    /// - Returns: nil if the machine has no hash, or the node has stopped.
+    public func contentHash() async -> (index: LogIndex, hash: UInt64)? {
+        let state: StateHash? = await withCheckedContinuation { continuation in
+            server.hashState(StateHashCompletion { continuation.resume(returning: $0) })
+        }
+        guard let state, let hash = state.hash else { return nil }
+        return (state.last.index, hash)
+    }
+
+    /// Saves the state to a file, with every command that any node acknowledged before the call.
+    ///
+    /// The cluster keeps running. The file is replaced only by a complete, checked and synced backup, which only its
+    /// owner can read. See
+    /// `RaftStorage.restore(backup:cluster:id:)`.
+    ///
+    /// - Parameters:
+    /// - path: a regular file or a new name, in a directory that exists.
+    /// - timeout: how long to keep asking for a leader's confirmation that this node is up to date.
+    /// - Returns: the last entry in the backup.
+    /// - Throws: `NotDone` without that confirmation; `RaftNodeError` if the snapshot or the file cannot be written;
+    ///   `CancellationError`.
+    @discardableResult
+    public func saveBackup(to path: String, timeout: Duration = .seconds(10)) async throws -> LogIndex {
+        let file = try await offWorkers { try PartialBackup(replacing: path) }
+        let export = try await exportSnapshot(until: .now + timeout)
+        var offset = 0
+        while offset < export.sizeBytes {
+            try Task.checkCancellation()
+            let read: Result<[UInt8]?, RaftError> = await withCheckedContinuation { continuation in
+                server.readExport(export.id, at: offset, EntryCompletion { continuation.resume(returning: $0) })
+            }
+            guard case .success(let chunk?) = read, !chunk.isEmpty else {
+                throw RaftNodeError(.storage, Unusable("the node cannot read its snapshot any more. Try again"))
+            }
+            try await offWorkers { [offset] in try file.write(chunk, at: offset) }
+            offset += chunk.count
+        }
+        return try await offWorkers { try file.finish() }
+    }
+
+    private func exportSnapshot(until deadline: ContinuousClock.Instant) async throws -> SnapshotExport {
+        while true {
+            let result: Result<SnapshotExport, AdminError> = await withCheckedContinuation { continuation in
+                server.exportSnapshot { continuation.resume(returning: $0) }
+            }
+            guard case .failure(.request(let error)) = result, error != .serverStopped, .now < deadline else {
+                return try result.mapError(\.ofSnapshot).get()
+            }
+            try await Task.sleep(for: .milliseconds(50))
+        }
+    }
+
+    /// Runs file operations on a thread that may block.
+    private func offWorkers<Value: Sendable>(_ body: @escaping @Sendable () throws -> Value) async throws -> Value {
+        try await withCheckedThrowingContinuation { continuation in
+            DispatchQueue(label: "conclave.backup").async {
+                continuation.resume(with: Result(catching: body).mapError { RaftNodeError(.storage, $0) })
+            }
+        }
+    }
+}
+
+extension AdminError {
+    /// The public error for a snapshot that was not taken.
+    fileprivate var ofSnapshot: any Error {
+        switch self {
+        case .refused(let refusal): RaftNodeError(.storage, refusal)
+        case .request(.notDone(.overloaded)): NotDone(.overloaded)
+        case .request: NotDone(.noLeader)
+        }
+    }
+}
+
+/// A backup under a temporary name. Removed when it is released unfinished.
+private final class PartialBackup: Sendable {
+    private let disk: PosixDisk
+    private let file: DiskFile
+    private let name: String
+
+    init(replacing path: String) throws {
+        let kind = (try? FileManager.default.attributesOfItem(atPath: path))?[.type] as? FileAttributeType
+        guard kind ?? .typeRegular == .typeRegular else {
+            throw Unusable("\(path) is not a regular file. Pass the name of a file")
+        }
+        (disk, name) = try PosixDisk.containing(path, opensReadOnly: false)
+        file = try disk.createPrivate("\(name).partial-\(String(UInt64.random(in: .min ... .max), radix: 16))")
+    }
+
+    deinit {
+        disk.close(file)
+        // After `finish`, no file has this name.
+        try? disk.remove(file.name)
+    }
+
+    func write(_ chunk: [UInt8], at offset: Int) throws {
+        try chunk.withUnsafeBytes { try disk.write(file, at: offset, $0) }
+    }
+
+    func finish() throws -> LogIndex {
+        try disk.sync(file)
+        let reader = try SnapshotReader(copy: file.name, on: disk)
+        try reader.verify()
+        try disk.rename(file.name, to: name)
+        try disk.syncDirectory()
+        return reader.info.position.index
+    }
+}
+
+extension PosixDisk {
+    /// Opens the directory of a file, and returns the file's name in it.
+    static func containing(_ path: String, opensReadOnly: Bool) throws -> (disk: PosixDisk, name: String) {
+        let bytes = Array(path.utf8)
+        let start = bytes.lastIndex(of: UInt8(ascii: "/")).map { $0 + 1 } ?? 0
+        guard start < bytes.count, !bytes.contains(0) else { throw Unusable("'\(path)' does not name a file") }
+        let directory = start == 0 ? "." : String(decoding: bytes[..<start], as: UTF8.self)
+        let disk = try PosixDisk(directory: directory, createIfMissing: false, opensReadOnly: opensReadOnly)
+        return (disk, String(decoding: bytes[start...], as: UTF8.self))
+    }
+}

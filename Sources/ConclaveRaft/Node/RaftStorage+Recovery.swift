@@ -1,0 +1,99 @@
+public import RaftCore
+import RaftLog
+
+/// Both methods fill empty storage with a new cluster that has one member, and block until it is synced. Start that
+/// node with `RaftNodeOptions(cluster: cluster, id: id, members: [id])`. Then add the others with empty storage.
+extension RaftStorage {
+    /// Marks storage that is being filled. No node starts from it, and the next attempt discards its content.
+    static let incompleteName = "INCOMPLETE"
+
+    /// Starts a new cluster from a file of `RaftNode.saveBackup(to:)`. Call it for one node, whose storage is empty.
+    ///
+    /// After a crash or an error, call it again.
+    ///
+    /// - Parameters:
+    /// - path: the backup.
+    /// - cluster: a name that no cluster has had before, so that the old and the new nodes refuse each other.
+    /// - id: the only member of the new cluster.
+    /// - Throws: `RaftNodeError` if the backup is damaged, or this storage is not empty or cannot be written.
+    public func restore(backup path: String, cluster: String, id: NodeID) throws(RaftNodeError) {
+        do {
+            let (source, name) = try PosixDisk.containing(path, opensReadOnly: true)
+            let backup = try SnapshotReader(copy: name, on: source)
+            try backup.verify()
+            try begin(cluster, id, term: backup.info.position.term, snapshot: backup, entries: [])
+        } catch {
+            throw RaftNodeError(.storage, error)
+        }
+    }
+
+    /// Starts a new cluster from the data of a stopped node, after a majority of its cluster is lost for good. Call it
+    /// for one node, whose storage is empty.
+    ///
+    /// Commands that only the lost nodes had are lost, even if they were acknowledged. Commands whose outcome was
+    /// unknown may be applied. `survivor` keeps its data. After a crash or an error, call it again.
+    ///
+    /// - Parameters:
+    /// - survivor: the storage of the remaining node with the highest `RaftStatus.lastIndex`.
+    /// - cluster: a name that no cluster has had before, so that the old and the new nodes refuse each other.
+    /// - id: the only member of the new cluster.
+    /// - Throws: `RaftNodeError` if `survivor` is in use or has no data, if `cluster` is its name, or if this storage
+    ///   is not empty or cannot be written.
+    public func recover(from survivor: RaftStorage, cluster: String, id: NodeID) throws(RaftNodeError) {
+        do {
+            let source = try survivor.completeDisk(createIfMissing: false)
+            let empty = Unusable("\(source.location) has no data. Pass the storage of a node")
+            guard let identity = try WriteAheadLog.identity(on: source) else { throw empty }
+            guard identity.cluster != ClusterID(name: cluster) else {
+                throw Unusable("the old cluster is named '\(cluster)' too. Choose a new name")
+            }
+            let (log, found) = try WriteAheadLog.open(
+                disk: source,
+                identity: identity,
+                ifMissing: .refuse,
+                ifDamaged: .quarantine,
+                options: survivor.logOptions
+            )
+            defer { log.close() }
+            guard found.snapshot != nil || !found.intactEntries.isEmpty else { throw empty }
+            let snapshot = try found.snapshot.map { try log.snapshotFiles.read($0) }
+            try begin(cluster, id, term: found.hardState.term, snapshot: snapshot, entries: found.intactEntries)
+        } catch {
+            throw RaftNodeError(.storage, error)
+        }
+    }
+
+    private func begin(_ cluster: String, _ id: NodeID, term: Term, snapshot: SnapshotReader?, entries: [Entry]) throws
+    {
+        let identity = LogIdentity(cluster: ClusterID(name: cluster), node: id, incarnation: .random(in: .min ... .max))
+        let alone = Configuration(voters: [id], records: [MemberRecord(id, incarnation: identity.incarnation)])
+        // A log may have no configuration yet. With this entry, the membership never depends on the node's options.
+        let last = max(entries.last?.index ?? .zero, snapshot?.info.position.index ?? .zero)
+        let members = Entry(term: term, index: last.next, kind: .configuration, payload: alone.encoded())
+        let disk = try disk(createIfMissing: true)
+        try Self.markIncomplete(disk)
+        try WriteAheadLog.begin(
+            identity,
+            on: disk,
+            term: term,
+            snapshot: snapshot,
+            entries: entries + [members],
+            configuration: alone
+        )
+        try disk.remove(Self.incompleteName)
+        try disk.syncDirectory()
+    }
+
+    /// Leaves only the mark on a disk that is empty or already has the mark.
+    private static func markIncomplete(_ disk: any Disk) throws {
+        let lock = try disk.lock()
+        defer { disk.close(lock) }
+        let names = try disk.list().filter { $0 != lock.name && $0 != "lost+found" }
+        guard names.isEmpty || names.contains(incompleteName) else {
+            throw Unusable("\(disk.location) is not empty, and its data is never replaced. Use empty storage")
+        }
+        for name in names where name != incompleteName { try disk.remove(name) }
+        disk.close(try disk.create(incompleteName))
+        try disk.syncDirectory()
+    }
+}

@@ -1,0 +1,50 @@
+import ConclaveNet
+import RaftCore
+
+/// What a user passed to `RaftTransport.tcp`.
+struct TCPSettings: Sendable {
+    let port: RaftPort
+    let addresses: [NodeID: HostAddress]
+    let secret: Secret?
+    var oldSecret: Secret?
+    /// Whether the user gave port numbers only. The node then advertises `port`, whatever `addresses` says.
+    var isLocal = false
+
+    /// The address at which the other nodes reach this one.
+    func ownAddress(_ id: NodeID) -> HostAddress {
+        if isLocal { return port.address.isWildcard ? .loopback(port: port.number) : HostAddress(port.address) }
+        return addresses[id] ?? HostAddress(port.address)
+    }
+
+    /// Throws if the node would be open to other machines without a secret, or could never form its cluster.
+    func check(_ options: RaftNodeOptions) throws(RaftNodeError) {
+        func refusal(_ text: String) -> RaftNodeError { RaftNodeError(.sockets, Unusable(text)) }
+        let listed = addresses.sorted { $0.key < $1.key }
+        if secret == nil {
+            if let open = ([HostAddress(port.address)] + listed.map(\.value)).first(where: { !$0.isLoopback }) {
+                throw refusal("with the address \(open), other machines could change the data. Pass a secret")
+            }
+            if oldSecret != nil { throw refusal("an old secret needs a new one. Pass a secret") }
+        }
+        guard !isLocal else { return }
+        if let missing = options.members.sorted().first(where: { $0 != options.id && addresses[$0] == nil }) {
+            throw refusal("the founder \(missing) has no address. Add it to the addresses")
+        }
+        var owners: [HostAddress: NodeID] = [:]
+        for (id, address) in listed + [(key: options.id, value: ownAddress(options.id))] {
+            guard !address.isWildcard, address.port != 0 else {
+                throw refusal("no node can connect to \(address). Put the host and port of \(id) into the addresses")
+            }
+            if let other = owners.updateValue(id, forKey: address), other != id {
+                throw refusal("\(other) and \(id) both have the address \(address). Give each its own")
+            }
+        }
+    }
+}
+
+/// The cause of a `RaftNodeError` that only needs a message.
+struct Unusable: Error, CustomStringConvertible {
+    let description: String
+
+    init(_ description: String) { self.description = description }
+}

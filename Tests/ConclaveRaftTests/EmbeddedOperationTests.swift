@@ -1,0 +1,152 @@
+// Uses only the public API.
+
+import Conclave
+import ConclaveRaft
+import Foundation
+import SocketTestSupport
+import Testing
+
+@Suite("Operating embedded nodes", .timeLimit(.minutes(2)), .serialized) final class EmbeddedOperationTests {
+    private typealias Node = RaftNode<CountingMachine>
+
+    private let (one, two) = (NodeID(1), NodeID(2))
+    private let patience = Duration.seconds(60)
+    private let folder = FileManager.default.temporaryDirectory.path + "/conclave-\(UUID().uuidString)"
+    private let network = RaftNetwork()
+    private var systems: [ActorSystem] = []
+
+    init() throws { try FileManager.default.createDirectory(atPath: folder, withIntermediateDirectories: true) }
+
+    deinit { try? FileManager.default.removeItem(atPath: folder) }
+
+    private func start(
+        _ id: NodeID,
+        of members: Set<NodeID>,
+        cluster: String = "old",
+        _ storage: RaftStorage = .memory(),
+        _ transport: RaftTransport? = nil
+    ) throws(RaftNodeError) -> Node {
+        var options = RaftNodeOptions(joining: cluster, id: id)
+        options.members = members
+        options.isNewCluster = cluster == "old" && members.count == 1
+        options.heartbeat = .milliseconds(20)
+        options.electionTimeout = .milliseconds(200)
+        options.requestTimeout = .milliseconds(500)
+        let system = ActorSystem.pauseless("node-\(systems.count)")
+        systems.append(system)
+        let transport = transport ?? .inMemory(network)
+        return try Node(options, machine: CountingMachine(), storage: storage, transport: transport, in: system)
+    }
+
+    private func client(_ node: Node) throws -> RaftClient<CountingMachine> { try RaftClient([node], in: systems[0]) }
+
+    private func stopAll() async {
+        for system in systems { await system.shutdown() }
+        systems = []
+    }
+
+    private func address(_ port: RaftPort) throws -> HostAddress { try HostAddress("localhost:\(port.number)") }
+
+    private func refusal(_ body: () throws -> Void) -> String {
+        do { try body() } catch { return "\(error)" }
+        return "accepted"
+    }
+
+    @Test("a node is added by its address, while the secret is being changed")
+    func addByAddress() async throws {
+        let (first, second) = (try RaftPort(), try RaftPort(on: HostAddress("127.0.0.1:0")))
+        let (old, new) = (Secret("old".utf8), Secret("new".utf8))
+        let founder = try start(one, of: [one], .memory(), .tcp(first, addresses: [one: address(first)], secret: old))
+        let joining = try start(two, of: [], .memory(), .tcp(second, addresses: [:], secret: new, oldSecret: old))
+        #expect(try await client(founder).submit([7], timeout: patience) == 1)
+        try await client(founder).add(two, at: address(second), timeout: patience)
+        #expect(try await client(joining).submit([7], timeout: patience) == 2)
+        await stopAll()
+    }
+
+    @Test("a node with unusable addresses, or without a secret off loopback, does not start")
+    func unusableAddresses() async throws {
+        let cases: [([String], Secret?, String)] = [
+            (["localhost:1", "b.test:1"], nil, "Pass a secret"),
+            (["localhost:1", "127.0.0.2:1"], nil, "Pass a secret"),
+            (["localhost:1"], nil, "has no address"), (["localhost:1", "localhost:0"], nil, "no node can connect"),
+            (["0.0.0.0:1", "localhost:1"], Secret([1]), "no node can connect"),
+            (["localhost:1", "127.0.0.1:1"], nil, "both have the address"),
+        ]
+        for (texts, secret, expected) in cases {
+            let addresses = Dictionary(uniqueKeysWithValues: zip([one, two], try texts.map { try HostAddress($0) }))
+            let transport = RaftTransport.tcp(try RaftPort(), addresses: addresses, secret: secret)
+            let text = refusal { _ = try start(one, of: [one, two], .directory("\(folder)/data"), transport) }
+            #expect(text.contains(expected), "\(texts)")
+        }
+        #expect(try FileManager.default.contentsOfDirectory(atPath: folder) == [])
+        await stopAll()
+    }
+
+    @Test("a cluster without a secret refuses to add another host, and says why")
+    func addWithoutSecret() async throws {
+        let node = try start(one, of: [one], .memory(), .tcp(RaftPort(), peers: [:]))
+        for (text, expected) in [("b.test:1", "a secret"), ("localhost:0", "no node can connect")] {
+            let error = await #expect(throws: ChangeRefused.self) {
+                try await self.client(node).add(self.two, at: HostAddress(text), timeout: self.patience)
+            }
+            #expect(error?.description.contains(expected) == true)
+        }
+        await stopAll()
+    }
+
+    @Test("a backup has all acknowledged commands, and starts a cluster that can grow")
+    func backup() async throws {
+        let nodes = try [one, two].map { try start($0, of: [one, two]) }
+        let file = "\(folder)/backup"
+        for (count, node) in nodes.enumerated() {
+            #expect(try await client(nodes[1 - count]).submit([7], timeout: patience) == count + 1)
+            try await node.saveBackup(to: file, timeout: patience)
+        }
+        await #expect(throws: RaftNodeError.self) { try await nodes[0].saveBackup(to: self.folder) }
+        await stopAll()
+        await #expect(throws: NotDone.self) { try await nodes[0].saveBackup(to: file) }
+        #expect(try FileManager.default.contentsOfDirectory(atPath: folder) == ["backup"])
+        let mode = try FileManager.default.attributesOfItem(atPath: file)[.posixPermissions] as? Int
+        #expect(mode == 0o600)
+
+        let storage = RaftStorage.memory()
+        try storage.restore(backup: file, cluster: "new", id: one)
+        #expect(refusal { try storage.restore(backup: file, cluster: "new", id: one) }.contains("is not empty"))
+        try await grow(storage, expecting: 3)
+
+        try Data(contentsOf: URL(filePath: file)).dropLast().write(to: URL(filePath: file))
+        #expect(throws: RaftNodeError.self) { try RaftStorage.memory().restore(backup: file, cluster: "new", id: one) }
+    }
+
+    @Test("one survivor starts a new cluster with its data", arguments: [false, true])
+    func recovery(hasSnapshot: Bool) async throws {
+        let survivor = RaftStorage.memory()
+        let nodes = [try start(one, of: [one, two]), try start(two, of: [one, two], survivor)]
+        #expect(try await client(nodes[1]).submit([7], timeout: patience) == 1)
+        if hasSnapshot { try await nodes[1].takeSnapshot() }
+        #expect(try await client(nodes[1]).submit([7], timeout: patience) == 2)
+        let storage = RaftStorage.directory(folder)
+        #expect(refusal { try storage.recover(from: survivor, cluster: "new", id: one) }.contains("in use"))
+        await stopAll()
+        #expect(refusal { try storage.recover(from: survivor, cluster: "old", id: one) }.contains("a new name"))
+        #expect(refusal { try storage.recover(from: .memory(), cluster: "new", id: one) }.contains("has no data"))
+        try storage.recover(from: survivor, cluster: "other", id: one)
+
+        // An interrupted attempt leaves this mark.
+        try Data().write(to: URL(filePath: "\(folder)/INCOMPLETE"))
+        #expect(refusal { _ = try start(one, of: [one], cluster: "other", storage) }.contains("incomplete"))
+        try storage.recover(from: survivor, cluster: "new", id: one)
+        try await grow(storage, expecting: 3)
+    }
+
+    /// Starts the only member of the new cluster, adds a second one, and submits a command there.
+    private func grow(_ storage: RaftStorage, expecting count: Int) async throws {
+        let (first, second) = (try RaftPort(), try RaftPort())
+        let node = try start(one, of: [one], cluster: "new", storage, .tcp(first, addresses: [:], secret: nil))
+        let joining = try start(two, of: [], cluster: "new", .memory(), .tcp(second, addresses: [:], secret: nil))
+        try await client(node).add(two, at: address(second), timeout: patience)
+        #expect(try await client(joining).submit([7], timeout: patience) == count)
+        await stopAll()
+    }
+}
