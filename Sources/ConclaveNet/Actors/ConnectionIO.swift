@@ -101,6 +101,7 @@ package final class ConnectionIO {
     package func setUserTimeout(_ patience: Duration) throws(SocketError) { try socket.setUserTimeout(patience) }
 
     package var remoteAddress: SocketAddress? { socket.remoteAddress }
+    package var localAddress: SocketAddress? { socket.localAddress }
 
     /// Ends the connection. Bytes that were not flushed are lost. Idempotent.
     package func close() {

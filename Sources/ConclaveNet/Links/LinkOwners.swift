@@ -9,7 +9,8 @@ package protocol PeerLinkOwner: Sendable {
     func refusal(of introduction: [UInt8]) -> LinkRefusal?
 
     /// Frames sent from now on arrive at the peer with this introduction.
-    func linkUp(_ introduction: [UInt8])
+    /// - Parameter local: this side's address on the connection.
+    func linkUp(_ introduction: [UInt8], speaking version: ProtocolVersion, from local: SocketAddress?)
 
     /// Frames sent from now on are dropped, and the last ones may be lost. Called once for each `linkUp`, in order.
     func linkDown(_ failure: LinkFailure)

@@ -296,7 +296,7 @@ package struct PeerLink: Behavior {
             sender = LinkSender(configuration.codec.speaking(version), patience: configuration.patience)
             // The kernel's timeout is only a fallback. It also ends connections that lose packets but make progress.
             if version >= .v4 { check(context) } else { try? io.setUserTimeout(configuration.patience) }
-            owner.linkUp(answer.introduction)
+            owner.linkUp(answer.introduction, speaking: version, from: io.localAddress)
         } catch {
             // Send the refusal, or the peer would believe that it is connected. Skip programs that speak another
             // protocol.

@@ -17,7 +17,7 @@ package struct ProtocolVersion: RawRepresentable, Hashable, Comparable, Sendable
     package static let v4 = ProtocolVersion(rawValue: 4)
     /// A server may ask the leader how far its log is replicated.
     package static let v5 = ProtocolVersion(rawValue: 5)
-    /// Servers report the versions of their state machines.
+    /// Servers report the versions of their state machines, and resolve host names.
     /// Large frames travel in pieces, which urgent frames overtake. The accepting side echoes marks. See `FrameKind`.
     package static let v6 = ProtocolVersion(rawValue: 6)
     package static let spoken = v3...v6

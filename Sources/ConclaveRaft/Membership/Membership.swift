@@ -98,7 +98,7 @@ struct Membership {
         case .linkUp(let peer, let incarnation):
             incarnationsUp[peer] = incarnation
             core.peerConnected()
-            if let own { outbox.send(.introduction(own), to: peer) }
+            if let own { outbox.send(.introduction(introduction(own, for: peer)), to: peer) }
             if core.awaitsFounding { outbox.send(.hasNoLog(isQuestion: true), to: peer) }
         case .introduced(let record): introduce(record, core)
         case .saidEmpty(let peer, let isQuestion):
@@ -121,6 +121,16 @@ struct Membership {
             let result = error.map { AdminResult.failure($0) } ?? .success(())
             perform(administration.answered(request, by: server, result))
         }
+    }
+
+    /// An old server ignores a host name in the log, and prefers an introduction to the log. So it gets an IP address.
+    private func introduction(_ own: MemberRecord, for peer: NodeID) -> MemberRecord {
+        guard let name = try? HostAddress(own.peerAddress), name.numeric == nil,
+            let address = outbox.transport.numericAddress(for: peer)
+        else { return own }
+        var record = own
+        record.peerAddress = "\(address.with(port: name.port))"
+        return record
     }
 
     private func unconfirmedFounders(_ core: RaftCore) -> [NodeID] {

@@ -58,6 +58,8 @@ package final class TCPTransport: Transport {
         var links: [NodeID: ActorRef<PeerLink.Message>] = [:]
         /// The number of links created per peer. Keeps actor names unique while a re-added peer's old link is alive.
         var linkCounts: [NodeID: Int] = [:]
+        /// See `numericAddress(for:)`.
+        var numericAddresses: [NodeID: SocketAddress] = [:]
         /// The supervisor. Nil while it does not run.
         var group: ActorRef<PeerGroup.Message>?
     }
@@ -115,6 +117,13 @@ package final class TCPTransport: Transport {
             return state.group
         }
         group?.send(.peersChanged)
+    }
+
+    package func numericAddress(for peer: NodeID) -> SocketAddress? { state.withLock { $0.numericAddresses[peer] } }
+
+    private func linked(_ peer: NodeID, speaking version: ProtocolVersion, from local: SocketAddress?) {
+        let address = version >= .v6 ? nil : localAddress?.isWildcard == false ? localAddress : local
+        state.withLock { $0.numericAddresses[peer] = address }
     }
 
     fileprivate func forgetActors() {
@@ -191,7 +200,8 @@ package final class TCPTransport: Transport {
                 peer: peer,
                 own: configuration.handshake,
                 sink: sink,
-                onEvent: configuration.onEvent
+                onEvent: configuration.onEvent,
+                onLinked: { [weak self] in self?.linked(peer, speaking: $0, from: $1) }
             )
             let count = state.withLock { state in
                 state.linkCounts[peer, default: 0] += 1
@@ -231,13 +241,15 @@ private struct LinkToPeer: PeerLinkOwner {
     let own: Handshake
     let sink: any TransportSink
     let onEvent: @Sendable (NetworkEvent) -> Void
+    let onLinked: @Sendable (ProtocolVersion, _ local: SocketAddress?) -> Void
 
     func refusal(of introduction: [UInt8]) -> LinkRefusal? {
         let handshake = Handshake(introduction)
         return own.refusal(of: handshake, expecting: .exactly(peer)) ?? sink.refusal(of: handshake)
     }
 
-    func linkUp(_ introduction: [UInt8]) {
+    func linkUp(_ introduction: [UInt8], speaking version: ProtocolVersion, from local: SocketAddress?) {
+        onLinked(version, local)
         let handshake = Handshake(introduction)
         sink.linkUp(peer, incarnation: handshake.incarnation)
         onEvent(.linked(peer, hasConflictingTiming: own.timing.conflicts(with: handshake.timing)))

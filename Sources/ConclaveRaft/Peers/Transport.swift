@@ -18,6 +18,9 @@ package protocol Transport: AnyObject, Sendable {
     /// Replaces the set of peers. A removed link flushes its frames first.
     func setPeers(_ peers: [NodeID: HostAddress])
 
+    /// This server's IP address, if the linked peer is too old to resolve host names. Nil for all other peers.
+    func numericAddress(for peer: NodeID) -> SocketAddress?
+
     /// Sends a frame of at least 1 byte. Returns at once. Without a link the frame is dropped.
     func send(_ frame: [UInt8], to peer: NodeID)
 
@@ -30,6 +33,8 @@ package protocol Transport: AnyObject, Sendable {
 
 extension Transport {
     package var reachesOtherHosts: Bool { false }
+
+    package func numericAddress(for peer: NodeID) -> SocketAddress? { nil }
 
     /// For in-process transports, where all servers run the same build.
     package func send(_ frame: [UInt8], to peer: NodeID, since version: ProtocolVersion) { send(frame, to: peer) }

@@ -94,6 +94,10 @@ final class CarryingServer: Sendable {
         transport.withLock { $0 }?.send(frame, to: NodeID(peer), since: version)
     }
 
+    func numericAddress(for peer: UInt64) -> SocketAddress? {
+        transport.withLock { $0 }?.numericAddress(for: NodeID(peer))
+    }
+
     func stop() async {
         await system.shutdown()
         transport.withLock { $0 = nil }
