@@ -169,9 +169,14 @@ let package = Package(
             dependencies: ["ConclaveText", "PlantedBugs", "RaftCore"],
             path: "Tests/RaftScenario"
         ),
-        .target(name: "SocketTestSupport", dependencies: ["Conclave", "ConclaveNet"], path: "Tests/SocketTestSupport"),
+        .target(name: "ClockTestSupport", dependencies: ["Conclave"], path: "Tests/ClockTestSupport"),
+        .target(
+            name: "SocketTestSupport",
+            dependencies: ["ClockTestSupport", "Conclave", "ConclaveNet"],
+            path: "Tests/SocketTestSupport"
+        ),
         // It runs `Trapping`, which `swift test` builds anyway. A dependency would make the largest module start last.
-        .testTarget(name: "ConclaveTests", dependencies: ["Conclave", "TestSupport"]),
+        .testTarget(name: "ConclaveTests", dependencies: ["ClockTestSupport", "Conclave", "TestSupport"]),
         .testTarget(
             name: "ConclaveNetTests",
             dependencies: ["Conclave", "ConclaveNet", "SocketTestSupport", "TestSupport"]
@@ -182,12 +187,15 @@ let package = Package(
             exclude: ["Scenarios"]
         ),
         .testTarget(name: "RaftLogTests", dependencies: ["RaftLog", "TestSupport"], exclude: ["Formats"]),
-        .testTarget(name: "ConclaveRaftTests", dependencies: ["ConclaveRaft", "SocketTestSupport", "TestSupport"]),
+        .testTarget(
+            name: "ConclaveRaftTests",
+            dependencies: ["ClockTestSupport", "ConclaveRaft", "SocketTestSupport", "TestSupport"]
+        ),
         .testTarget(
             name: "ConclaveSimulationTests",
             dependencies: [
-                "Conclave", "ConclaveActorSimulation", "ConclaveLinearizability", "ConclaveNet", "ConclaveRaft",
-                "ConclaveSimulation", "PlantedBugs", "RaftCore", "RaftLog", "TestSupport",
+                "ClockTestSupport", "Conclave", "ConclaveActorSimulation", "ConclaveLinearizability", "ConclaveNet",
+                "ConclaveRaft", "ConclaveSimulation", "PlantedBugs", "RaftCore", "RaftLog", "TestSupport",
             ]
         ),
         .testTarget(name: "KeyValueTests", dependencies: ["KeyValue", "TestSupport"]),
@@ -198,6 +206,7 @@ let package = Package(
                 "ConclaveLauncher", "ConclaveNet", "ConclaveProgram", "ConclaveRaft", "ConclaveRecovery",
                 "ConclaveRedisClient", "ConclaveSimulation", "ConclaveSimulator", "ConclaveStoreNode", "ConclaveText",
                 "ConclaveTorture", "KeyValue", "PlantedBugs", "RaftCore", "RaftLog", "SocketTestSupport", "TestSupport",
+                "ClockTestSupport",
             ]
         ),
         .testTarget(name: "ClusterPageTests", dependencies: ["ClusterPage", "TestSupport"]),

@@ -45,6 +45,9 @@ public final class ActorSystem: @unchecked Sendable {
     public let registry = Registry()
     private let generator: Guarded<SplitMix64>
     private static let liveSystems = Atomic<Int>(0)
+    /// Makes the clock for the public initialisers. Tests of the manual's examples replace it.
+    package static let makeTimeSource = TaskLocal<@Sendable () -> any TimeSource>(wrappedValue: { DispatchTimeSource() }
+    )
 
     /// Makes a system whose actors run on Dispatch threads.
     ///
@@ -102,7 +105,7 @@ public final class ActorSystem: @unchecked Sendable {
         self.init(
             name,
             scheduler: scheduler,
-            time: DispatchTimeSource(),
+            time: Self.makeTimeSource.get()(),
             restartIntensity: restartIntensity,
             instrument: instrument,
             failureOutput: failureOutput,

@@ -25,6 +25,7 @@ package struct AdminOptions: Equatable {
     package var host = HostAddress.loopback(port: 0)
     package var password: Secret?
     package var json = false
+    var patience = Patience()
 
     package init(action: AdminAction) {
         self.action = action

@@ -45,22 +45,26 @@ package final class Inquiry: Sendable {
     private let words: [String]
     private let password: Secret?
     private let patienceSeconds: Int
-    private let deadline: DispatchTime
+    private let patience: Patience
+    private let start = DispatchTime.now()
+    /// The deadlines of the servers whose answers `next` has not returned, by place.
+    private let deadlines = Mutex<[Int: DispatchTime]>([:])
     private let arrived = DispatchSemaphore(value: 0)
     private let answers = Mutex<[(place: Int, answer: Answer)]>([])
 
     /// `patienceSeconds` is the overall timeout, starting now.
-    init(_ words: [String], password: Secret? = nil, patienceSeconds: Int) {
+    init(_ words: [String], _ options: AdminOptions, patienceSeconds: Int) {
         self.words = words
-        self.password = password
+        password = options.password
         self.patienceSeconds = patienceSeconds
-        deadline = .now() + .seconds(patienceSeconds)
+        patience = options.patience
     }
 
     /// Returns immediately.
     func ask(_ address: HostAddress, place: Int) {
+        deadlines.withLock { $0[place] = start + .seconds(patience.seconds(patienceSeconds, for: address)) }
         DispatchQueue(label: "conclave.ask").async { [self] in
-            let answer = Self.ask(address, words, password: password, patienceSeconds: patienceSeconds)
+            let answer = Self.ask(address, words, password: password, patienceSeconds: patienceSeconds, patience)
             answers.withLock { $0.append((place, answer)) }
             arrived.signal()
         }
@@ -68,41 +72,52 @@ package final class Inquiry: Sendable {
 
     /// Waits for the next answer. Returns nil if none arrives within `limit` or before the deadline.
     func next(within limit: DispatchTimeInterval? = nil) -> (place: Int, answer: Answer)? {
+        let deadline = deadlines.withLock { $0.values.max() } ?? start
         let end = limit.map { min(deadline, .now() + $0) } ?? deadline
         guard arrived.wait(timeout: end) == .success else { return nil }
-        return answers.withLock { $0.removeFirst() }
+        let next = answers.withLock { $0.removeFirst() }
+        deadlines.withLock { $0[next.place] = nil }
+        return next
     }
 
     /// Asks all servers concurrently. Returns the answers in the order of `addresses`.
-    static func askAll(_ addresses: [HostAddress], _ words: [String], password: Secret? = nil, patienceSeconds: Int)
+    static func askAll(_ addresses: [HostAddress], _ words: [String], _ options: AdminOptions, patienceSeconds: Int)
         -> [Answer]
     {
-        let inquiry = Inquiry(words, password: password, patienceSeconds: patienceSeconds)
+        let inquiry = Inquiry(words, options, patienceSeconds: patienceSeconds)
         for (place, address) in addresses.enumerated() { inquiry.ask(address, place: place) }
         var answers: [Int: Answer] = [:]
         while answers.count < addresses.count, let next = inquiry.next() { answers[next.place] = next.answer }
         return addresses.enumerated().map { place, address in
-            answers[place] ?? Answer(endpoint: "\(address)", result: .failure(.noAnswer(within: patienceSeconds)))
+            let seconds = options.patience.seconds(patienceSeconds, for: address)
+            return answers[place] ?? Answer(endpoint: "\(address)", result: .failure(.noAnswer(within: seconds)))
         }
     }
 
     /// `patienceSeconds` applies to each later command.
-    static func connect(to address: HostAddress, password: Secret?, patienceSeconds: Int) throws(CommandFailure)
+    static func connect(to address: HostAddress, password: Secret?, patienceSeconds: Int, _ patience: Patience)
+        throws(CommandFailure)
         -> RESPClient
     {
         var options = ClientOptions(host: address.host, port: address.port, resp3: true, password: password)
-        options.patienceSeconds = min(patienceSeconds, greetingSeconds)
+        options.patienceSeconds = patience.seconds(min(patienceSeconds, greetingSeconds), for: address)
         var connection = try RESPClient.open(options)
-        connection.wait(atMost: patienceSeconds)
+        connection.wait(atMost: patience.seconds(patienceSeconds, for: address))
         return connection
     }
 
-    package static func ask(_ address: HostAddress, _ words: [String], password: Secret? = nil, patienceSeconds: Int)
+    package static func ask(
+        _ address: HostAddress,
+        _ words: [String],
+        password: Secret? = nil,
+        patienceSeconds: Int,
+        _ patience: Patience = Patience()
+    )
         -> Answer
     {
         var wasAsked = false
         do throws(CommandFailure) {
-            var connection = try connect(to: address, password: password, patienceSeconds: patienceSeconds)
+            var connection = try connect(to: address, password: password, patienceSeconds: patienceSeconds, patience)
             wasAsked = true
             return Answer(endpoint: "\(address)", result: .success(try connection.ask(words)))
         } catch {

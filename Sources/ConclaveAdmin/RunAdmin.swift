@@ -40,7 +40,7 @@ private let orderSeconds = 15
 private let snapshotSeconds = 60
 /// How long to wait for an answer before also asking the next server. Shorter with many servers, so that the last one
 /// is asked in the first half of `questionSeconds`.
-private func headStart(of count: Int) -> DispatchTimeInterval {
+func headStart(of count: Int) -> DispatchTimeInterval {
     .milliseconds(min(500, questionSeconds * 500 / max(count, 1)))
 }
 
@@ -51,7 +51,7 @@ private func askAny(
     isGood: (RESPReply) -> Bool
 ) throws(CommandFailure) -> RESPReply {
     let addresses = options.firstEndpoints
-    let inquiry = Inquiry(words, password: options.password, patienceSeconds: questionSeconds)
+    let inquiry = Inquiry(words, options, patienceSeconds: questionSeconds)
     var (asked, answered) = (0, 0)
     var poor: RESPReply?
     var fault: CommandFailure?
@@ -85,7 +85,13 @@ private func askAny(
 private func command(_ options: AdminOptions, _ words: [String]) throws(CommandFailure) -> RESPReply {
     var last: CommandFailure?
     for address in options.firstEndpoints {
-        let answer = Inquiry.ask(address, words, password: options.password, patienceSeconds: orderSeconds)
+        let answer = Inquiry.ask(
+            address,
+            words,
+            password: options.password,
+            patienceSeconds: orderSeconds,
+            options.patience
+        )
         if let fault = answer.doubt {
             throw CommandFailure(
                 code: .unknownOutcome,
@@ -119,7 +125,7 @@ private func askAll(
             unseen = members.filter { $0.field("client_address")?.plainText?.isEmpty == true }.map(neverSeen)
         }
     }
-    let answers = Inquiry.askAll(addresses, words, password: options.password, patienceSeconds: patienceSeconds)
+    let answers = Inquiry.askAll(addresses, words, options, patienceSeconds: patienceSeconds)
     let failures = answers.compactMap { if case .failure(let failure) = $0.result { failure } else { nil } }
     if failures.count == answers.count, let first = failures.first { throw first }
     return answers + unseen
@@ -143,7 +149,7 @@ private func neverSeen(_ member: RESPReply) -> Answer {
 private func insist(_ words: [String], _ options: AdminOptions, _ write: (String) -> Void) throws(CommandFailure)
     -> ExitCode
 {
-    let patience = Duration.seconds(60)
+    let patience = Duration.seconds(options.patience.allSeconds ?? 60)
     let start = ContinuousClock.now
     var hasSaidSo = false
     while true {
@@ -241,7 +247,7 @@ private func showHashes(_ options: AdminOptions, _ write: (String) -> Void) thro
         let places = answers.indices.filter { answers[$0].reply != nil }
         let addresses = places.compactMap { try? HostAddress(answers[$0].endpoint) }
         guard addresses.count == places.count else { break }
-        let again = Inquiry.askAll(addresses, ["RAFT.HASH"], password: options.password, patienceSeconds: orderSeconds)
+        let again = Inquiry.askAll(addresses, ["RAFT.HASH"], options, patienceSeconds: orderSeconds)
         for (place, answer) in zip(places, again) { answers[place] = answer }
     }
     let rows = answers.map { answer in

@@ -24,7 +24,7 @@ func saveBackup(to path: String, _ options: AdminOptions, _ write: (String) -> V
     var failures: [CommandFailure] = []
     for address in options.firstEndpoints {
         do throws(CommandFailure) {
-            let info = try save(from: address, password: options.password, to: path)
+            let info = try save(from: address, options, to: path)
             let row = [path, "\(info.sizeBytes)", "\(info.position.index.rawValue)", "\(address)"]
             write(AdminTable(["saved", "bytes", "index", "endpoint"], [row]).output(json: options.json))
             return .success
@@ -40,10 +40,15 @@ func saveBackup(to path: String, _ options: AdminOptions, _ write: (String) -> V
     )
 }
 
-private func save(from address: HostAddress, password: Secret?, to path: String) throws(CommandFailure)
+private func save(from address: HostAddress, _ options: AdminOptions, to path: String) throws(CommandFailure)
     -> SnapshotInfo
 {
-    var connection = try Inquiry.connect(to: address, password: password, patienceSeconds: backupSeconds)
+    var connection = try Inquiry.connect(
+        to: address,
+        password: options.password,
+        patienceSeconds: backupSeconds,
+        options.patience
+    )
     let partial = "\(path).partial-\(String(UInt32.random(in: .min ... .max), radix: 16))"
     let descriptor = open(partial, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
     guard descriptor >= 0 else { throw ioFailure("cannot create \(path)", errno) }

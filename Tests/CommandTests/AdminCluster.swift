@@ -177,24 +177,27 @@ final class AdminCluster: Sendable {
     }
 
     /// Runs a verb on its own thread, because it blocks. Asks all servers unless `endpoints` are given.
-    func conclave(_ words: String..., endpoints: [String]? = nil) async -> Outcome {
-        await conclave(words: words, endpoints: endpoints)
+    func conclave(_ words: String..., endpoints: [String]? = nil, patience: Patience = .endless) async -> Outcome {
+        await conclave(words: words, endpoints: endpoints, patience: patience)
     }
 
-    func conclave(words: [String], endpoints: [String]? = nil) async -> Outcome {
+    func conclave(words: [String], endpoints: [String]? = nil, patience: Patience = .endless) async -> Outcome {
         let endpoints = endpoints ?? ports.keys.sorted().map(clientAddress)
         let arguments = words + ["--endpoints", endpoints.joined(separator: ",")]
         return await withCheckedContinuation { continuation in
-            DispatchQueue(label: "verb").async { continuation.resume(returning: Self.run(arguments)) }
+            DispatchQueue(label: "verb").async {
+                continuation.resume(returning: Self.run(arguments, patience: patience))
+            }
         }
     }
 
     /// Runs the command as the process does, and captures its output.
-    static func run(_ arguments: [String]) -> Outcome {
+    static func run(_ arguments: [String], patience: Patience = .endless) -> Outcome {
         do {
-            guard case .admin(let options) = try CommandLineRequest(arguments: arguments) else {
+            guard case .admin(var options) = try CommandLineRequest(arguments: arguments) else {
                 preconditionFailure("\(arguments) is not an administrative command")
             }
+            options.patience = patience
             var output = ""
             do throws(CommandFailure) {
                 let code = try runAdmin(options) { output += $0 }
@@ -205,6 +208,17 @@ final class AdminCluster: Sendable {
         } catch {
             return Outcome(code: .usage, error: error.description)
         }
+    }
+}
+
+/// A timeout that no test reaches.
+let endlessSeconds = 86_400
+
+extension Patience {
+    static var endless: Patience {
+        var patience = Patience()
+        patience.allSeconds = endlessSeconds
+        return patience
     }
 }
 

@@ -1,11 +1,13 @@
 import ConclaveNet
 import ConclaveRaft
+import Dispatch
 import Foundation
 import KeyValue
 import RaftCore
 import TestSupport
 import Testing
 
+@testable import ConclaveAdmin
 @testable import ConclaveCommand
 @testable import ConclaveProgram
 @testable import ConclaveRedisClient
@@ -56,7 +58,7 @@ struct AdminTests {
         for verb in ["members", "health", "hash", "snapshot"] {
             var people = await cluster.conclave(verb)
             // An entry that the leader appended by itself may not have reached all servers yet.
-            for _ in 0..<100 where people.code != .success { people = await cluster.conclave(verb) }
+            while people.code != .success, !Task.isCancelled { people = await cluster.conclave(verb) }
             #expect(people.code == .success && people.lines.count == 4 && people.error.isEmpty, "\(verb): \(people)")
             #expect(try objects(await cluster.conclave(verb, "--json")).count == 3)
         }
@@ -180,13 +182,17 @@ struct AdminTests {
 
     @Test("a server is found behind many servers that hang")
     func manyHangingServers() throws {
-        let good = try OddServer(answering: "*0\r\n")
+        // It names a leader, so the command does not wait for a better answer.
+        let good = try OddServer(answering: "*1\r\n%1\r\n$6\r\nleader\r\n#t\r\n")
         defer { good.stop() }
         let hanging = try (0..<12).map { _ in try Socket.listen(on: .loopback(port: 0)) }
         defer { hanging.forEach { $0.shutdown() } }
         let endpoints = try hanging.map { "\(try #require($0.localAddress))" } + [good.address]
-        let outcome = AdminCluster.run(["members", "--endpoints", endpoints.joined(separator: ",")])
+        let words = ["members", "--endpoints", endpoints.joined(separator: ",")]
+        let outcome = AdminCluster.run(words, patience: TestSettings.measures ? Patience() : .endless)
         #expect(outcome.code == .success && good.heard.count == 1, "\(outcome)")
+        // The last of them is asked in the first half of the timeout.
+        #expect(headStart(of: 15) == .milliseconds(100))
     }
 
     @Test("a verb connects to all servers before it waits for one", arguments: ["status", "snapshot"])
@@ -196,11 +202,11 @@ struct AdminTests {
         let silent = try (0..<4).map { _ in try Socket.listen(on: .loopback(port: 0)) }
         let endpoints = try silent.map { "\(try #require($0.localAddress))" } + [cluster.clientAddress(NodeID(1))]
         async let running = cluster.conclave(verb, endpoints: endpoints)
-        // The connections close when all four are open. One at a time, three would time out before that.
+        // The connections close when all four are open. One at a time, the first would wait for ever.
         try await onOwnThread {
             for socket in silent {
                 var descriptor = pollfd(fd: socket.descriptor, events: Int16(POLLIN), revents: 0)
-                #expect(poll(&descriptor, 1, 45_000) == 1)
+                #expect(poll(&descriptor, 1, -1) == 1)
             }
             for socket in silent { _ = socket.accept() }
         }
@@ -217,16 +223,22 @@ struct AdminTests {
         let hanging = try (0..<4).map { _ in try Socket.listen(on: .loopback(port: 0)) }
         defer { hanging.forEach { $0.shutdown() } }
         let dead = try hanging.map { "\(try #require($0.localAddress))" }
+        // Only the servers that never answer have a timeout, so a pause of this process changes nothing.
+        var limited = Patience.endless
+        for socket in hanging { limited.secondsByServer[HostAddress(try #require(socket.localAddress))] = 1 }
+        let (patience, seconds) = TestSettings.measures ? (Patience(), 3) : (limited, 1)
+        let all = dead + [cluster.clientAddress(NodeID(1))]
         let clock = ContinuousClock()
-        async let members = cluster.conclave("members", endpoints: dead + [cluster.clientAddress(NodeID(1))])
-        async let noStatus = cluster.conclave("status", endpoints: dead)
+        async let members = cluster.conclave("members", endpoints: all, patience: patience)
+        async let noStatus = cluster.conclave("status", endpoints: dead, patience: patience)
         for verb in testSize(quick: ["status"], full: ["status", "snapshot"]) {
             var outcome = AdminCluster.Outcome(code: .success)
             let time = await clock.measure {
-                outcome = await cluster.conclave(verb, endpoints: dead + [cluster.clientAddress(NodeID(1))])
+                outcome = await cluster.conclave(verb, endpoints: all, patience: patience)
             }
             #expect(outcome.code == .errorReply && outcome.lines.count == 6, "\(verb): \(outcome)")
-            #expect(outcome.lines.dropFirst().prefix(4).allSatisfy { $0.contains("answer within 3 s") }, "\(outcome)")
+            let timedOut = outcome.lines.filter { $0.contains("answer within \(seconds) s") }
+            #expect(timedOut == Array(outcome.lines.dropFirst().prefix(4)), "\(outcome)")
             // One at a time, they would take 12 s.
             if TestSettings.measures { #expect(time < .seconds(9), "\(verb) took \(time)") }
         }
@@ -273,7 +285,9 @@ struct AdminTests {
         var random = TestRandom.seeded()
         let requests = (0..<testSize(quick: 100, full: 400)).map { Self.garbage(round: $0, &random) }
         let replies = try await onOwnThread {
-            var connection = try RESPClient.open(ClientOptions(port: port, resp3: true))
+            var connection = try RESPClient.open(
+                ClientOptions(port: port, resp3: true, patienceSeconds: endlessSeconds)
+            )
             return try requests.map { try connection.ask($0) } + [try connection.ask(["PING"])]
         }
         #expect(replies.last == .simple("PONG"))

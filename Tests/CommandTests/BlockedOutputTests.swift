@@ -1,5 +1,6 @@
 // A program that reads a server's output may be slow or may have exited.
 
+import ClockTestSupport
 import Conclave
 import ConclaveNet
 import ConclaveRaft
@@ -17,7 +18,9 @@ import Testing
 @Suite("Blocked output", .timeLimit(.minutes(1)), .serialized)
 struct BlockedOutputTests {
     @Test("P41: a server whose output is blocked still elects, commits and answers")
-    func blockedOutput() async throws {
+    func blockedOutput() async throws { try await withPauselessClock(serveWithBlockedOutput) }
+
+    private func serveWithBlockedOutput() async throws {
         let id = NodeID(1)
         let isReleased = DispatchSemaphore(value: 0)
         let written = Mutex<[NodeEvent]>([])

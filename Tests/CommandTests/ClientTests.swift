@@ -104,7 +104,7 @@ struct ClientTests {
     func exitCode(reply: String, code: ExitCode) async throws {
         let server = try OddServer(answering: reply + "\r\n")
         defer { server.stop() }
-        var options = ClientOptions(port: try SocketAddress(server.address).port)
+        var options = ClientOptions(port: try SocketAddress(server.address).port, patienceSeconds: endlessSeconds)
         options.command = ["SET", "a", "1"]
         #expect(try await runClient(options) == code)
     }

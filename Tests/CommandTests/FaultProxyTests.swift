@@ -2,6 +2,7 @@ import Conclave
 import ConclaveNet
 import RaftCore
 import TestSupport
+import SocketTestSupport
 import Testing
 
 @testable import ConclaveCommand
@@ -22,7 +23,7 @@ struct FaultProxyTests {
     private static func withProxy(
         _ body: @escaping @Sendable (FaultProxy, (Link) throws -> RawClient) throws -> Void
     ) async throws {
-        let system = ActorSystem("proxy", workers: 1)
+        let system = ActorSystem.pauseless("proxy", workers: 1)
         let socket = try Socket.listen(on: .loopback(port: 0))
         let address = try #require(socket.localAddress)
         try system.spawn("echo") { Listener(on: socket) { Echo(connection: $0) } }

@@ -1,5 +1,6 @@
 // The examples of ConclaveRaft.docc, compiled and run. DocumentationTests compares them with the articles.
 
+import ClockTestSupport
 import ConclaveRaft
 import Foundation
 import Testing
@@ -69,7 +70,9 @@ private func restore(
 
 @Suite(.timeLimit(.minutes(1))) struct DocumentationSnippets {
     @Test("the examples of \"Getting started\" run")
-    func gettingStarted() async throws {
+    func gettingStarted() async throws { try await withPauselessClock(runGettingStarted) }
+
+    private func runGettingStarted() async throws {
         let members = [NodeID(1), NodeID(2), NodeID(3)]
         let network = RaftNetwork()
         let systems = members.map { ActorSystem("scores-\($0)") }
@@ -118,7 +121,9 @@ private func restore(
     }
 
     @Test("a node with a directory and a port resumes with its data")
-    func processOfItsOwn() async throws {
+    func processOfItsOwn() async throws { try await withPauselessClock(runWithDirectories) }
+
+    private func runWithDirectories() async throws {
         let directory = FileManager.default.temporaryDirectory.appending(path: "scores-\(UUID())")
         defer { try? FileManager.default.removeItem(at: directory) }
         let members = [NodeID(1), NodeID(2), NodeID(3)]

@@ -1,5 +1,6 @@
 // The examples of the Raft article "Building a lock service". They must compile without Conclave and RaftCore.
 
+import ClockTestSupport
 import ConclaveRaft
 import ConclaveSimulation
 import Foundation
@@ -132,7 +133,7 @@ private func runThreeNodes() async throws {
 
 @Suite(.timeLimit(.minutes(2))) struct LockServiceSnippets {
     @Test("three nodes grant a lock once, also after one has stopped")
-    func threeNodes() async throws { try await runThreeNodes() }
+    func threeNodes() async throws { try await withPauselessClock(runThreeNodes) }
 
     @Test("a seed finds the planted bug, and the correct machine passes")
     func plantedBug() throws {

@@ -1,3 +1,4 @@
+import ClockTestSupport
 import Conclave
 import Foundation
 import Testing
@@ -39,7 +40,7 @@ private enum Readme {
             let place = try #require(compiled.firstIndex(of: line), "not compiled here: \(line)")
             compiled = compiled[(place + 1)...]
         }
-        try await Readme.run()
+        try await withPauselessClock(Readme.run)
     }
 }
 

@@ -1,3 +1,4 @@
+import ClockTestSupport
 import Conclave
 import Foundation
 import TestSupport
@@ -54,7 +55,9 @@ import Testing
     }
 
     @Test("the examples in the articles run")
-    func examplesRun() async throws {
+    func examplesRun() async throws { try await withPauselessClock(runExamples) }
+
+    private func runExamples() async throws {
         try await GettingStarted.bank()
         try await GettingStarted.branch()
         try await GettingStarted.heartbeat()
@@ -72,7 +75,7 @@ import Testing
         try await ServiceExamples.run()
         try await BridgeExamples.run()
         #if os(Linux)
-            await #expect(processExitsWith: .success) { try await SurvivingTraps.run() }
+            await #expect(processExitsWith: .success) { try await withPauselessClock(SurvivingTraps.run) }
         #endif
     }
 

@@ -25,15 +25,9 @@ private final class PauselessClock: TimeSource {
     }
 }
 
-extension ActorSystem {
-    /// A system with real threads, for tests whose servers have timeouts. Its clock stops while the process is paused.
-    package static func pauseless(_ name: String, workers: Int = 2) -> ActorSystem {
-        ActorSystem(
-            name,
-            scheduler: DispatchScheduler(workerCount: workers, patience: .milliseconds(100)),
-            time: PauselessClock(),
-            failureOutput: .standardError,
-            seed: .random(in: .min ... .max)
-        )
-    }
+package func makePauselessClock() -> any TimeSource { PauselessClock() }
+
+/// Gives a `PauselessClock` to each system that `body` makes with a public initialiser, as the manual's examples do.
+package func withPauselessClock(_ body: () async throws -> Void) async rethrows {
+    try await ActorSystem.makeTimeSource.withValue(makePauselessClock, operation: body)
 }
