@@ -228,9 +228,15 @@ private func showMembers(_ options: AdminOptions, _ write: (String) -> Void) thr
     return .success
 }
 
-/// A server is healthy if it answers and reports no errors.
+/// A server is healthy if it answers and its own check finds no problem.
 private func showHealth(_ options: AdminOptions, _ write: (String) -> Void) throws(CommandFailure) -> ExitCode {
-    let answers = try askAll(options, ["RAFT.INFO"])
+    var answers = try askAll(options, ["RAFT.HEALTH"])
+    // Servers of release 0.1.0 report only the problems that they know of.
+    let old = answers.indices.filter { answers[$0].fault?.hasPrefix("ERR unknown command") == true }
+    if !old.isEmpty {
+        let infos = try askAll(options, ["RAFT.INFO"])
+        for place in old { answers[place] = infos.first { $0.endpoint == answers[place].endpoint } ?? answers[place] }
+    }
     let rows = answers.map { answer in
         let fault = answer.fault ?? answer.reply.map(errors) ?? ""
         return [answer.endpoint, "\(fault.isEmpty)", fault]

@@ -8,6 +8,7 @@
 #include <fcntl.h>
 #include <linux/aio_abi.h>
 #include <linux/magic.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/vfs.h>
 #include <unistd.h>
@@ -17,6 +18,21 @@ int conclave_open_direct(int directory, const char *name) {
     if (fstatfs(directory, &system) != 0) return -1;
     if (system.f_type != EXT4_SUPER_MAGIC && system.f_type != XFS_SUPER_MAGIC) return -1;
     return openat(directory, name, O_RDWR | O_DIRECT | O_DSYNC | O_CLOEXEC);
+}
+
+int conclave_inode(int directory, const char *name, uint64_t *number) {
+#if defined(STATX_INO)
+    struct statx found;
+    if (statx(directory, name, 0, STATX_INO, &found) == 0) {
+        *number = found.stx_ino;
+        return 0;
+    }
+#endif
+    // Some containers forbid statx.
+    struct stat status;
+    if (fstatat(directory, name, &status, 0) != 0) return -1;
+    *number = status.st_ino;
+    return 0;
 }
 
 unsigned long conclave_aio_create(void) {

@@ -100,6 +100,9 @@ extension LogError: CustomStringConvertible {
             "\(error). Free some space. Until then writes are refused, but nothing acknowledged is lost"
         case .io(let error):
             "\(error). Check the disk and the directory's permissions"
+        case .failed(let error) where error.cause == .deleted:
+            "\(error). The server has lost its data, so it stops. If there are other servers, \(Self.replaceServer). "
+                + "Otherwise restore a backup"
         case .failed(let error):
             "the log stopped after a failed write (\(error)). Restart the server so that it checks its data. "
                 + "If it fails again, replace the disk"

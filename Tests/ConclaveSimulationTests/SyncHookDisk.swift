@@ -13,6 +13,8 @@ final class SyncHookDisk: Disk {
     func sync(_ file: DiskFile) throws(DiskError) { try onSync(disk, file) }
 
     var location: String { disk.location }
+    var isAtLocation: Bool { disk.isAtLocation }
+    func inode(of name: String) throws(DiskError) -> UInt64 { try disk.inode(of: name) }
     func lock() throws(DiskError) -> DiskFile { try disk.lock() }
     func list() throws(DiskError) -> [String] { try disk.list() }
     func open(_ name: String) throws(DiskError) -> DiskFile { try disk.open(name) }

@@ -46,6 +46,7 @@ struct ClusterCommandTests {
             (request("RAFT.TRANSFER_LEADER"), .administrate(.transferLeadership(to: nil))),
             (request("RAFT.TRANSFER_LEADER", "4"), .administrate(.transferLeadership(to: four))),
             (request("RAFT.SNAPSHOT"), .snapshot), (request("RAFT.INFO"), .info), (request("RAFT.HASH"), .hash),
+            (request("RAFT.HEALTH"), .health),
         ]
         for (request, expected) in cases { #expect(try Command.parse(request) == .cluster(expected)) }
     }

@@ -11,6 +11,10 @@
 // others may finish the whole write before `conclave_aio_write` returns.
 int conclave_open_direct(int directory, const char *name);
 
+// Finds the inode number of a file. Returns 0, or -1 and sets errno. Unlike `stat`, it does not read the file's times:
+// since Linux 6.13 that would make the next write update the inode.
+int conclave_inode(int directory, const char *name, uint64_t *number);
+
 // Returns a context for one write at a time, or 0 if the kernel refuses.
 unsigned long conclave_aio_create(void);
 // Waits for a write in progress.

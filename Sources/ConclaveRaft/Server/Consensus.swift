@@ -51,6 +51,7 @@ struct Consensus: Behavior {
     /// Queries that wait for a read index. All queries of a batch share one read of the core.
     private var reads = PendingReads<Completion>()
     private var leaderWait: LeaderWait<MembershipMessage>
+    var health = HealthChecks<EntryCompletion<RaftHealth>>()
     private var openWrites = 0
     /// Snapshots fully received in this batch. The one to install goes to the log writer; the rest are deleted.
     private var received: [SealedSnapshot] = []
@@ -157,6 +158,7 @@ struct Consensus: Behavior {
             passToMembership(message)
         case .bytesArrived(let peer): core.bytesArrived(from: peer)
         case .bytesDelivered(let peer): core.bytesDelivered(to: peer)
+        case .health(let message): handle(message, context)
         case .timerFired: checkTimeouts()
         case .inspect(let isTracing, let reply): reply(inspect(isTracing: isTracing, at: context.now.nanoseconds))
         }
@@ -169,6 +171,7 @@ struct Consensus: Behavior {
             while core.hasOutput { perform(core.takeOutput(), context) }
             if !membership.isIdle { membership.proceed(&core) }
         } while core.hasOutput
+        if !health.isEmpty { advanceHealthChecks(context) }
         for sealed in received { snapshots.send(.discard(sealed)) }
         received.removeAll()
         setTimer(context)
@@ -269,6 +272,7 @@ struct Consensus: Behavior {
     }
 
     private mutating func readFailed(_ id: ReadID) {
+        health.readEnded(id, at: nil)
         guard reads.contains(id), !leaderWait.hold(read: id, at: now), let waiting = reads.take(id) else { return }
         fail(waiting.completions)
     }
@@ -407,7 +411,7 @@ struct Consensus: Behavior {
             lookAtClock(context)
             guard now < end else { return core.read(read.id) }
         }
-        guard let waiting = reads.take(read.id) else { return }
+        guard let waiting = reads.take(read.id) else { return health.readEnded(read.id, at: read.index) }
         leaderWait.reset()
         applierDeadline = max(applierDeadline, waiting.deadline)
         applier.send(.read(waiting.completions, at: read.index, deadline: waiting.deadline))

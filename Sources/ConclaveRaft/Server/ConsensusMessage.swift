@@ -32,6 +32,7 @@ enum ConsensusMessage: Sendable {
     case bytesArrived(from: NodeID)
     case bytesDelivered(to: NodeID)
     case membership(MembershipMessage)
+    case health(HealthMessage)
     case timerFired
     case inspect(isTracing: Bool, @Sendable (ConsensusInspection) -> Void)
 }

@@ -27,6 +27,7 @@ enum LogWriterMessage: Sendable {
     case snapshotWanted(AdminCompletion)
     case snapshotDamaged(LogPosition)
     case lookForSpace
+    case checkFiles(consensus: ActorRef<ConsensusMessage>)
     /// The background sync has finished.
     case synced
 }
@@ -137,6 +138,7 @@ struct LogWriter: Behavior {
             snapshotWaiters.append(completion)
             takeSnapshot(context)
         case .snapshotDamaged(let position): if log.snapshot?.position == position { takeSnapshot(context) }
+        case .checkFiles(let consensus): consensus.send(.health(.filesChecked(missing: log.missingData())))
         case .lookForSpace:
             isLookingForSpace = false
             try provideSpace(context)

@@ -214,6 +214,20 @@ package final class RaftServer<Machine: StateMachine>: Sendable {
         return status.stateBytes > limit - limit / 32
     }
 
+    /// The problems that this server knows of without a check. `checkHealth` may find others.
+    package var knownProblems: [RaftHealth.Problem] {
+        RaftHealth(status.current, space: disk.space, isNearMemoryLimit: isNearMemoryLimit).problems
+    }
+
+    /// Checks whether this server can serve a read and keep a write. Writes nothing. See `HealthChecks`.
+    ///
+    /// - Parameter reply: called once, within 2 s, on any thread. Must return quickly and never block.
+    package func checkHealth(_ reply: @escaping @Sendable (RaftHealth) -> Void) {
+        let known = knownProblems
+        guard known.isEmpty else { return reply(RaftHealth(known)) }
+        consensus.send(.health(.asked(EntryCompletion { reply((try? $0.get()) ?? RaftHealth([.stopped])) })))
+    }
+
     /// Proposes a command. `completion` is called once, with the response or an error. Commands that do not free space
     /// fail with `diskFull` if the disk of this server or the leader is full, and with `outOfMemory` if the leader has
     /// reached its memory limit.

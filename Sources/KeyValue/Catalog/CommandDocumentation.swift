@@ -36,7 +36,8 @@ extension CommandName {
             .generic
         case .discard, .exec, .multi, .unwatch, .watch: .transactions
         case .psubscribe, .publish, .pubsub, .punsubscribe, .subscribe, .unsubscribe: .pubsub
-        case .raftHash, .raftInfo, .raftNode, .raftOnce, .raftSession, .raftSnapshot, .raftTransferLeader: .raft
+        case .raftHash, .raftHealth, .raftInfo, .raftNode, .raftOnce, .raftSession, .raftSnapshot, .raftTransferLeader:
+            .raft
         }
     }
 
@@ -121,6 +122,7 @@ extension CommandName {
         case .wait: Row("3.0.0", "numreplicas timeout", "Waits until replicas have synced the earlier writes")
         case .watch: Row("2.2.0", "key...", "Makes EXEC depend on keys")
         case .raftHash: Row("0.1.0", "", "Returns a hash of this server's state, to compare servers")
+        case .raftHealth: Row("0.2.0", "", "Checks whether this server can serve a read and keep a write")
         case .raftInfo: Row("0.1.0", "", "Returns the status of this server in its cluster")
         case .raftNode: Row("0.1.0", "[subcommand [argument]...]", "Lists and changes the servers of the cluster")
         case .raftOnce: Row("0.1.0", "session sequence first-unanswered command...", "Applies a write only once")

@@ -105,7 +105,7 @@ extension CommandName {
         case .unlink: Row(-2, [.write, .fast], .all(.delete))
         case .wait: Row(3, .blocking)
         case .watch: Row(-2, [.noScript, .noData, .fast, .allowBusy], .all(.inspect))
-        case .raftHash, .raftInfo: Row(1, .noData)
+        case .raftHash, .raftHealth, .raftInfo: Row(1, .noData)
         case .raftNode, .raftSnapshot, .raftTransferLeader: Row(-1, [.admin, .noData])
         case .raftOnce: Row(-5, .write)
         case .raftSession: Row(-2, .write)

@@ -1,4 +1,4 @@
-// The replies to RAFT.INFO, RAFT.NODE and RAFT.HASH.
+// The replies to RAFT.INFO, RAFT.HEALTH, RAFT.NODE and RAFT.HASH.
 
 package import ConclaveRaft
 import RaftCore
@@ -9,24 +9,23 @@ package struct ClusterFacts: Sendable {
     package var clusterID: String
     package var incarnation: UInt64
     package var status: RaftStatus
-    /// Resources that the server has run out of, in human-readable form.
-    package var shortages: [String]
+    package var problems: [RaftHealth.Problem]
 
     package init(
         conclaveVersion: String,
         clusterID: String,
         incarnation: UInt64,
         status: RaftStatus,
-        shortages: [String] = []
+        problems: [RaftHealth.Problem]? = nil
     ) {
-        self.shortages = shortages
+        self.problems = problems ?? RaftHealth(status).problems
         self.conclaveVersion = conclaveVersion
         self.clusterID = clusterID
         self.incarnation = incarnation
         self.status = status
     }
 
-    /// The reply to RAFT.INFO: a map. `errors` is a list of strings, empty if there is no problem.
+    /// The reply to RAFT.INFO and RAFT.HEALTH: a map. `errors` is a list of strings, empty if there is no problem.
     package var info: RESPReply {
         let leader = status.leader
         let leaderAddress = leader.flatMap { status.configuration.record(of: $0)?.clientAddress } ?? ""
@@ -47,30 +46,8 @@ package struct ClusterFacts: Sendable {
             pair("applied_index", status.appliedIndex.rawValue),
             pair("snapshot_index", status.snapshotIndex.rawValue),
             pair("log_size", UInt64(status.logSizeBytes)),
-            RESPReply.Pair(.bulk(text: "errors"), .array(errors.map { .bulk(text: $0) })),
+            RESPReply.Pair(.bulk(text: "errors"), .array(problems.map { .bulk(text: $0.description) })),
         ])
-    }
-
-    private var errors: [String] {
-        var errors: [String] = []
-        switch status.standing {
-        case .removed: errors.append("removed from the cluster")
-        case .waiting: errors.append("waiting to be added to a cluster")
-        case .voter where status.awaitsFounding:
-            errors.append("has no data; waiting until all servers of the new cluster are running")
-        case .voter, .learner: if status.leader == nil { errors.append("no leader is known") }
-        }
-        errors += shortages
-        // A full disk also stalls writes, so report a stall only if there is no shortage.
-        if status.isDiskStalled, shortages.isEmpty { errors.append("the disk does not respond") }
-        if status.isQuarantined {
-            errors.append(
-                status.leader == nil
-                    ? "the log has lost acknowledged entries; waiting for a server that has them"
-                    : "the log is damaged and being repaired"
-            )
-        }
-        return errors
     }
 
     /// The reply to RAFT.NODE: a list of maps.

@@ -128,6 +128,7 @@ extension Command {
         case .raftTransferLeader: return try parseTransfer(request)
         case .raftSnapshot: return .cluster(request.count == 1 ? .snapshot : .backup(try BackupRequest(request)))
         case .raftInfo: return .cluster(.info)
+        case .raftHealth: return .cluster(.health)
         case .raftHash: return .cluster(.hash)
         default: return try parseAboutServer(name, request)
         }

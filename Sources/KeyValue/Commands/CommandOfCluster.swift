@@ -8,6 +8,7 @@ extension Command {
         case administrate(AdminCommand)
         case members
         case info
+        case health
         case snapshot
         case backup(BackupRequest)
         case hash

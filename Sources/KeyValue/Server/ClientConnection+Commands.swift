@@ -157,6 +157,7 @@ extension ClientConnection {
         case .backup(let step): step.execute(on: service.server) { myself.send(.finished(.success([$0]))) }
         case .members: finish(.success([service.information.clusterFacts.members]))
         case .info: finish(.success([service.information.clusterFacts.info]))
+        case .health: service.information.checkHealth { myself.send(.finished(.success([$0]))) }
         case .hash:
             service.server.hashState(
                 StateHashCompletion { hash in

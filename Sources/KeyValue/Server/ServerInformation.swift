@@ -59,21 +59,17 @@ package struct ServerInformation: Sendable {
             clusterID: clusterID,
             incarnation: incarnation,
             status: server.status.current,
-            shortages: shortages
+            problems: server.knownProblems
         )
     }
 
-    private var shortages: [String] {
-        var shortages: [String] = []
-        switch server.disk.space {
-        case .ample: break
-        case .low: shortages.append("the disk is nearly full: only reads and deletions are accepted")
-        case .none: shortages.append("the disk is full: the server stores nothing and falls behind")
+    /// Calls `reply` with the reply to RAFT.HEALTH, on any thread.
+    func checkHealth(_ reply: @escaping @Sendable (RESPReply) -> Void) {
+        server.checkHealth { health in
+            var facts = clusterFacts
+            facts.problems = health.problems
+            reply(facts.info)
         }
-        if server.isNearMemoryLimit {
-            shortages.append("the memory limit is reached: only reads and deletions are accepted")
-        }
-        return shortages
     }
 
     func serverFacts(clientCount: Int) -> ServerFacts {

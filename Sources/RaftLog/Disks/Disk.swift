@@ -7,7 +7,11 @@
 package protocol Disk: AnyObject, Sendable {
     /// The directory's name in error messages.
     var location: String { get }
+    /// False if the directory was moved, deleted or unmounted since it was opened.
+    var isAtLocation: Bool { get }
 
+    /// Identifies the file that has this name now. No other file gets the number while this one is open.
+    func inode(of name: String) throws(DiskError) -> UInt64
     /// Locks the directory until the returned handle is closed or the process ends.
     func lock() throws(DiskError) -> DiskFile
     /// Returns the file names, sorted.
@@ -59,6 +63,8 @@ package struct DiskError: Error, Hashable, Sendable, CustomStringConvertible {
         case noSpace
         case tooManyOpenFiles
         case notFound
+        /// Another program has deleted or replaced an open file.
+        case deleted
         /// The id of the process that has locked the directory, if known.
         case lockHeld(by: Int32?)
         case system(code: Int32, message: String)
@@ -83,6 +89,7 @@ package struct DiskError: Error, Hashable, Sendable, CustomStringConvertible {
             case .noSpace: "no space left on the disk"
             case .tooManyOpenFiles: "too many open files"
             case .notFound: "no such file or directory"
+            case .deleted: "the file was deleted or replaced"
             case .lockHeld(let pid?): "in use by process \(pid)"
             case .lockHeld(nil): "in use by another process"
             case .system(let code, let message): "\(message) (errno \(code))"

@@ -22,6 +22,16 @@ package final class MemoryDisk: Disk {
         self.state = Mutex(state)
     }
 
+    package var isAtLocation: Bool { true }
+
+    /// Does not count as an operation, and no fault applies.
+    package func inode(of name: String) throws(DiskError) -> UInt64 {
+        guard let number = state.withLock({ $0.names[name] }) else {
+            throw DiskError(.open, path: "\(location)/\(name)", cause: .notFound)
+        }
+        return UInt64(number)
+    }
+
     package func lock() throws(DiskError) -> DiskFile {
         try perform(.lock, "LOCK") { (state) throws(DiskError.Cause) in
             guard state.lockHolder == nil else { throw .lockHeld(by: nil) }

@@ -1,6 +1,7 @@
 #if canImport(Darwin)
     import Darwin
 #elseif canImport(Glibc)
+    import ConclavePlatform
     import Glibc
 #endif
 
@@ -13,6 +14,8 @@ package final class PosixDisk: Disk {
 
     package let location: String
     let directory: Int32
+    /// Does not depend on the working directory. Nil if it is unknown.
+    private let absolutePath: String?
     /// Whether `open` opens files read-only.
     private let opensReadOnly: Bool
 
@@ -22,9 +25,32 @@ package final class PosixDisk: Disk {
         location = path
         if createIfMissing { try Self.createDirectories(path) }
         directory = try Self.openDirectory(path)
+        let resolved = realpath(path, nil)
+        defer { free(resolved) }
+        absolutePath = resolved.flatMap { String(validatingCString: $0) }
     }
 
     deinit { _ = posixClose(directory) }
+
+    package var isAtLocation: Bool {
+        var (opened, named) = (stat(), stat())
+        guard let absolutePath, fstat(directory, &opened) == 0 else { return true }
+        // A process that has given up its privileges may not be allowed to look.
+        guard stat(absolutePath, &named) == 0 else { return errno == EACCES }
+        return opened.st_dev == named.st_dev && opened.st_ino == named.st_ino
+    }
+
+    package func inode(of name: String) throws(DiskError) -> UInt64 {
+        #if os(Linux)
+            var number: UInt64 = 0
+            guard conclave_inode(directory, name, &number) == 0 else { throw failure(.open, name, errno) }
+            return number
+        #else
+            var status = stat()
+            guard fstatat(directory, name, &status, 0) == 0 else { throw failure(.open, name, errno) }
+            return UInt64(status.st_ino)
+        #endif
+    }
 
     package func lock() throws(DiskError) -> DiskFile {
         let descriptor = try openFile(Self.lockName, O_RDWR | O_CREAT, .lock)

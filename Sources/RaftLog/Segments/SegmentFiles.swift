@@ -8,6 +8,8 @@ struct SegmentFiles {
     let identity: LogIdentity
     private let options: WriteAheadLog.Options
     private(set) var active: ActiveSegment
+    /// Of the active segment, when it was opened. Nil if that could not be read.
+    private var activeInode: UInt64?
     private var sealed: [SealedSegment]
     private var sealedBytes: Int
     private var spares: SpareSegments
@@ -57,6 +59,7 @@ struct SegmentFiles {
         self.identity = identity
         self.options = options
         self.active = active
+        activeInode = try? disk.inode(of: active.file.name)
         self.sealed = sealed
         self.spares = spares
         sealedBytes = sealed.reduce(0) { $0 + $1.usedBytes }
@@ -69,6 +72,7 @@ struct SegmentFiles {
     }
 
     var count: Int { sealed.count + 1 }
+    var names: [String] { sealed.map { SegmentHeader.fileName($0.id) } + [active.file.name] }
     /// Excludes allocated but unused space.
     var usedBytes: Int { sealedBytes + active.end }
     /// The position before the first segment.
@@ -104,6 +108,7 @@ extension SegmentFiles {
             // batch.
             throw error.cause == .noSpace && error.operation == .write ? .diskFull(error) : .failed(error)
         }
+        try requireActiveFile()
         noteDurable(encoded)
         addToAverage(length)
     }
@@ -137,7 +142,24 @@ extension SegmentFiles {
             lackedSpace = error.cause == .noSpace
             throw lackedSpace ? .diskFull(error) : .failed(error)
         }
+        try requireActiveFile()
         noteDurable(encoded)
+    }
+
+    /// Whether another program has deleted or replaced the active segment. Writes and syncs then still succeed.
+    var isActiveFileGone: Bool {
+        do {
+            let inode = try disk.inode(of: active.file.name)
+            return inode != activeInode ?? inode
+        } catch {
+            return error.cause == .notFound
+        }
+    }
+
+    /// Called after each sync, because a batch is durable only if a restart would find it.
+    private func requireActiveFile() throws(LogError) {
+        guard isActiveFileGone else { return }
+        throw .failed(DiskError(.write, path: "\(disk.location)/\(active.file.name)", cause: .deleted))
     }
 
     /// The length of the next frame with padding. Nil if it is not to be padded, or if it would not fit.
@@ -258,6 +280,7 @@ extension SegmentFiles {
         sealed.append(active.sealed)
         sealedBytes += active.end
         active = next
+        activeInode = try? disk.inode(of: next.file.name)
     }
 
     /// Waits for a batch in flight.

@@ -7,6 +7,8 @@ class ForwardingDisk: Disk, @unchecked Sendable {
     init(_ base: any Disk) { self.base = base }
 
     var location: String { base.location }
+    var isAtLocation: Bool { base.isAtLocation }
+    func inode(of name: String) throws(DiskError) -> UInt64 { try base.inode(of: name) }
     func lock() throws(DiskError) -> DiskFile { try base.lock() }
     func list() throws(DiskError) -> [String] { try base.list() }
     func open(_ name: String) throws(DiskError) -> DiskFile { try base.open(name) }

@@ -1,0 +1,107 @@
+import RaftCore
+import RaftLog
+import Synchronization
+import Testing
+
+@testable import ConclaveRaft
+
+extension SteppedCluster {
+    /// Advances the clocks until `begin` has called its argument.
+    func awaitResult<Value: Sendable>(_ begin: (@escaping @Sendable (Value) -> Void) -> Void) throws -> Value {
+        let box = ResultBox<Value>()
+        begin { value in box.value.withLock { $0 = value } }
+        for _ in 0..<2_000 where box.value.withLock({ $0 == nil }) { pass(.milliseconds(5)) }
+        return try #require(box.value.withLock { $0 })
+    }
+
+    func write(on id: NodeID) throws -> Result<Int, RaftError> {
+        try awaitResult { server(id).propose([1], CommandCompletion<CountingMachine>($0)) }
+    }
+
+    /// Lets these servers answer heartbeats, but receive no entries.
+    func withholdEntries(from ids: [NodeID]) {
+        network.setFilter { message, _, to in
+            guard ids.contains(to), case .raft(let raft) = message, case .appendEntries(let append) = raft.kind else {
+                return true
+            }
+            return append.entries.isEmpty
+        }
+    }
+}
+
+private final class ResultBox<Value: Sendable>: Sendable {
+    let value = Mutex<Value?>(nil)
+}
+
+@Suite("Health") struct HealthTests {
+    private let cluster: SteppedCluster
+    private let leader: NodeID
+    private let followers: [NodeID]
+
+    init() throws {
+        cluster = try SteppedCluster(3) { _ in }
+        leader = cluster.elect()
+        followers = cluster.ids.filter { [leader] in $0 != leader }
+    }
+
+    private func problems(_ id: NodeID) throws -> [RaftHealth.Problem] {
+        try cluster.awaitResult(cluster.server(id).checkHealth).problems
+    }
+
+    @Test("all servers of a working cluster are healthy, and a check writes nothing")
+    func healthy() throws {
+        _ = try cluster.write(on: leader).get()
+        let last = cluster.status(leader).lastIndex
+        for id in cluster.ids { #expect(try problems(id).isEmpty) }
+        cluster.pass(.milliseconds(200))
+        #expect(cluster.status(leader).lastIndex == last)
+    }
+
+    @Test("a follower is healthy only when it has caught up")
+    func behind() throws {
+        cluster.withholdEntries(from: [followers[0]])
+        for _ in 0..<3 { _ = try cluster.write(on: leader).get() }
+        #expect(try problems(followers[0]) == [.catchingUp(reached: LogIndex(1), wanted: LogIndex(4))])
+        #expect(try problems(leader).isEmpty)
+        cluster.withholdEntries(from: [])
+        #expect(try problems(followers[0]).isEmpty)
+    }
+
+    @Test("a follower that hears the leader but cannot reach it is not healthy")
+    func oneWay() throws {
+        cluster.network.cut(from: followers[0], to: leader)
+        cluster.pass(.seconds(1))
+        #expect(cluster.server(followers[0]).knownProblems.isEmpty)
+        #expect(try problems(followers[0]) == [.leaderUnreachable])
+    }
+
+    @Test("a leader that answers reads but cannot commit is not healthy")
+    func noCommits() throws {
+        cluster.withholdEntries(from: followers)
+        cluster.server(leader).propose([1], CommandCompletion<CountingMachine> { _ in })
+        #expect(try problems(leader) == [.noMajority])
+    }
+
+    @Test("servers whose files were deleted are not healthy, and acknowledge no write")
+    func deleted() throws {
+        for id in cluster.ids {
+            let disk = try #require(cluster.disks[id])
+            for name in try disk.list() { try disk.remove(name) }
+            #expect("\(try problems(id))".contains("was deleted"))
+        }
+        #expect(try cluster.write(on: leader) == .failure(.serverStopped))
+        #expect(try problems(leader) == [.stopped])
+    }
+
+    @Test("the number of checks is limited, and they share one question to the log writer")
+    func limits() {
+        var core = RaftCore(id: NodeID(1), voters: [NodeID(1), NodeID(2)], seed: 1)
+        var checks = HealthChecks<Int>()
+        var (begun, questions) = (0, 0)
+        for client in 0...HealthChecks<Int>.bound {
+            if checks.begin(for: client, &core, at: 0) { begun += 1 }
+            if checks.asksForFiles() { questions += 1 }
+        }
+        #expect(begun == HealthChecks<Int>.bound && questions == 1)
+    }
+}

@@ -1,0 +1,51 @@
+import Foundation
+import RaftCore
+import Testing
+
+@testable import RaftLog
+
+@Suite("Files that disappear under a log") final class DeletedFilesTests {
+    private let path = FileManager.default.temporaryDirectory.path + "/conclave-\(UUID().uuidString)"
+    private let log: WriteAheadLog
+    private var segment: String { "\(path)/data/\(SegmentHeader.fileName(1))" }
+
+    init() throws {
+        var options = WriteAheadLog.Options()
+        options.segmentSizeBytes = 64 << 10
+        let disk = try PosixDisk(directory: "\(path)/data", createIfMissing: true)
+        log = try WriteAheadLog.openServer(NodeID(1), of: .unnamed, on: disk, options: options).log
+        try log.append(hardState: HardState(term: Term(1)))
+        try write()
+    }
+
+    deinit { try? FileManager.default.removeItem(atPath: path) }
+
+    private func write() throws(LogError) {
+        try log.append(entries: [Entry(term: Term(1), index: log.lastIndex.next, kind: .command, payload: [1])])
+        if try log.startSync() { try log.finishSync() } else { try log.sync() }
+    }
+
+    @Test("no sync succeeds after the log's file is gone", arguments: ["directory", "file", "copy"], [false, true])
+    func deleted(what: String, isInBackground: Bool) throws {
+        if isInBackground { log.use(DeferredWriter(log.disk)) }
+        try write()
+        #expect(log.missingData() == nil)
+        let content = try Data(contentsOf: URL(filePath: segment))
+        try FileManager.default.removeItem(atPath: what == "directory" ? "\(path)/data" : segment)
+        if what == "copy" { try content.write(to: URL(filePath: segment)) }
+        #expect(log.missingData()?.contains("was deleted") == true)
+        let error = #expect(throws: LogError.self) { try self.write() }
+        #expect(error?.description.contains("has lost its data") == true)
+    }
+
+    @Test("a moved directory and a missing older segment are reported")
+    func reported() throws {
+        try FileManager.default.moveItem(atPath: "\(path)/data", toPath: "\(path)/moved")
+        #expect(log.missingData()?.hasSuffix("was deleted or moved") == true)
+        try FileManager.default.moveItem(atPath: "\(path)/moved", toPath: "\(path)/data")
+        try log.files.startNextSegment()
+        #expect(log.missingData() == nil)
+        try FileManager.default.removeItem(atPath: segment)
+        #expect(log.missingData()?.contains(segment) == true)
+    }
+}
