@@ -17,6 +17,8 @@ package struct FaultInjection: Sendable {
     package var restored: @Sendable (RestoredState) -> RestoredState = { $0 }
     /// Other servers accept a server that lost its data. Servers only.
     package var admitsWipedServers = false
+    /// Leaders change the voters at once, even if no majority of them answers. Servers only.
+    package var skipsRollCall = false
     /// Whether a server skips the command at this position. Servers only.
     package var forgetsEffect: @Sendable (NodeID, _ place: Int) -> Bool = { _, _ in false }
     /// Changes the first configuration that a server is started with.

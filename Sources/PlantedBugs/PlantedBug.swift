@@ -112,6 +112,7 @@ package enum PlantedBug: String, CaseIterable, Sendable {
         case .commitsOldTerms:
             faultInjection.afterInput = { _, _, core in core.commitByCounting(core.configuration.voters.count / 2 + 1) }
         case .changesTooEarly:
+            faultInjection.skipsRollCall = true
             faultInjection.beforeInput = { input, core in
                 guard case .change = input, core.role == .leader else { return }
                 core.leading.termStart = .zero

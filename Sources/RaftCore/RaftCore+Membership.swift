@@ -7,17 +7,22 @@ extension RaftCore {
     /// Once the joint configuration commits, the current leader appends the final one (rule P27).
     package mutating func change(_ steps: [ConfigurationStep]) -> ChangeOutcome {
         guard role == .leader else { return .notLeader(leader: leader) }
-        if let transfer = leading.transfer { return .refused(.transferring(to: transfer.target)) }
+        do { return .appended(index: append(try checkedConfiguration(after: steps)), term: term) } catch {
+            return .refused(error)
+        }
+    }
+
+    /// The configuration that `change` would append now. This server must lead.
+    package func checkedConfiguration(after steps: [ConfigurationStep]) throws(ChangeRefusal) -> Configuration {
+        if let transfer = leading.transfer { throw .transferring(to: transfer.target) }
         // An earlier leader may have appended a change that this leader lacks. The quorums of the two changes might not
         // overlap (rule P2).
-        guard hasCommittedInTerm else { return .refused(.termNotCommitted) }
-        guard configurations.currentIndex <= commitIndex, !configuration.isJoint else {
-            return .refused(.changeInProgress)
-        }
+        guard hasCommittedInTerm else { throw .termNotCommitted }
+        guard configurations.currentIndex <= commitIndex, !configuration.isJoint else { throw .changeInProgress }
         let changed: Configuration
-        do { changed = try configuration.changed(by: steps) } catch { return .refused(.invalid(error)) }
-        for case .promote(let id) in steps where !hasCaughtUp(id) { return .refused(.notCaughtUp(id)) }
-        return .appended(index: append(changed), term: term)
+        do { changed = try configuration.changed(by: steps) } catch { throw .invalid(error) }
+        for case .promote(let id) in steps where !hasCaughtUp(id) { throw .notCaughtUp(id) }
+        return changed
     }
 
     /// Whether the learner can be promoted without delaying commits.

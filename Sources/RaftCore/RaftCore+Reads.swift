@@ -107,7 +107,7 @@ extension RaftCore {
         requestMessageToAll()
     }
 
-    private mutating func beginRound() {
+    mutating func beginRound() {
         let round = leading.reads.startedRound.next
         leading.reads.startedRound = round
         guard timing.leaseDriftPercent != nil else { return }

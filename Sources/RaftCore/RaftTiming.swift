@@ -76,6 +76,8 @@ package struct RaftLimits: Hashable, Sendable {
     /// Payload bytes from which entries can delay other messages on a thin link. Set it if the transport lets messages
     /// overtake, see `RaftMessage.mayOvertake`.
     package var bulkBytes: Int?
+    /// Whether a change of the voters needs a `RollCall`.
+    package var needsRollCall = false
 
     package init(
         entriesPerMessage: Int = 4096,

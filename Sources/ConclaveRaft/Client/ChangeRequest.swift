@@ -14,6 +14,7 @@ struct ChangeRequest {
         case refused(ChangeRefused.Reason)
         /// The change names another host, and the cluster has no secret.
         case needsSecret
+        case noLiveMajority
         case notDone(NotDone.Reason)
         case unknown
     }
@@ -97,6 +98,7 @@ struct ChangeRequest {
         case .noVoterLeft: .end(.refused(.noVoterLeft))
         case .notVoter: .end(.refused(.notVoter))
         case .unreachable: .end(.refused(.unreachable))
+        case .noLiveMajority: .end(.noLiveMajority)
         case .transferFailed: .end(.refused(.notTakenOver))
         case .anotherLeads: .end(.refused(.anotherLeads))
         case .addressTaken: .end(.refused(.portTaken))
@@ -114,6 +116,7 @@ extension ChangeRequest.Outcome {
         case .refused(let reason): .failure(ChangeRefused(reason))
         case .needsSecret:
             .failure(ChangeRefused(.unreachable, "an address other than loopback needs nodes with a secret"))
+        case .noLiveMajority: .failure(ChangeRefused.noLiveMajority)
         case .notDone(let reason): .failure(NotDone(reason))
         case .unknown: .failure(OutcomeUnknown())
         }

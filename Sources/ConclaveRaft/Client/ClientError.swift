@@ -89,7 +89,7 @@ public struct ChangeRefused: Error, Hashable, Sendable {
         /// The transfer target is not a voter.
         case notVoter
         /// The leader has not recently received a message from the transfer target, or a new node's address is
-        /// unusable.
+        /// unusable, or no majority of the voters after the change answers and is up to date.
         case unreachable
         /// The transfer target did not take over in time, so the leader is unchanged.
         case notTakenOver
@@ -110,6 +110,8 @@ public struct ChangeRefused: Error, Hashable, Sendable {
         self.reason = reason
         self.detail = detail
     }
+
+    static let noLiveMajority = ChangeRefused(.unreachable, "\(AdminRefusal.noLiveMajority)")
 }
 
 extension ChangeRefused: CustomStringConvertible {

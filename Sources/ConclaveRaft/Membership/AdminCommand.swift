@@ -62,6 +62,8 @@ package enum AdminRefusal: UInt8, Error, Hashable, Sendable, CaseIterable {
     case namedTwice = 18
     /// The server that receives the request decides this locally, so it is never sent between servers.
     case noSecret = 19
+    /// See `RollCall`. Between servers this is `unreachable`, which the previous release can read.
+    case noLiveMajority = 20
 }
 
 extension AdminRefusal: CustomStringConvertible {
@@ -85,6 +87,9 @@ extension AdminRefusal: CustomStringConvertible {
         case .snapshotFailed: "the snapshot could not be written"
         case .alreadyLearner: "this server is already a learner"
         case .namedTwice: "the change names a server twice"
+        case .noLiveMajority:
+            "the change would stop the cluster: no majority of the remaining voters is running and up to date. "
+                + "First restart or remove the servers that are down"
         case .noSecret:
             "an address other than loopback needs servers with --host, --password-file and --cluster-secret-file"
         }

@@ -18,6 +18,7 @@ struct Administration<Client> {
         let command: AdminCommand
         let requester: Requester
         let deadline: UInt64
+        var rollCall: RollCall?
     }
 
     private struct Committing {
@@ -37,7 +38,7 @@ struct Administration<Client> {
     /// On the leader: changes that are in the log.
     private var committing: [Committing] = []
     private var transfer: (target: NodeID, requester: Requester, deadline: UInt64)?
-    private var forwarded: [UInt64: (client: Client, leader: NodeID, deadline: UInt64)] = [:]
+    private var forwarded: [UInt64: (client: Client, command: AdminCommand, leader: NodeID, deadline: UInt64)] = [:]
     private var lastRequest: UInt64
     /// The index of the last change that this leader initiated itself. Requests wait until that change commits.
     private var ownChange = LogIndex.zero
@@ -68,7 +69,7 @@ struct Administration<Client> {
         }
         guard let leader = core.leader else { return [.answer(requester, .failure(.request(.noLeader)))] }
         lastRequest &+= 1
-        forwarded[lastRequest] = (client, leader, deadline)
+        forwarded[lastRequest] = (client, command, leader, deadline)
         return [.forward(command, request: lastRequest, to: leader)]
     }
 
@@ -76,7 +77,15 @@ struct Administration<Client> {
     mutating func answered(_ request: UInt64, by server: NodeID, _ result: AdminResult) -> [Action] {
         guard let known = forwarded[request], known.leader == server else { return [] }
         forwarded[request] = nil
+        if case .change = known.command, case .failure(.refused(.unreachable)) = result {
+            return [Self.noLiveMajority(for: .client(known.client))]
+        }
         return [.answer(.client(known.client), result)]
+    }
+
+    private static func noLiveMajority(for requester: Requester) -> Action {
+        guard case .client = requester else { return .answer(requester, .failure(.refused(.unreachable))) }
+        return .answer(requester, .failure(.refused(.noLiveMajority)))
     }
 
     // MARK: Progress
@@ -95,6 +104,7 @@ struct Administration<Client> {
             switch begin(next, &core) {
             case .waits: return actions
             case .begun: break
+            case .refused(.noLiveMajority): actions.append(Self.noLiveMajority(for: next.requester))
             case .refused(let refusal): actions.append(.answer(next.requester, .failure(.refused(refusal))))
             }
             waiting.removeFirst()
@@ -109,6 +119,7 @@ struct Administration<Client> {
         case refused(AdminRefusal)
     }
 
+    /// `request` is the first of `waiting`.
     private mutating func begin(_ request: Waiting, _ core: inout RaftCore) -> Start {
         let steps: [ConfigurationStep]
         switch request.command {
@@ -118,6 +129,13 @@ struct Administration<Client> {
         // Validate only against a settled configuration. Until there is one, the core refuses all changes anyway.
         let isSettled = !core.configuration.isJoint && core.configurationIndex <= core.commitIndex
         if isSettled, let refusal = refusal(of: steps, core.configuration) { return .refused(refusal) }
+        if let changed = try? core.checkedConfiguration(after: steps) {
+            switch core.call(&waiting[0].rollCall, for: changed) {
+            case .majority: break
+            case .open: return .waits
+            case .noMajority: return .refused(.noLiveMajority)
+            }
+        }
         switch core.change(steps) {
         case .appended(let index, let term):
             committing.append(
@@ -229,7 +247,8 @@ struct Administration<Client> {
         var actions: [Action] = []
         waiting.removeAll { request in
             guard request.deadline <= now else { return false }
-            actions.append(.answer(request.requester, .failure(.refused(.changeInProgress))))
+            let busy = Action.answer(request.requester, .failure(.refused(.changeInProgress)))
+            actions.append(request.rollCall == nil ? busy : Self.noLiveMajority(for: request.requester))
             return true
         }
         committing.removeAll { change in

@@ -64,6 +64,7 @@ package struct ConsensusOptions: Sendable {
     package init() {
         limits.groupsEntries = true
         limits.bulkBytes = 16 << 10
+        limits.needsRollCall = true
     }
 
     /// Allowed heartbeat intervals.

@@ -105,6 +105,7 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
         // cluster, because servers added later have the data.
         configuration.isNewCluster = founders.voters == [id] && incarnation == firstIncarnation
         configuration.options.requestTimeout = .seconds(2)
+        configuration.options.limits.needsRollCall = !site.watch.faultInjection.skipsRollCall
         configure(&configuration, incarnation)
         let tell = configuration.onEvent
         configuration.onEvent = { [weak simulation = site.simulation, id] event in

@@ -1,0 +1,57 @@
+import RaftCore
+import Testing
+
+@testable import ConclaveRaft
+
+@Suite("A change of the voters needs a live majority") struct LiveMajorityTests {
+    private let cluster: SteppedCluster
+    private let leader: NodeID
+    private let healthy: NodeID
+    private let down: NodeID
+
+    init() throws {
+        cluster = try SteppedCluster(3) { _ in }
+        leader = cluster.elect()
+        let followers = cluster.ids.filter { [leader] in $0 != leader }
+        (healthy, down) = (followers[0], followers[1])
+        cluster.pass(.milliseconds(200))
+    }
+
+    private func error(of steps: [ConfigurationStep], on id: NodeID) throws -> AdminError? {
+        let result = try cluster.awaitResult { cluster.server(id).administrate(.change(steps), AdminCompletion($0)) }
+        if case .failure(let error) = result { return error }
+        return nil
+    }
+
+    @Test("with one of three servers down, only that one can be removed", arguments: [0, 1_000], [false, true])
+    func oneDown(milliseconds: Int, isForwarded: Bool) throws {
+        // Without a pause, the leader has heard from the server just now.
+        cluster.network.isolate(down)
+        cluster.pass(.milliseconds(milliseconds))
+        let changes: [[ConfigurationStep]] = [
+            [.remove(healthy)], [.demote(healthy)], [.remove(leader)], [.remove(leader), .demote(healthy)],
+        ]
+        let asked = isForwarded ? healthy : leader
+        for steps in changes { #expect(try error(of: steps, on: asked) == .refused(.noLiveMajority)) }
+        #expect(try cluster.write(on: asked) == .success(1))
+        #expect(try error(of: [.remove(down)], on: asked) == nil)
+        #expect(try cluster.write(on: asked) == .success(2))
+    }
+
+    @Test("a server that answers but stores no entries does not count")
+    func behind() throws {
+        cluster.withholdEntries(from: [down])
+        _ = try cluster.write(on: leader).get()
+        #expect(try error(of: [.remove(healthy)], on: leader) == .refused(.noLiveMajority))
+        cluster.withholdEntries(from: [])
+        #expect(try error(of: [.remove(healthy)], on: leader) == nil)
+    }
+
+    @Test("a client of the library gets the reason")
+    func reason() {
+        var request = ChangeRequest(.remove(healthy), nodeCount: 1)
+        #expect(request.answered(.refused(.noLiveMajority)) == .end(.noLiveMajority))
+        #expect(ChangeRefused.noLiveMajority.reason == .unreachable)
+        #expect("\(ChangeRefused.noLiveMajority)".contains("would stop the cluster"))
+    }
+}
