@@ -34,6 +34,8 @@ package func replaceFile(
     let temporary = "\(directory)/\(temporaryName)"
     let descriptor = openFile(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC)
     guard descriptor >= 0 else { throw ioFailure("cannot write \(temporary)", errno) }
+    // A user who may only write to the directory becomes the owner.
+    _ = FileOwnership(of: "\(directory)/\(name)")?.give(to: descriptor)
     let isWritten = content.withUnsafeBytes { writeFully($0.baseAddress, count: $0.count, to: descriptor) }
     guard isWritten, !durably || synchronize(descriptor) else {
         let fault = errno

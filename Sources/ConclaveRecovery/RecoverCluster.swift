@@ -33,13 +33,13 @@ package struct RecoverOptions: Equatable {
 
 /// Creates a new cluster with one member from the data of a stopped server, after a majority is permanently lost.
 ///
-/// The new data is written next to the old data and then replaces it. The old directory is kept. If an earlier attempt
-/// was interrupted, this one completes it or starts again.
+/// The new data replaces the old data, which is kept. If an earlier attempt was interrupted, this one completes it or
+/// starts again.
 /// - Parameters:
 /// - ask: shows a question and returns whether the answer was yes.
 /// - write: receives the text for standard output.
 /// - onStep: see `RecoveredData`.
-/// - Throws: `CommandFailure`. The old data is then still in its directory or next to it.
+/// - Throws: `CommandFailure`. The old data is then still in its directory or where `RecoveredData` keeps it.
 package func recoverCluster(
     _ options: RecoverOptions,
     ask: (String) -> Bool,
@@ -48,26 +48,37 @@ package func recoverCluster(
 ) async throws -> ExitCode {
     var path = options.dataDirectory
     while path.count > 1, path.hasSuffix("/") { path.removeLast() }
+    // A suffix would change the meaning of these names.
+    if [".", ".."].contains(path.split(separator: "/").last), let resolved = realpath(path, nil) {
+        path = String(cString: resolved)
+        free(resolved)
+    }
     let data = RecoveredData(path: path, onStep: onStep)
+    try data.checkReplaceable()
     if let advice = try data.resume() {
         write("An earlier recovery was interrupted, and is complete now.\n" + advice)
         return .success
     }
-    try data.checkReplaceable()
+    let ownership = data.ownership
+    defer { if let ownership { data.handBack(to: ownership) } }
     let survivor = try Survivor(path)
+    defer { survivor.close() }
     guard options.isConfirmed || ask(survivor.question) else {
         throw CommandFailure(code: .usage, message: "nothing was changed; answer 'yes' or pass --yes")
     }
     let launcher = try LaunchedCluster(of: path, survivor.identity.cluster)
+    try data.prepare()
+    // After a failure, the unfinished data would fill the server's disk.
+    defer { try? data.removeNewPath() }
     let identity = try await survivor.beginNewCluster(in: data.newPath)
-    let old = data.oldPath
+    let oldSuffix = try data.makeOldDirectory()
     let note = RecoveredData.Note(
         oldCluster: "\(survivor.identity.cluster)",
         newCluster: "\(identity.cluster)",
-        advice: survivor.advice(path: path, old: old, identity.cluster, launcher)
+        oldSuffix: oldSuffix,
+        advice: survivor.advice(path: path, old: path + oldSuffix, identity.cluster, launcher)
     )
-    survivor.close()
-    try data.replace(launcher, note, oldPath: old)
+    try data.replace(launcher, note)
     write(note.advice)
     return .success
 }

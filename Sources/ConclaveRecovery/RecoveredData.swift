@@ -13,123 +13,166 @@ import RaftLog
     import Darwin
 #endif
 
-/// Replaces a server's old data with the recovered data.
+/// Replaces a server's old data with the recovered data. The directory itself stays, with its owner and permissions and
+/// with all other files. So it may be a mount point, and its parent need not be writable.
 ///
-/// 1. The new data is written to `<path>.recovery-new`, with a note in it that says what is left to do.
-/// 2. `<path>.recovery-new` becomes `<path>.recovery-ready`: the new data is complete.
-/// 3. The old data moves to `<path>.old`.
-/// 4. The new data moves to `<path>`.
+/// 1. The new data is written to the subdirectory `recovery.new`, with a note that says what is left to do.
+/// 2. `recovery.new` becomes `recovery.ready`: the new data is complete. From now on, no server opens the directory.
+/// 3. The old files move to `<path>.old` or, if that is not possible, to the subdirectory `recovery.old`.
+/// 4. `recovery.ready` becomes `recovery.moving`, and the new files move into the directory.
 /// 5. `cluster.json` gets the id of the new cluster.
-/// 6. The note is removed.
+/// 6. `recovery.moving` is removed.
 ///
-/// A crash before step 3 leaves the old data in its place, and the next attempt starts again. After a later crash, the
+/// A crash before step 2 leaves the old data in its place, and the next attempt starts again. After a later crash, the
 /// next attempt completes the steps.
 struct RecoveredData {
-    /// What is left to do once the new data is complete. It is a file in the new data.
+    /// What is left to do once the new data is complete.
     struct Note: Codable {
         static let fileName = "RECOVERY"
 
         var oldCluster: String
         var newCluster: String
+        /// Follows the directory's path in the path for the old data.
+        var oldSuffix: String
         var advice: String
     }
 
     let path: String
-    /// Called before each of the steps 2 to 6. Tests interrupt there.
+    /// Called before each change from step 2 on. Tests interrupt there.
     let onStep: () throws -> Void
 
-    var newPath: String { path + ".recovery-new" }
-    private var readyPath: String { path + ".recovery-ready" }
+    var newPath: String { "\(path)/recovery.new" }
+    private var readyPath: String { "\(path)/\(WriteAheadLog.exchangeNames.ready)" }
+    private var movingPath: String { "\(path)/\(WriteAheadLog.exchangeNames.moving)" }
 
-    /// A name for the old data that is not in use.
-    var oldPath: String {
-        var (old, number) = (path + ".old", 1)
-        while exists(old) {
-            number += 1
-            old = "\(path).old-\(number)"
-        }
-        return old
+    /// The owner and permissions of the log. Nil if there is no log.
+    var ownership: FileOwnership? {
+        let segment = (try? dataFiles(in: path))?.first { $0.hasPrefix("segment-") }
+        return segment.flatMap { FileOwnership(of: "\(path)/\($0)") }
     }
 
-    /// Swaps in the new data, which must be complete. The old data must be closed.
-    func replace(_ launcher: LaunchedCluster?, _ note: Note, oldPath: String) throws {
-        let content = try [UInt8](JSONEncoder().encode(note))
+    /// Opening the old log may create files. If they stayed root's, the server could not use them.
+    func handBack(to ownership: FileOwnership) {
+        guard ownership.user != geteuid() else { return }
+        for name in ((try? dataFiles(in: path)) ?? []) + [PosixDisk.lockName]
+        where FileOwnership(of: "\(path)/\(name)")?.user == geteuid() {
+            try? ownership.give(to: "\(path)/\(name)")
+        }
+    }
+
+    /// Creates `newPath`, which only this user can read. The caller has locked the directory.
+    func prepare() throws(CommandFailure) {
+        try removeNewPath()
+        guard mkdir(newPath, 0o700) == 0 else { throw ioFailure("cannot create \(newPath)", errno) }
+    }
+
+    func removeNewPath() throws(CommandFailure) {
+        guard exists(newPath) else { return }
+        do { try FileManager.default.removeItem(atPath: newPath) } catch {
+            throw CommandFailure(code: .ioError, message: "cannot remove \(newPath): \(error)")
+        }
+    }
+
+    /// Creates an empty directory for the old data, and returns its suffix. Moving it there proves that files can move.
+    func makeOldDirectory() throws(CommandFailure) -> String {
+        let made = "\(newPath)/old"
+        guard mkdir(made, 0o700) == 0 else { throw ioFailure("cannot create \(made)", errno) }
+        try FileOwnership(of: path)?.give(to: made)
+        for stem in [".old", "/recovery.old"] {
+            for suffix in (1...).lazy.map({ $0 == 1 ? stem : "\(stem)-\($0)" }) {
+                // This replaces an empty directory, which an interrupted attempt may have left.
+                if rename(made, path + suffix) == 0 {
+                    try synchronizeDirectory(parentDirectory(of: path + suffix))
+                    return suffix
+                }
+                guard [ENOTEMPTY, EEXIST, ENOTDIR].contains(errno), exists(path + suffix) else { break }
+            }
+        }
+        throw ioFailure("cannot create a directory for the old data in \(path)", errno)
+    }
+
+    /// Swaps in the new data, which must be complete. The caller has locked the directory.
+    func replace(_ launcher: LaunchedCluster?, _ note: Note) throws {
         try replaceFile(
             directory: newPath,
             name: Note.fileName,
             temporaryName: Note.fileName + ".tmp",
-            content: content,
+            content: try [UInt8](JSONEncoder().encode(note)),
             durably: true
         )
+        let ownership = ownership
+        for name in try dataFiles(in: newPath) + [Note.fileName] { try ownership?.give(to: "\(newPath)/\(name)") }
+        try FileOwnership(of: path)?.give(to: newPath)
         try move(newPath, to: readyPath)
-        try move(path, to: oldPath)
-        try move(readyPath, to: path)
+        try exchangeFiles(note)
         try complete(launcher, note)
     }
 
-    /// Finishes an attempt interrupted after step 3 and returns advice for the operator. Otherwise cleans up any
-    /// leftovers and returns nil.
+    /// Finishes an attempt that was interrupted after step 2, and returns its advice. Nil if there is no such attempt.
     func resume() throws -> String? {
-        if exists(readyPath) {
-            if !exists(path) {
-                try move(readyPath, to: path)
-            } else if try WriteAheadLog.isUnused(on: PosixDisk(directory: path, createIfMissing: false)) {
-                throw CommandFailure(
-                    code: .dataError,
-                    message: """
-                        \(path) has no data. The data of a recovery that was interrupted is in \(readyPath). Stop the server, \
-                        remove \(path), and run the command again
-                        """
-                )
-            }
+        guard let staged = [readyPath, movingPath].first(where: exists) else { return nil }
+        let disk = try PosixDisk(directory: path, createIfMissing: false)
+        guard let lock = try? disk.lock() else {
+            throw CommandFailure(code: .unavailable, message: "another process uses \(path); stop it first")
         }
-        for left in [newPath, readyPath] where exists(left) {
-            do { try FileManager.default.removeItem(atPath: left) } catch {
-                throw CommandFailure(
-                    code: .ioError,
-                    message: "cannot remove \(left), which an earlier attempt left: \(error)"
-                )
-            }
-        }
-        guard let content = try? Data(contentsOf: URL(filePath: noteFile)),
-            let note = try? JSONDecoder().decode(Note.self, from: content)
-        else { return nil }
+        defer { disk.close(lock) }
+        let file = "\(staged)/\(Note.fileName)"
+        guard let content = try? Data(contentsOf: URL(filePath: file)),
+            let note = try? JSONDecoder().decode(Note.self, from: content),
+            [".old", "/recovery.old"].contains(where: note.oldSuffix.hasPrefix),
+            !note.oldSuffix.dropFirst().contains("/")
+        else { throw CommandFailure(code: .dataError, message: "\(file) is missing or damaged. Restore a backup") }
+        try exchangeFiles(note)
         try complete(ClusterID(hex: note.oldCluster).flatMap { try LaunchedCluster(of: path, $0) }, note)
         return note.advice
     }
 
-    /// Fails if the data cannot be replaced by renaming `path`.
     func checkReplaceable() throws(CommandFailure) {
-        var (own, parent) = (stat(), stat())
-        guard lstat(path, &own) == 0, stat(parentDirectory(of: path), &parent) == 0 else { return }
-        if own.st_mode & S_IFMT == S_IFLNK {
+        var own = stat()
+        // The link's parent may not be the directory with `cluster.json`.
+        if lstat(path, &own) == 0, own.st_mode & S_IFMT == S_IFLNK {
             throw CommandFailure(
                 code: .usage,
                 message: "\(path) is a symbolic link. Pass the directory that it points to"
             )
         }
-        if own.st_dev != parent.st_dev {
-            throw CommandFailure(
-                code: .usage,
-                message: "\(path) is a mount point and cannot be renamed. Move the data to a directory and pass that"
-            )
-        }
+        guard exists(path + ".recovery-ready") || exists("\(path)/\(Note.fileName)") else { return }
+        throw CommandFailure(
+            code: .dataError,
+            message: "release 0.1.0 began a recovery of \(path). Run the command of that release again to complete it"
+        )
     }
 
-    private var noteFile: String { "\(path)/\(Note.fileName)" }
+    private func exchangeFiles(_ note: Note) throws {
+        if exists(readyPath) {
+            try moveDataFiles(from: path, to: path + note.oldSuffix)
+            try move(readyPath, to: movingPath)
+        }
+        try moveDataFiles(from: movingPath, to: path)
+    }
 
     private func complete(_ launcher: LaunchedCluster?, _ note: Note) throws {
         try onStep()
         if let launcher, let new = ClusterID(hex: note.newCluster) { try launcher.directory.renameCluster(to: new) }
-        try onStep()
-        unlink(noteFile)
+        // The note must not disappear before its directory does.
+        try move(movingPath, to: newPath)
+        try removeNewPath()
     }
 
     private func exists(_ path: String) -> Bool { FileManager.default.fileExists(atPath: path) }
 
+    private func dataFiles(in directory: String) throws -> [String] {
+        try FileManager.default.contentsOfDirectory(atPath: directory).filter(WriteAheadLog.isDataFile).sorted()
+    }
+
+    private func moveDataFiles(from source: String, to target: String) throws {
+        for name in try dataFiles(in: source) { try move("\(source)/\(name)", to: "\(target)/\(name)") }
+        try synchronizeDirectory(source)
+    }
+
     private func move(_ path: String, to newPath: String) throws {
         try onStep()
         guard rename(path, newPath) == 0 else { throw ioFailure("cannot rename \(path) to \(newPath)", errno) }
-        try synchronizeDirectory(parentDirectory(of: path))
+        try synchronizeDirectory(parentDirectory(of: newPath))
     }
 }

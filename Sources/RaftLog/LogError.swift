@@ -5,6 +5,8 @@ package enum LogError: Error, Hashable, Sendable {
     case missing(location: String)
     /// The identity file exists, but the log does not.
     case lost(location: String, identity: LogIdentity)
+    /// The directory may have a mix of old and recovered files.
+    case incompleteRecovery(location: String)
     /// Another process, or another log in this process, uses the directory.
     case alreadyInUse(location: String, processID: Int32?)
     case wrongCluster(location: String, found: ClusterID, expected: ClusterID)
@@ -68,6 +70,8 @@ extension LogError: CustomStringConvertible {
         case .lost(let location, let identity):
             "the log of server \(identity.node) in \(location) is missing; only \(IdentityFile.name) is left. "
                 + "Restore the files, or \(Self.replaceServer)"
+        case .incompleteRecovery(let location):
+            "the recovery of \(location) was interrupted. Run it again to complete it"
         case .alreadyInUse(let location, let pid):
             "\(location) is in use by \(pid.map { "process \($0)" } ?? "another process"). "
                 + "Stop that process first, because two servers must never share a directory"

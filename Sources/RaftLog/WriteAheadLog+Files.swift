@@ -1,4 +1,18 @@
 extension WriteAheadLog {
+    /// While a directory has one of these names in it, a recovery is exchanging its files, and the log does not open.
+    package static let exchangeNames = (ready: "recovery.ready", moving: "recovery.moving")
+
+    static func isBeingExchanged(_ names: [String]) -> Bool {
+        names.contains(exchangeNames.ready) || names.contains(exchangeNames.moving)
+    }
+
+    /// Whether a file with this name is part of a server's data. The lock is not.
+    package static func isDataFile(_ name: String) -> Bool {
+        SpareSegments.isSpare(name) || SnapshotFormat.parse(name) != nil
+            || SegmentHeader.id(fromFileName: name.hasSuffix(".tmp") ? String(name.dropLast(4)) : name) != nil
+            || [IdentityFile.name, LossFile.name].contains { name == $0 || name == $0 + ".tmp" }
+    }
+
     /// Says what a restart would not find. Nil if all files that the log needs are in place. Changes nothing.
     package func missingData() -> String? {
         guard disk.isAtLocation else { return "\(disk.location) was deleted or moved" }

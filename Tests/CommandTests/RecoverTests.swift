@@ -46,7 +46,27 @@ import Testing
         #expect(files.fileExists(atPath: "\(path)/node-3.new"))
     }
 
-    @Test("the same command completes a recovery that was interrupted", arguments: 1...6)
+    @Test("recovery keeps the permissions of the data, and other files in its directory")
+    func permissions() async throws {
+        let files = FileManager.default
+        let path = files.temporaryDirectory.path + "/conclave-\(UUID().uuidString)"
+        defer { try? files.removeItem(atPath: path) }
+        try files.createDirectory(atPath: "\(path)/lost+found", withIntermediateDirectories: true)
+        _ = try makeCluster(path)
+        let data = "\(path)/node-3"
+        for name in try files.contentsOfDirectory(atPath: data) { chmod("\(data)/\(name)", 0o600) }
+        try files.createDirectory(atPath: "\(data)/lost+found", withIntermediateDirectories: false)
+        chmod(data, 0o710)
+        chmod("\(path)/cluster.json", 0o640)
+        let watched = [data, "\(data)/IDENTITY", "\(data)/lost+found", "\(path)/cluster.json"]
+        let before = watched.map(FileOwnership.init)
+        let options = RecoverOptions(dataDirectory: data, isConfirmed: true)
+        _ = try await recoverCluster(options, ask: { _ in false }, write: { _ in })
+        #expect(watched.map(FileOwnership.init) == before)
+        #expect(FileOwnership(of: data + ".old") == before[0])
+    }
+
+    @Test("the same command completes a recovery that was interrupted", arguments: 1...12)
     func interrupted(step: Int) async throws {
         let path = FileManager.default.temporaryDirectory.path + "/conclave-\(UUID().uuidString)"
         defer { try? FileManager.default.removeItem(atPath: path) }
@@ -60,11 +80,16 @@ import Testing
                 if steps == last { throw Crash() }
             }
         }
-        if step <= 5 {
-            await #expect(throws: Crash.self) { try await run(crashingAt: step) }
-            #expect(text.isEmpty)
+        do { try await run(crashingAt: step) } catch is Crash {
+            #expect(text.isEmpty && step < 12)
+            let disk = try PosixDisk(directory: options.dataDirectory, createIfMissing: false)
+            if step > 1 {
+                #expect(throws: LogError.incompleteRecovery(location: options.dataDirectory)) {
+                    _ = try WriteAheadLog.openServer(NodeID(3), of: old, on: disk)
+                }
+            }
+            try await run(crashingAt: nil)
         }
-        try await run(crashingAt: nil)
         #expect(text.contains("conclave add 1"))
 
         let directory = try DataDirectory(path: path, nodes: 3)
@@ -73,5 +98,7 @@ import Testing
         #expect(try WriteAheadLog.identity(on: disk)?.cluster == directory.clusterID)
         let names = try FileManager.default.contentsOfDirectory(atPath: path).filter { $0.hasPrefix("node-") }
         #expect(names.sorted() == ["node-3", "node-3.old"])
+        let kept = try PosixDisk(directory: "\(path)/node-3.old", createIfMissing: false)
+        #expect(try WriteAheadLog.identity(on: kept)?.cluster == old)
     }
 }

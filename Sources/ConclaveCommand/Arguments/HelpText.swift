@@ -221,7 +221,7 @@ enum HelpText {
         member.
 
         Data that only the lost servers had is lost, even if clients were told that it was written. Writes whose outcome
-        was unknown may have been applied. The old data is kept next to the new data.
+        was unknown may have been applied. The old data is kept, and the command says where.
 
         The new cluster has another id and refuses servers of the old one. Wipe these servers and add them again; the
         command prints how. Never start them with their old data: a majority of them would continue the old cluster.

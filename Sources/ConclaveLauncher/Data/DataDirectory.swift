@@ -17,6 +17,11 @@ package import RaftLog
 /// `cluster.json` identifies the cluster, `lock` is locked, and `node-<id>/` belongs to a server.
 package final class DataDirectory {
     static let lockName = "lock"
+    /// What file systems keep at the root of a volume. A directory with only these names counts as empty.
+    static let volumeNames = [
+        "lost+found", ".snapshot", ".snapshots", ".zfs", ".fseventsd", ".Spotlight-V100", ".Trashes", ".TemporaryItems",
+        ".DS_Store",
+    ]
 
     let path: String
     let clusterID: ClusterID
@@ -100,7 +105,8 @@ package final class DataDirectory {
 
     /// Returns `names` sorted, without those that a failed start of an empty cluster may leave behind.
     static func strangers(among names: [String], in path: String) -> [String] {
-        names.filter { $0 != lockName && $0 != temporaryName && !ServerSurvey.isEmptyServer($0, in: path) }.sorted()
+        Set(names).subtracting(volumeNames + [lockName, temporaryName])
+            .filter { !ServerSurvey.isEmptyServer($0, in: path) }.sorted()
     }
 
     /// Refuses a directory with other content, before any file is written to it.

@@ -77,7 +77,7 @@ extension DataDirectory {
     /// Removes what an interrupted restore has written.
     private static func discardServers(_ path: String) throws {
         for name in try list(path) where ServerSurvey.serverID(ofDirectory: name) != nil {
-            for file in try list("\(path)/\(name)") where file != "lost+found" {
+            for file in try list("\(path)/\(name)") where !volumeNames.contains(file) {
                 try FileManager.default.removeItem(atPath: "\(path)/\(name)/\(file)")
             }
             // This fails for a mount point, which must stay.

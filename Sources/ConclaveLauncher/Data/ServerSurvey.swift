@@ -36,12 +36,12 @@ package struct ServerSurvey {
 
     package static func directoryName(of id: Int) -> String { "node-\(id)" }
 
-    /// Whether this is an empty server directory. A file system mounted there may have `lost+found`.
+    /// Whether this is an empty server directory. It may be the root of a volume.
     static func isEmptyServer(_ name: String, in path: String) -> Bool {
         guard serverID(ofDirectory: name) != nil,
             let content = try? FileManager.default.contentsOfDirectory(atPath: "\(path)/\(name)")
         else { return false }
-        return content.allSatisfy { $0 == "lost+found" }
+        return content.allSatisfy(DataDirectory.volumeNames.contains)
     }
 
     static func serverID(ofDirectory name: String) -> Int? {

@@ -40,6 +40,7 @@ extension LogError {
     fileprivate var exitCode: ExitCode {
         switch self {
         case .wrongCluster, .wrongNode, .unknownVersion, .corrupt, .noServerToRepairFrom, .missing, .lost, .gap,
+            .incompleteRecovery,
             .snapshotDamaged:
             .dataError
         case .alreadyInUse: .unavailable

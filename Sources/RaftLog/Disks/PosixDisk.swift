@@ -8,7 +8,7 @@
 /// A directory of the operating system. Any thread may call it, because its only state is the directory's descriptor.
 package final class PosixDisk: Disk {
     /// Locked with `flock` while a process uses the directory. Contains the id of that process.
-    static let lockName = "LOCK"
+    package static let lockName = "LOCK"
     /// macOS refuses a longer read or write, where Linux transfers a part.
     private static let transferLimitBytes = Int(Int32.max)
 

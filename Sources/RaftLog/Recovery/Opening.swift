@@ -16,6 +16,7 @@ extension WriteAheadLog {
         let opened: OpenedLog
         do throws(LogError) {
             let names = try io { () throws(DiskError) in try disk.list() }
+            if isBeingExchanged(names) { throw .incompleteRecovery(location: disk.location) }
             let identityFile = try io { () throws(DiskError) in try IdentityFile.read(disk, among: names) }
             let ids = names.compactMap(SegmentHeader.id(fromFileName:)).sorted()
             if ids.isEmpty {
@@ -61,6 +62,7 @@ extension WriteAheadLog {
     /// Whether this disk has no log, or one to which nothing was ever written. Takes no lock and reads one page.
     package static func isUnused(on disk: any Disk) throws(LogError) -> Bool {
         let names = try io { () throws(DiskError) in try disk.list() }
+        if isBeingExchanged(names) { return false }
         let ids = names.compactMap(SegmentHeader.id(fromFileName:))
         // An identity without segments is what a lost log leaves behind.
         guard let id = ids.first else { return !names.contains(IdentityFile.name) }
