@@ -20,6 +20,13 @@ int conclave_open_direct(int directory, const char *name) {
     return openat(directory, name, O_RDWR | O_DIRECT | O_DSYNC | O_CLOEXEC);
 }
 
+int conclave_copies_on_write(int directory) {
+    struct statfs system;
+    if (fstatfs(directory, &system) != 0) return 0;
+    const uint32_t type = (uint32_t)system.f_type, zfs = 0x2fc12fc1, bcachefs = 0xca451a4e;
+    return type == BTRFS_SUPER_MAGIC || type == zfs || type == bcachefs;
+}
+
 int conclave_inode(int directory, const char *name, uint64_t *number) {
 #if defined(STATX_INO)
     struct statx found;

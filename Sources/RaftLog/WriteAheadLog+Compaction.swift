@@ -29,7 +29,7 @@ extension WriteAheadLog {
         }
         if let old = snapshot, !isReplacement { try? disk.remove(old.fileName) }
         snapshot = sealed.info
-        bytesAtSnapshot = files.totalBytes
+        bytesAtSnapshot = (files.totalBytes, files.paddingBytes)
     }
 
     /// Removes the segments that the snapshot covers, except the last ones that `tail` asks for. Only whole segments
@@ -65,6 +65,9 @@ extension WriteAheadLog {
 
     package func needsSnapshot(_ policy: SnapshotPolicy, appliedUpTo applied: LogIndex) -> Bool {
         let last = snapshot?.position.index ?? .zero
-        return policy.isDue(bytesSince: files.totalBytes - bytesAtSnapshot, entriesSince: applied - last)
+        var bytes = files.totalBytes - bytesAtSnapshot.total
+        // Small batches are mostly padding. It must not cause snapshots that are larger than the log that they free.
+        if bytes < Int(clamping: snapshot?.sizeBytes ?? 0) { bytes -= files.paddingBytes - bytesAtSnapshot.padding }
+        return policy.isDue(bytesSince: bytes, entriesSince: applied - last)
     }
 }

@@ -10,12 +10,21 @@ package final class WriteAheadLog {
     package struct Options: Sendable {
         package var segmentSizeBytes = 64 << 20
         /// How many zero bytes to write ahead of a small batch; 0 for none. See `writeZerosAhead`.
-        package var zeroAheadBytes = 256 << 10
+        package var zeroAheadBytes = 1 << 20
         package var smallBatchBytes = 8 << 10
         /// The maximum number of old segment files to keep for reuse.
         package var spareSegments = 2
+        var recyclesSegments = true
 
         package init() {}
+
+        /// Where overwriting needs free space, the log writes each block only once. Its reserved space then lasts on a
+        /// full disk.
+        func adapted(to medium: DiskMedium) -> Options {
+            var options = self
+            if medium.copiesOnWrite { (options.zeroAheadBytes, options.recyclesSegments) = (0, false) }
+            return options
+        }
     }
 
     package enum IfMissing: Sendable {
@@ -59,7 +68,7 @@ package final class WriteAheadLog {
     var files: SegmentFiles
     var terms: TermRuns
     var damaged: [LogIndex: DamagedEntry]
-    var bytesAtSnapshot = 0
+    var bytesAtSnapshot = (total: 0, padding: 0)
     private var condition = Condition.healthy
     /// Appended but not written. Invariant: the indexes are consecutive and end at `lastIndex`.
     private var pendingEntries: [Entry] = []
@@ -267,7 +276,7 @@ extension WriteAheadLog {
 // MARK: Syncing in the background
 
 extension WriteAheadLog {
-    /// Enables `startSync`. From now on, frames are padded to whole sectors.
+    /// Enables `startSync`. From now on, frames are padded to the writer's sectors.
     package func use(_ writer: any BackgroundWriter) { files.background = writer }
 
     /// True between `startSync` and `finishSync`. During that time, the only other call allowed is `close`.

@@ -15,6 +15,8 @@ final class SyncHookDisk: Disk {
     var location: String { disk.location }
     var isAtLocation: Bool { disk.isAtLocation }
     func inode(of name: String) throws(DiskError) -> UInt64 { try disk.inode(of: name) }
+    var medium: DiskMedium { disk.medium }
+    func dropCache(of file: DiskFile) -> Bool { disk.dropCache(of: file) }
     func lock() throws(DiskError) -> DiskFile { try disk.lock() }
     func list() throws(DiskError) -> [String] { try disk.list() }
     func open(_ name: String) throws(DiskError) -> DiskFile { try disk.open(name) }

@@ -11,6 +11,9 @@
 // others may finish the whole write before `conclave_aio_write` returns.
 int conclave_open_direct(int directory, const char *name);
 
+// Whether the file system writes each change to a new place: btrfs, ZFS or bcachefs.
+int conclave_copies_on_write(int directory);
+
 // Finds the inode number of a file. Returns 0, or -1 and sets errno. Unlike `stat`, it does not read the file's times:
 // since Linux 6.13 that would make the next write update the inode.
 int conclave_inode(int directory, const char *name, uint64_t *number);

@@ -58,7 +58,9 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
         self.configure = configure
         self.makeMachine = makeMachine
         self.onRefusal = onRefusal
-        state = Mutex(State(incarnation: incarnation, disk: MemoryDisk(location: "disk of \(id)")))
+        state = Mutex(
+            State(incarnation: incarnation, disk: MemoryDisk(location: "disk of \(id)", medium: Self.medium(of: id)))
+        )
         let machine = try site.simulation.machine(name, clockPartsPerMillion: clockPartsPerMillion) { [unowned self] in
             try boot($0)
         }
@@ -113,6 +115,11 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
             tell(event)
         }
         return configuration
+    }
+
+    /// On every second server, a power cut destroys the sectors that it interrupts (rule P33).
+    private static func medium(of id: NodeID) -> DiskMedium {
+        DiskMedium(sectorBytes: id.rawValue.isMultiple(of: 2) ? MemoryDisk.sectorSizeBytes : 1)
     }
 
     private func openLog(on disk: any Disk) throws -> (WriteAheadLog, Recovered) {
@@ -210,7 +217,7 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
     func wipe() {
         let incarnation = site.draw { $0.next() }
         state.withLock {
-            $0.disk = MemoryDisk(location: "new disk of \(id)")
+            $0.disk = MemoryDisk(location: "new disk of \(id)", medium: Self.medium(of: id))
             $0.incarnation = incarnation
         }
         site.network.forget(id)

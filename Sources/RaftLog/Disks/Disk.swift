@@ -1,7 +1,8 @@
 /// A flat directory of files. Servers use `PosixDisk`, tests and the simulator `MemoryDisk`.
 ///
 /// Written bytes survive a crash once `sync` has returned for their file. Name changes survive once `syncDirectory` has
-/// returned. A crash may keep any subset of the unsynced changes, down to single 512-byte sectors of a write.
+/// returned. A crash may keep any subset of the unsynced changes, down to single 512-byte sectors of a write. It
+/// may also destroy each physical sector that was being written, including the bytes that did not change.
 ///
 /// Calls may block. No failed call is retried, except system calls that a signal interrupted.
 package protocol Disk: AnyObject, Sendable {
@@ -9,6 +10,7 @@ package protocol Disk: AnyObject, Sendable {
     var location: String { get }
     /// False if the directory was moved, deleted or unmounted since it was opened.
     var isAtLocation: Bool { get }
+    var medium: DiskMedium { get }
 
     /// Identifies the file that has this name now. No other file gets the number while this one is open.
     func inode(of name: String) throws(DiskError) -> UInt64
@@ -24,10 +26,12 @@ package protocol Disk: AnyObject, Sendable {
     func read(_ file: DiskFile, at offset: Int, into buffer: UnsafeMutableRawBufferPointer) throws(DiskError) -> Int
     /// Extends the file if necessary.
     func write(_ file: DiskFile, at offset: Int, _ bytes: UnsafeRawBufferPointer) throws(DiskError)
-    /// Extends the file with allocated zeros, so that writes there cannot run out of space. Never shrinks it.
+    /// Extends the file with allocated zeros, so that the first write to each block has space. Never shrinks it.
     func reserve(_ file: DiskFile, sizeBytes: Int) throws(DiskError)
     /// Returns when everything written is on stable storage. After an error, the content of the file is unknown.
     func sync(_ file: DiskFile) throws(DiskError)
+    /// Makes later reads of a synced file return what is on stable storage. Returns false if that is not possible.
+    func dropCache(of file: DiskFile) -> Bool
     /// Closes the file without syncing it. Ignores a handle that is not open.
     func close(_ file: DiskFile)
     /// Replaces any file that already has the new name.
@@ -35,6 +39,19 @@ package protocol Disk: AnyObject, Sendable {
     func remove(_ name: String) throws(DiskError)
     /// Returns once all directory changes are on stable storage.
     func syncDirectory() throws(DiskError)
+}
+
+/// How a disk stores what is written.
+package struct DiskMedium: Hashable, Sendable {
+    /// The size of a physical sector: a power of two, at most 4,096. With 1, a write never affects other bytes.
+    package var sectorBytes: Int
+    /// Whether overwriting a block needs free space.
+    package var copiesOnWrite: Bool
+
+    package init(sectorBytes: Int = 1, copiesOnWrite: Bool = false) {
+        self.sectorBytes = sectorBytes
+        self.copiesOnWrite = copiesOnWrite
+    }
 }
 
 package struct DiskFile: Hashable, Sendable {

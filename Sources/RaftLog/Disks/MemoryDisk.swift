@@ -10,15 +10,18 @@ package final class MemoryDisk: Disk {
     package typealias FaultRule = @Sendable (DiskError.Operation, String, Int) -> DiskError.Cause?
 
     package let location: String
+    package let medium: DiskMedium
     private let state: Mutex<MemoryDiskState>
 
-    package init(location: String = "memory") {
+    package init(location: String = "memory", medium: DiskMedium = DiskMedium()) {
         self.location = location
+        self.medium = medium
         state = Mutex(MemoryDiskState())
     }
 
-    private init(copying state: MemoryDiskState, location: String) {
+    private init(copying state: MemoryDiskState, location: String, medium: DiskMedium) {
         self.location = location
+        self.medium = medium
         self.state = Mutex(state)
     }
 
@@ -81,6 +84,7 @@ package final class MemoryDisk: Disk {
     package func write(_ file: DiskFile, at offset: Int, _ bytes: UnsafeRawBufferPointer) throws(DiskError) {
         try perform(.write, file.name) { (state) throws(DiskError.Cause) in
             try state.requireSpace(for: file, sizeBytes: offset + bytes.count)
+            if medium.copiesOnWrite { try state.requireSpace(toOverwrite: offset..<offset + bytes.count, of: file) }
             try state.onInode(of: file) { $0.write(at: offset, bytes) }
         }
     }
@@ -95,6 +99,16 @@ package final class MemoryDisk: Disk {
     package func sync(_ file: DiskFile) throws(DiskError) {
         // As on Linux: after a failed sync the pages count as clean, and later syncs ignore them.
         try onInode(.sync, file, whenRefused: { $0.unsynced = [] }, { $0.apply { true } })
+    }
+
+    package func dropCache(of file: DiskFile) -> Bool {
+        state.withLock { state in
+            let isClean = try? state.onInode(of: file) { inode -> Bool in
+                if inode.unsynced.isEmpty { inode.current = inode.durable }
+                return inode.unsynced.isEmpty
+            }
+            return isClean == true
+        }
     }
 
     package func close(_ file: DiskFile) {
@@ -132,7 +146,8 @@ extension MemoryDisk {
     /// Simulates a power failure.
     ///
     /// - Parameter keep: whether a change that was not synced remains. Changes are numbered from 0 in a fixed order:
-    ///   each sector of a write, each change of a file's length, each change of a name.
+    ///   each sector of a write, each change of a file's length, each change of a name. If the medium has
+    ///   physical sectors, a lost part of a write destroys the one that it belongs to.
     package func crash(keeping keep: (Int) -> Bool) {
         state.withLock { state in
             var unit = 0
@@ -141,7 +156,9 @@ extension MemoryDisk {
                 return keep(unit)
             }
             state.applyNames(counted)
-            for number in state.inodes.keys.sorted() { state.inodes[number]?.apply(counted) }
+            for number in state.inodes.keys.sorted() {
+                state.inodes[number]?.apply(sectorBytes: medium.sectorBytes, counted)
+            }
             state.restart()
         }
     }
@@ -176,7 +193,7 @@ extension MemoryDisk {
         copied.handles = [:]
         copied.lockHolder = nil
         copied.faults = nil
-        return MemoryDisk(copying: copied, location: location)
+        return MemoryDisk(copying: copied, location: location, medium: medium)
     }
 
     /// Returns a file's bytes, without trailing zeros that were never written.

@@ -49,6 +49,12 @@ struct MemoryContent: Sendable {
         return count
     }
 
+    mutating func destroySector(at offset: Int, sectorBytes: Int) {
+        let start = offset / sectorBytes * sectorBytes
+        guard start < sizeBytes else { return }
+        [UInt8](repeating: 0xa5, count: min(sectorBytes, sizeBytes - start)).withUnsafeBytes { write(at: start, $0) }
+    }
+
     mutating func flipBit(byte: Int, bit: Int) {
         precondition(byte < sizeBytes, "byte \(byte) of \(sizeBytes)")
         if bytes.count <= byte { bytes += [UInt8](repeating: 0, count: byte + 1 - bytes.count) }
@@ -66,6 +72,8 @@ struct MemoryInode: Sendable {
     var durable = MemoryContent()
     var current = MemoryContent()
     var unsynced: [Change] = []
+    /// The end of the furthest write.
+    var writtenEnd = 0
 
     var unsyncedUnitCount: Int {
         unsynced.reduce(0) { sum, change in
@@ -85,6 +93,7 @@ struct MemoryInode: Sendable {
     mutating func write(at offset: Int, _ source: UnsafeRawBufferPointer) {
         guard !source.isEmpty else { return }
         current.write(at: offset, source)
+        writtenEnd = max(writtenEnd, offset + source.count)
         let sector = MemoryDisk.sectorSizeBytes
         let start = offset / sector * sector
         let end = min((offset + source.count + sector - 1) / sector * sector, current.sizeBytes)
@@ -94,13 +103,17 @@ struct MemoryInode: Sendable {
     }
 
     /// Makes the changes that `keep` accepts durable, in order. Discards the others.
-    mutating func apply(_ keep: () -> Bool) {
+    mutating func apply(sectorBytes: Int = 1, _ keep: () -> Bool) {
         for change in unsynced {
             switch change {
             case .resize(let size):
                 if keep() { durable.resize(to: size) }
             case .sectors(let offset, let bytes):
-                for start in stride(from: 0, to: bytes.count, by: MemoryDisk.sectorSizeBytes) where keep() {
+                for start in stride(from: 0, to: bytes.count, by: MemoryDisk.sectorSizeBytes) {
+                    guard keep() else {
+                        if sectorBytes > 1 { durable.destroySector(at: offset + start, sectorBytes: sectorBytes) }
+                        continue
+                    }
                     let end = min(start + MemoryDisk.sectorSizeBytes, bytes.count)
                     bytes.withUnsafeBytes { durable.write(at: offset + start, $0.part(start, end - start)) }
                 }
@@ -142,6 +155,13 @@ struct MemoryDiskState: Sendable {
         else { return }
         let growth = sizeBytes - inode.current.sizeBytes
         guard growth <= 0 || usedBytes + growth <= capacityBytes else { throw .noSpace }
+    }
+
+    /// As on btrfs: only the first write to a block can use the space that is reserved for it.
+    mutating func requireSpace(toOverwrite range: Range<Int>, of file: DiskFile) throws(DiskError.Cause) {
+        let writtenEnd = try onInode(of: file) { $0.writtenEnd }
+        guard let capacityBytes, range.lowerBound < writtenEnd.roundedUp(to: 4096) else { return }
+        guard usedBytes + range.count <= capacityBytes else { throw .noSpace }
     }
 
     mutating func makeHandle(inode: Int?, name: String) -> DiskFile {

@@ -13,6 +13,7 @@ package final class PosixDisk: Disk {
     private static let transferLimitBytes = Int(Int32.max)
 
     package let location: String
+    package let medium: DiskMedium
     let directory: Int32
     /// Does not depend on the working directory. Nil if it is unknown.
     private let absolutePath: String?
@@ -25,6 +26,8 @@ package final class PosixDisk: Disk {
         location = path
         if createIfMissing { try Self.createDirectories(path) }
         directory = try Self.openDirectory(path)
+        // Many drives report smaller sectors than they have, and the system writes whole pages anyway.
+        medium = DiskMedium(sectorBytes: 4096, copiesOnWrite: Self.copiesOnWrite(directory))
         let resolved = realpath(path, nil)
         defer { free(resolved) }
         absolutePath = resolved.flatMap { String(validatingCString: $0) }
@@ -159,6 +162,14 @@ package final class PosixDisk: Disk {
         #endif
     }
 
+    package func dropCache(of file: DiskFile) -> Bool {
+        #if os(Linux)
+            posix_fadvise(file.number, 0, 0, POSIX_FADV_DONTNEED) == 0
+        #else
+            false
+        #endif
+    }
+
     package func close(_ file: DiskFile) { _ = posixClose(file.number) }
 
     package func rename(_ name: String, to newName: String) throws(DiskError) {
@@ -213,6 +224,15 @@ extension PosixDisk {
             default: .system(code: code, message: String(cString: strerror(code)))
             }
         return DiskError(operation, path: path, cause: cause)
+    }
+
+    private static func copiesOnWrite(_ directory: Int32) -> Bool {
+        #if os(Linux)
+            conclave_copies_on_write(directory) != 0
+        #else
+            // APFS does.
+            true
+        #endif
     }
 
     private static func openDirectory(_ path: String) throws(DiskError) -> Int32 {

@@ -12,6 +12,7 @@ extension WriteAheadLog {
         ifDamaged: IfDamaged = .refuse,
         options: Options = Options()
     ) throws(LogError) -> (log: WriteAheadLog, recovered: Recovered) {
+        let options = options.adapted(to: disk.medium)
         let lockFile = try lock(disk)
         let opened: OpenedLog
         do throws(LogError) {
@@ -184,13 +185,14 @@ private struct Opening {
         // open would mistake the damage for a torn batch and forget acknowledged entries and votes. A new segment gives
         // the same proof and appears atomically.
         let needsNextSegment = torn != nil && recovery.corruptions.contains { $0.file == tail.reader.file.name }
-        if let torn, !needsNextSegment { try recovery.remove(torn, tail) }
+        var hasTornTail = false
+        if let torn, !needsNextSegment { hasTornTail = try !recovery.remove(torn, tail) }
         try survey.complete(disk)
         try recovery.makeDurable(&tail)
         let lost = try io { () throws(DiskError) in
             try LossFile.read(disk, among: names, term: recovery.replay.hardState.term)
         }
-        let files = SegmentFiles(
+        var files = SegmentFiles(
             disk: disk,
             identity: identity,
             options: options,
@@ -199,6 +201,7 @@ private struct Opening {
             spares: try removeStale(survey, leftOver),
             replay: recovery.replay
         )
+        files.hasTornTail = hasTornTail
         let log = WriteAheadLog(files: files, lockFile: lockFile, replay: recovery.replay)
         log.snapshot = survey.best
         log.restore(lost: lost)
@@ -276,7 +279,8 @@ private struct Opening {
                 defer { disk.close(file) }
                 return try disk.size(of: file)
             }
-            if size == options.segmentSizeBytes, kept.count < options.spareSegments {
+            let isUsable = options.recyclesSegments || !SpareSegments.isRecycled(name)
+            if isUsable, size == options.segmentSizeBytes, kept.count < options.spareSegments {
                 kept.append(name)
             } else {
                 stale.append(name)

@@ -18,9 +18,14 @@ extension Recovery {
     }
 
     /// Overwrites a torn batch, so that it cannot be mistaken for a later one.
-    func remove(_ torn: TornTail, _ tail: Tail) throws(LogError) {
+    ///
+    /// Returns false, and changes nothing, if that would rewrite a sector of an earlier batch or need free space. No
+    /// batch may then follow in this segment.
+    func remove(_ torn: TornTail, _ tail: Tail) throws(LogError) -> Bool {
+        guard torn.offset.isMultiple(of: disk.medium.sectorBytes), !disk.medium.copiesOnWrite else { return false }
         let range = torn.offset..<torn.offset + torn.lengthBytes
         try io { () throws(DiskError) in try overwriteWithZeros(tail.reader.file, range) }
+        return true
     }
 
     /// The range from the end of the batches to the last byte that is not zero.
@@ -65,18 +70,35 @@ extension Recovery {
 
     /// Makes the last batch durable, because the process may have been killed before it synced that batch.
     ///
-    /// Rewrites the batch first: after a failed sync, the operating system may treat its pages as clean although they
-    /// never reached the disk (rule P32).
+    /// After a failed sync, the operating system may treat the batch's pages as clean although they never reached the
+    /// disk (rule P32). Such a batch was not acknowledged, and is written again. Any other must not be (rule P33).
     func makeDurable(_ tail: inout Tail) throws(LogError) {
         let file = tail.reader.file
         if let range = tail.stop.lastFrame,
             let frame = try tail.reader.bytes(at: range.lowerBound, count: range.count)
         {
-            try io { () throws(DiskError) in try disk.write(file, at: range.lowerBound, frame) }
+            try io { () throws(DiskError) in
+                if try !isStored(frame, in: file, at: range.lowerBound) {
+                    try disk.write(file, at: range.lowerBound, frame)
+                }
+            }
         }
         try io { () throws(DiskError) in
             try disk.sync(file)
             try disk.syncDirectory()
         }
+    }
+
+    /// Whether stable storage is known to have these bytes.
+    private func isStored(_ frame: UnsafeRawBufferPointer, in file: DiskFile, at offset: Int) throws(DiskError) -> Bool
+    {
+        // Without physical sectors, writing again is harmless.
+        guard disk.medium.sectorBytes > 1 else { return false }
+        try disk.sync(file)
+        guard disk.dropCache(of: file) else { return false }
+        let stored = RawStorage(capacity: frame.count)
+        defer { withExtendedLifetime(stored) {} }
+        let buffer = UnsafeMutableRawBufferPointer(rebasing: stored.bytes[..<frame.count])
+        return try disk.read(file, at: offset, into: buffer) == frame.count && frame.elementsEqual(buffer)
     }
 }

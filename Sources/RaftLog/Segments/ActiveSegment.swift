@@ -18,9 +18,6 @@ struct ActiveSegment {
     /// The header's checksum. It seeds the checksums of the batches.
     let seed: UInt32
     let sizeBytes: Int
-    /// The offset limit for batches with payload. The rest of a 64 MiB segment holds about 3,000 hard state changes, so
-    /// that a server with a full disk can still follow a new leader.
-    var payloadEnd: Int { sizeBytes - (sizeBytes / 256 & ~1023) }
     /// The offset of the next batch.
     var end: Int
     /// The offset up to which all blocks were written before. See `writeZerosAhead`.

@@ -2,20 +2,28 @@ import RaftCore
 
 /// The segment files of a log. Appends batches to the last one, starts the next one when it is full, removes old ones.
 ///
+/// Each batch is padded to whole physical sectors, so that a power failure during one write cannot destroy an earlier
+/// batch (rule P33).
+///
 /// If a method throws `LogError.failed`, the content of the files is unknown, and no other method may be called.
 struct SegmentFiles {
     let disk: any Disk
     let identity: LogIdentity
+    private let sectorBytes: Int
     private let options: WriteAheadLog.Options
     private(set) var active: ActiveSegment
     /// Of the active segment, when it was opened. Nil if that could not be read.
     private var activeInode: UInt64?
+    /// The active segment ends with a torn batch that was not erased, so the next batch needs a new segment.
+    var hasTornTail = false
     private var sealed: [SealedSegment]
     private var sealedBytes: Int
     private var spares: SpareSegments
     private(set) var isLowOnSpace = false
     /// The size of the log when it was opened, plus all bytes written since.
     private(set) var totalBytes: Int
+    /// How much of that is padding.
+    private(set) var paddingBytes = 0
 
     private var nextSequence: UInt64
     private var previousChecksum: UInt32
@@ -26,7 +34,7 @@ struct SegmentFiles {
     /// The last complete snapshot, for the headers of new segments.
     var snapshot = LogPosition.start
     private let buffer = RawStorage(capacity: 64 << 10, alignment: blockBytes)
-    /// If set, batches with payload are padded to the end of a sector.
+    /// If set, batches with payload are padded to its sectors too.
     var background: (any BackgroundWriter)?
     /// The batch that `background` is writing from `buffer`.
     private(set) var inFlight: EncodedBatch?
@@ -57,6 +65,7 @@ struct SegmentFiles {
     ) {
         self.disk = disk
         self.identity = identity
+        sectorBytes = disk.medium.sectorBytes
         self.options = options
         self.active = active
         activeInode = try? disk.inode(of: active.file.name)
@@ -70,6 +79,17 @@ struct SegmentFiles {
         hardState = replay.hardState
         last = replay.last
     }
+
+    /// The offset limit for batches with payload. The rest of a 64 MiB segment holds 512 hard state changes, so that a
+    /// server with a full disk can still follow a new leader.
+    private var payloadEnd: Int {
+        let size = active.sizeBytes
+        let reserve = sectorBytes > 1 ? max(size / 32, min(16 * sectorBytes, size / 4)) : size / 256
+        return size - (reserve & ~1023)
+    }
+
+    /// False after a torn batch, and if an earlier release has ended the segment within a sector.
+    private var acceptsBatches: Bool { !hasTornTail && active.end.isMultiple(of: sectorBytes) }
 
     var count: Int { sealed.count + 1 }
     var names: [String] { sealed.map { SegmentHeader.fileName($0.id) } + [active.file.name] }
@@ -94,10 +114,11 @@ extension SegmentFiles {
         payloadBytes: Int = 0
     ) throws(LogError) {
         let length = FrameHeader.lengthBytes(purpose, entryCount: entries.count, payloadBytes: payloadBytes)
-        if active.end + length > (payloadBytes > 0 ? active.payloadEnd : active.sizeBytes) {
-            try startNextSegment(atLeast: length)
+        let whole = length.roundedUp(to: sectorBytes)
+        if !acceptsBatches || active.end + whole > (payloadBytes > 0 ? payloadEnd : active.sizeBytes) {
+            try startNextSegment(atLeast: whole)
         }
-        let padded = payloadBytes > 0 ? paddedLength(length) ?? length : length
+        let padded = payloadBytes > 0 ? paddedLength(length) ?? whole : whole
         let encoded = encode(purpose, after: base, hardState, snapshot, entries, lengthBytes: padded)
         do {
             if isWorthZeros(length) { try writeZerosAhead(of: active.end + padded) }
@@ -110,6 +131,7 @@ extension SegmentFiles {
         }
         try requireActiveFile()
         noteDurable(encoded)
+        paddingBytes += padded - length
         addToAverage(length)
     }
 
@@ -122,7 +144,7 @@ extension SegmentFiles {
         payloadBytes: Int
     ) -> Bool {
         let length = FrameHeader.lengthBytes(.append, entryCount: entries.count, payloadBytes: payloadBytes)
-        guard let background, !lackedSpace, let padded = paddedLength(length), !needsZeros(length),
+        guard let background, !lackedSpace, acceptsBatches, let padded = paddedLength(length), !needsZeros(length),
             active.end % alignment(length, background) == 0
         else { return false }
         let encoded = encode(.append, after: base, hardState, .start, entries, lengthBytes: padded)
@@ -130,6 +152,7 @@ extension SegmentFiles {
             return false
         }
         inFlight = encoded
+        paddingBytes += padded - length
         addToAverage(length)
         return true
     }
@@ -166,13 +189,13 @@ extension SegmentFiles {
     private func paddedLength(_ length: Int) -> Int? {
         guard let background, length <= Self.backgroundBytes else { return nil }
         let end = (active.end + length).roundedUp(to: alignment(length, background))
-        return end <= active.payloadEnd ? end - active.end : nil
+        return end <= payloadEnd ? end - active.end : nil
     }
 
     /// The alignment for a batch. Never-written blocks need whole-block writes, because a partial direct write waits.
     private func alignment(_ length: Int, _ background: any BackgroundWriter) -> Int {
         isWorthZeros(length) || active.end + length <= active.zeroedEnd
-            ? background.sectorBytes : Self.blockBytes
+            ? max(background.sectorBytes, sectorBytes) : Self.blockBytes
     }
 
     /// Whether this batch and the recent ones are small. One small batch among large ones is not enough: the large ones
@@ -239,7 +262,7 @@ extension SegmentFiles {
     /// other syncs. Recycled segments need no zeros.
     private mutating func writeZerosAhead(of end: Int) throws(DiskError) {
         guard end > active.zeroedEnd, options.zeroAheadBytes > 0 else { return }
-        let unit = background == nil ? 1 : Self.blockBytes
+        let unit = background == nil ? sectorBytes : Self.blockBytes
         let zeroedEnd = min((end + options.zeroAheadBytes).roundedUp(to: unit), active.sizeBytes)
         let zeros = RawStorage(zeros: max(zeroedEnd - end, 1))
         try disk.write(active.file, at: end, UnsafeRawBufferPointer(zeros.bytes).part(0, zeroedEnd - end))
@@ -280,6 +303,7 @@ extension SegmentFiles {
         sealed.append(active.sealed)
         sealedBytes += active.end
         active = next
+        hasTornTail = false
         activeInode = try? disk.inode(of: next.file.name)
     }
 
@@ -302,7 +326,9 @@ extension SegmentFiles {
         do {
             for old in sealed[..<count] {
                 let name = SegmentHeader.fileName(old.id)
-                if old.sizeBytes == options.segmentSizeBytes, spares.names.count + freed.count < options.spareSegments {
+                if options.recyclesSegments, old.sizeBytes == options.segmentSizeBytes,
+                    spares.names.count + freed.count < options.spareSegments
+                {
                     let spare = spares.newName(isRecycled: true)
                     try disk.rename(name, to: spare)
                     freed.append(spare)
@@ -366,5 +392,5 @@ extension SegmentFiles {
 }
 
 extension Int {
-    fileprivate func roundedUp(to unit: Int) -> Int { (self + unit - 1) / unit * unit }
+    func roundedUp(to unit: Int) -> Int { (self + unit - 1) / unit * unit }
 }

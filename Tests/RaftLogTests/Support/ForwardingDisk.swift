@@ -9,6 +9,8 @@ class ForwardingDisk: Disk, @unchecked Sendable {
     var location: String { base.location }
     var isAtLocation: Bool { base.isAtLocation }
     func inode(of name: String) throws(DiskError) -> UInt64 { try base.inode(of: name) }
+    var medium: DiskMedium { base.medium }
+    func dropCache(of file: DiskFile) -> Bool { base.dropCache(of: file) }
     func lock() throws(DiskError) -> DiskFile { try base.lock() }
     func list() throws(DiskError) -> [String] { try base.list() }
     func open(_ name: String) throws(DiskError) -> DiskFile { try base.open(name) }

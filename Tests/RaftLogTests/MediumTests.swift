@@ -1,0 +1,78 @@
+import RaftCore
+import RaftLog
+import Testing
+
+@Suite("Physical sectors, and file systems that copy on write") struct MediumTests {
+    private let options = small(segmentSizeBytes: 64 << 10, zeroAheadBytes: 8 << 10)
+
+    private func write(_ indexes: ClosedRange<Int>, to log: WriteAheadLog, acknowledged: inout Int) throws {
+        for index in indexes {
+            try log.append(hardState: vote(1), entries: [entry(index)])
+            if try log.startSync() { try log.finishSync() } else { try log.sync() }
+            acknowledged = index
+        }
+    }
+
+    /// A log with three entries in one sector, as release 0.1.0 wrote it.
+    private func oldLog(on medium: DiskMedium) throws -> MemoryDisk {
+        let (old, disk) = (MemoryDisk(), MemoryDisk(medium: medium))
+        var acknowledged = 0
+        try write(1...3, to: open(old, options: options).log, acknowledged: &acknowledged)
+        for name in try old.list() {
+            let sizeBytes = name.hasSuffix(".wal") ? options.segmentSizeBytes : nil
+            disk.install(name, old.contents(of: name) ?? [], sizeBytes: sizeBytes)
+        }
+        return disk
+    }
+
+    @Test("P33: a power failure that destroys sectors loses no acknowledged entry", arguments: [false, true])
+    func destroyedSectors(isInBackground: Bool) throws {
+        let start = try oldLog(on: DiskMedium(sectorBytes: 4096))
+        var (operation, acknowledged) = (start.operationCount, 3)
+        while acknowledged < 8 {
+            let disk = start.copy()
+            disk.cutPower(atOperation: operation)
+            (operation, acknowledged) = (operation + 1, 3)
+            // With a restart in between, which must not rewrite the last batch.
+            for indexes in [4...6, 7...8] {
+                guard let log = try? open(disk, options: options).log else { break }
+                if isInBackground { log.use(DeferredWriter(disk)) }
+                try? write(indexes, to: log, acknowledged: &acknowledged)
+                log.close()
+            }
+            disk.crash { _ in false }
+            let found = try recover(disk, options: options).entries
+            #expect(found.starts(with: entries(1...acknowledged)), "operation \(operation)")
+        }
+    }
+
+    @Test("P32: a batch whose sync has failed is written again at the next start")
+    func failedSync() throws {
+        let disk = MemoryDisk(medium: DiskMedium(sectorBytes: 4096))
+        let (log, _) = try open(disk, options: options)
+        try log.append(hardState: vote(1), entries: [entry(1)])
+        disk.setFaults { operation, _, _ in operation == .sync ? .system(code: 5, message: "I/O error") : nil }
+        #expect(throws: LogError.self) { try log.sync() }
+        log.close()
+        disk.setFaults(nil)
+        #expect(try recover(disk, options: options).entries == [entry(1)])
+        disk.crash { _ in false }
+        #expect(try recover(disk, options: options).entries == [entry(1)])
+    }
+
+    @Test("on a full disk that copies on write, a log opens and fills its reserved space", arguments: [false, true])
+    func copyOnWrite(isTorn: Bool) throws {
+        let disk = MemoryDisk(medium: DiskMedium(sectorBytes: 4096, copiesOnWrite: true))
+        var acknowledged = 0
+        var (log, _) = try open(disk, options: options)
+        try write(1...2, to: log, acknowledged: &acknowledged)
+        try log.allocateSpareSegment()
+        log.close()
+        if isTorn { try #require(try LogDamage.tornTail.inflict(on: disk)) }
+        disk.setCapacity(0)
+        (log, _) = try open(disk, options: options)
+        try write(3...10, to: log, acknowledged: &acknowledged)
+        log.close()
+        #expect(try recover(disk, options: options).entries == entries(1...10))
+    }
+}
