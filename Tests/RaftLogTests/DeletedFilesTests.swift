@@ -13,7 +13,7 @@ import Testing
         var options = WriteAheadLog.Options()
         options.segmentSizeBytes = 64 << 10
         let disk = try PosixDisk(directory: "\(path)/data", createIfMissing: true)
-        log = try WriteAheadLog.openServer(NodeID(1), of: .unnamed, on: disk, options: options).log
+        log = try WriteAheadLog.open(disk: disk, identity: identity, ifMissing: .create, options: options).log
         try log.append(hardState: HardState(term: Term(1)))
         try write()
     }
