@@ -336,6 +336,11 @@ package struct PeerLink: Behavior {
             // Frees the waiting frames.
             sender = LinkSender(configuration.codec, patience: configuration.patience)
         }
+        // If the peer may know the other secret, try that at once, at the same address, before reporting anything.
+        if configuration.terms?.offerAnotherSecret(after: failure) == true {
+            state = .down(retry: context.after(.zero, send: .connect))
+            return
+        }
         // A timeout or silence has already delayed the retry, so use the shortest wait.
         let wait =
             switch failure {
@@ -343,8 +348,6 @@ package struct PeerLink: Behavior {
             default: configuration.backoff.next(random: configuration.generator.next())
             }
         state = .down(retry: context.after(wait, send: .connect))
-        // If the peer may know the other secret, try that at the same address before reporting anything.
-        if configuration.terms?.offerAnotherSecret(after: failure) == true { return }
         if case .up = before { owner.linkDown(failure) } else { addresses.attemptFailed() }
         owner.linkFailed(failure, retryIn: wait)
     }
