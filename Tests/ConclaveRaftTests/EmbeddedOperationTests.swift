@@ -61,6 +61,9 @@ import Testing
         #expect(try await client(founder).submit([7], timeout: patience) == 1)
         try await client(founder).add(two, at: address(second), timeout: patience)
         #expect(try await client(joining).submit([7], timeout: patience) == 2)
+        // The status is published at each tick.
+        while founder.status.addresses[two] == nil { _ = try await client(founder).query(7, timeout: patience) }
+        #expect(try founder.status.addresses[two] == address(second))
         await stopAll()
     }
 
@@ -93,6 +96,21 @@ import Testing
             #expect(error?.description.contains(expected) == true)
         }
         await stopAll()
+    }
+
+    @Test("a node is healthy only while it is part of a running cluster")
+    func health() async throws {
+        let first = try start(one, of: [one, two])
+        let waiting = await first.checkHealth()
+        #expect(!waiting.isHealthy)
+        #expect(waiting.description != "healthy")
+        let second = try start(two, of: [one, two])
+        // An election can come between a command and a check.
+        repeat {
+            _ = try await client(second).submit([7], timeout: patience)
+        } while await !first.checkHealth().isHealthy
+        await stopAll()
+        #expect(await !first.checkHealth().isHealthy)
     }
 
     @Test("a backup has all acknowledged commands, and starts a cluster that can grow")

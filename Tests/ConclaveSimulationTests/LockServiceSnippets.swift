@@ -43,6 +43,10 @@ struct Locks: CodableStateMachine {
     )
     let client = try RaftClient([node], in: system)
     while let words = readLine()?.split(separator: " ").map(String.init) {
+        if words == ["health"] {
+            print(await node.checkHealth())
+            continue
+        }
         do {
             let grant =
                 switch (words.first, words.count) {

@@ -1,7 +1,7 @@
 package import RaftCore
 
-/// Whether a server can serve a read and keep a write. See `RaftServer.checkHealth`.
-package struct RaftHealth: Hashable, Sendable {
+/// Whether a node can answer a query and keep a command. See `RaftNode.checkHealth()`.
+public struct RaftHealth: Hashable, Sendable {
     package enum Problem: Hashable, Sendable {
         case stopped
         case removed
@@ -28,7 +28,8 @@ package struct RaftHealth: Hashable, Sendable {
     /// Empty if the server is healthy.
     package var problems: [Problem]
 
-    package var isHealthy: Bool { problems.isEmpty }
+    /// Whether the check found no problem.
+    public var isHealthy: Bool { problems.isEmpty }
 
     init(_ problems: [Problem]) { self.problems = problems }
 
@@ -50,6 +51,11 @@ package struct RaftHealth: Hashable, Sendable {
         if isNearMemoryLimit { problems.append(.memoryFull) }
         if status.isQuarantined { problems.append(.quarantined(hasLeader: status.leader != nil)) }
     }
+}
+
+extension RaftHealth: CustomStringConvertible {
+    /// `healthy`, or the problems in words for people.
+    public var description: String { isHealthy ? "healthy" : problems.map(\.description).joined(separator: "; ") }
 }
 
 extension RaftHealth.Problem: CustomStringConvertible {

@@ -9,6 +9,13 @@ import RaftLog
 #endif
 
 extension RaftNode {
+    /// Checks whether this node can answer a query and keep a command. Takes at most 2 s, and writes nothing.
+    ///
+    /// A healthy node is a member that reaches its leader, has caught up, and has its files, disk space and memory.
+    public func checkHealth() async -> RaftHealth {
+        await withCheckedContinuation { continuation in server.checkHealth { continuation.resume(returning: $0) } }
+    }
+
     /// Takes a snapshot now, so that the node can compact its log.
     ///
     /// - Throws: `RaftNodeError` if the snapshot cannot be written; `NotDone` if the node has stopped.
