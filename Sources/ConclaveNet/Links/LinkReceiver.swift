@@ -1,5 +1,8 @@
 /// Reads what a `LinkSender` writes: joins pieces to frames, and finds the marks to echo. A pure value.
 struct LinkReceiver {
+    /// Memory for pieces that is kept between frames. Enough for a usual batch of entries.
+    private static let keptBytes = 4 << 20
+
     /// The pieces of an incomplete frame. Invariant: at most the codec's `maximumSizeBytes`.
     private var pieces: [UInt8] = []
 
@@ -31,7 +34,9 @@ struct LinkReceiver {
                             return failure = .badFrame(.tooLong(sizeBytes: size, maximumSizeBytes: limit))
                         }
                         pieces.append(contentsOf: payload)
-                        if kind == .lastPiece { try exchange(&pieces, with: []).withUnsafeBytes(receive) }
+                        guard kind == .lastPiece else { return }
+                        try pieces.withUnsafeBytes(receive)
+                        pieces.removeAll(keepingCapacity: pieces.capacity <= Self.keptBytes)
                     }
                 } catch {
                     failure = .badPayload(error)

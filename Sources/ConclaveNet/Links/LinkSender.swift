@@ -30,7 +30,8 @@ struct LinkSender {
     mutating func send(_ frame: [UInt8], to buffer: inout SendBuffer, at now: UInt64) -> Bool {
         guard codec.hasParts else { return codec.append(frame, to: &buffer) }
         precondition(!frame.isEmpty && frame.count <= codec.maximumSizeBytes, "a frame has 1 to maximumSizeBytes bytes")
-        if waiting.isEmpty, frame.count <= window.allowance(at: now), codec.append(frame, to: &buffer) {
+        if waiting.isEmpty, window.allowance(for: frame.count, at: now) == frame.count, codec.append(frame, to: &buffer)
+        {
             window.add(bytes: frame.count)
             mark(&buffer, at: now)
             return true
@@ -50,7 +51,7 @@ struct LinkSender {
         while let frame = waiting.first {
             // The window shrinks with time, so a mark can be due without new bytes.
             mark(&buffer, at: now)
-            let count = min(frame.count - offset, window.allowance(at: now), FrameCodec.maximumPartBytes)
+            let count = window.allowance(for: min(frame.count - offset, FrameCodec.maximumPartBytes), at: now)
             let isLast = offset + count == frame.count
             let kind: FrameKind = !isLast ? .piece : offset == 0 ? .whole : .lastPiece
             guard count > 0, codec.append(frame[offset..<offset + count], as: kind, to: &buffer) else { return }

@@ -44,10 +44,12 @@ struct SendWindow {
 
     var awaitsEcho: Bool { !marks.isEmpty }
 
-    /// How many bytes to send at once: a quarter of the window, or 0 if it is full.
-    func allowance(at now: UInt64) -> Int {
+    /// How many of `bytes` to send at once: all if they fit, none if the window is full, and otherwise up to a quarter
+    /// of the window.
+    func allowance(for bytes: Int, at now: UInt64) -> Int {
         let size = sizeBytes(at: now)
-        return sent - confirmed < size && !isDraining ? size / 4 : 0
+        let room = isDraining ? 0 : size - Int(sent - confirmed)
+        return bytes <= room ? bytes : room > 0 ? min(bytes, size / 4) : 0
     }
 
     mutating func add(bytes: Int) { sent += UInt64(bytes) }
