@@ -11,9 +11,6 @@ import RaftLog
     import Darwin
 #endif
 
-/// How long a server may take to write a snapshot. A chunk may also have to wait for one.
-private let backupSeconds = 600
-
 /// Downloads a snapshot from the first server that delivers one. Replaces `path` only with a checked, durable file.
 func saveBackup(to path: String, _ options: AdminOptions, _ write: (String) -> Void) throws(CommandFailure) -> ExitCode
 {
@@ -22,9 +19,9 @@ func saveBackup(to path: String, _ options: AdminOptions, _ write: (String) -> V
         throw CommandFailure(code: .ioError, message: "\(path) is not a regular file. Pass the name of a file")
     }
     var failures: [CommandFailure] = []
-    for address in options.firstEndpoints {
+    for (place, address) in options.firstEndpoints.enumerated() {
         do throws(CommandFailure) {
-            let info = try save(from: address, options, to: path)
+            let info = try save(from: address, options, isLast: place == options.firstEndpoints.count - 1, to: path)
             let row = [path, "\(info.sizeBytes)", "\(info.position.index.rawValue)", "\(address)"]
             write(AdminTable(["saved", "bytes", "index", "endpoint"], [row]).output(json: options.json))
             return .success
@@ -40,15 +37,10 @@ func saveBackup(to path: String, _ options: AdminOptions, _ write: (String) -> V
     )
 }
 
-private func save(from address: HostAddress, _ options: AdminOptions, to path: String) throws(CommandFailure)
-    -> SnapshotInfo
+private func save(from address: HostAddress, _ options: AdminOptions, isLast: Bool, to path: String)
+    throws(CommandFailure) -> SnapshotInfo
 {
-    var connection = try Inquiry.connect(
-        to: address,
-        password: options.password,
-        patienceSeconds: backupSeconds,
-        options.patience
-    )
+    var source = try BackupSource(address, options, isLast: isLast)
     let partial = "\(path).partial-\(String(UInt32.random(in: .min ... .max), radix: 16))"
     let descriptor = open(partial, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
     guard descriptor >= 0 else { throw ioFailure("cannot create \(path)", errno) }
@@ -56,7 +48,7 @@ private func save(from address: HostAddress, _ options: AdminOptions, to path: S
         close(descriptor)
         unlink(partial)
     }
-    try download(&connection, into: descriptor, path)
+    try download(&source, into: descriptor, path)
     guard synchronize(descriptor) else { throw ioFailure("cannot write \(path)", errno) }
     let info = try openBackup(partial).info
     guard rename(partial, path) == 0 else { throw ioFailure("cannot replace \(path)", errno) }
@@ -64,15 +56,15 @@ private func save(from address: HostAddress, _ options: AdminOptions, to path: S
     return info
 }
 
-private func download(_ connection: inout RESPClient, into descriptor: Int32, _ path: String) throws(CommandFailure) {
+private func download(_ source: inout BackupSource, into descriptor: Int32, _ path: String) throws(CommandFailure) {
     var progress = ProgressLine()
     defer { progress.clear() }
-    let opened = try connection.ask(["RAFT.SNAPSHOT", "OPEN"])
+    let opened = try source.open()
     guard let id = opened.elements.first?.number, let size = opened.elements.last?.number else { throw refusal(opened) }
     var offset = 0
     while offset < size {
         progress.show("saved \(offset >> 20) of \(size >> 20) MB")
-        let reply = try connection.ask(["RAFT.SNAPSHOT", "READ", "\(id)", "\(offset)"])
+        let reply = try source.read(id, at: offset)
         guard case .bulk(let chunk) = reply, !chunk.isEmpty else { throw refusal(reply) }
         let written = chunk.withUnsafeBytes { writeAll($0, to: descriptor) }
         guard written == chunk.count else { throw ioFailure("cannot write \(path)", errno) }

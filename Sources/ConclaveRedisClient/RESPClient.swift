@@ -127,11 +127,17 @@ package struct RESPClient: ~Copyable {
     /// - Throws: `.unavailable` if the connection fails or the server does not reply in time, `.unknownOutcome` if the
     ///   server may have applied the command nevertheless.
     mutating func ask(_ words: [[UInt8]]) throws(CommandFailure) -> RESPReply {
+        try ask(words) { _ in false }
+    }
+
+    /// - Parameter keepsWaiting: called with the seconds since the last byte, each time the patience has run out.
+    package mutating func ask(_ words: [[UInt8]], keepsWaiting: (Int) -> Bool) throws(CommandFailure) -> RESPReply {
+        var silentSeconds = 0
         var writer = RESPWriter()
         writer.write(command: words)
         let isSent = writer.bytes.withUnsafeBytes { writeFully($0.baseAddress, count: $0.count, to: descriptor) }
         // The server ignores an incomplete command.
-        guard isSent else { throw lost(errno, mayBeApplied: false) }
+        guard isSent else { throw lost(errno, after: patienceSeconds, mayBeApplied: false) }
         while true {
             let reply: RESPReply?
             do throws(RESPError) {
@@ -144,7 +150,11 @@ package struct RESPClient: ~Copyable {
             case .some(let reply): return reply
             case nil:
                 let (chunk, fault) = receive()
-                guard !chunk.isEmpty else { throw lost(fault, mayBeApplied: CommandName.mayChangeData(words)) }
+                silentSeconds = chunk.isEmpty ? silentSeconds + patienceSeconds : 0
+                if fault == EAGAIN, keepsWaiting(silentSeconds) { continue }
+                guard !chunk.isEmpty else {
+                    throw lost(fault, after: silentSeconds, mayBeApplied: CommandName.mayChangeData(words))
+                }
                 parser.append(chunk)
             }
         }
@@ -166,11 +176,11 @@ package struct RESPClient: ~Copyable {
         return (chunk, fault)
     }
 
-    private func lost(_ fault: Int32, mayBeApplied: Bool) -> CommandFailure {
+    private func lost(_ fault: Int32, after seconds: Int, mayBeApplied: Bool) -> CommandFailure {
         let reason =
             switch fault {
             case 0: "the server closed the connection"
-            case EAGAIN: "the server did not answer within \(patienceSeconds) s"
+            case EAGAIN: "the server did not answer within \(seconds) s"
             default: "the connection failed: \(errorText(fault))"
             }
         guard mayBeApplied else { return CommandFailure(code: .unavailable, message: reason) }

@@ -1,3 +1,4 @@
+import ConclaveNet
 import Foundation
 import RaftCore
 import RaftLog
@@ -77,6 +78,25 @@ import Testing
         let reads: [(Int, Int)] = [(0, 0), (1, 0), (2, -1), (3, .max), (4, 0), (4, 0)]
         let answered = reads.map { exports.read(ids[$0.0], at: $0.1) != nil }
         #expect(answered == [false, false, false, false, true, false])
+    }
+
+    @Test("a source that stops answering is given up for the next one")
+    func silentSource() async throws {
+        let cluster = try AdminCluster(1)
+        let leader = await cluster.leader()
+        // Answers the greeting of one client, and nothing else.
+        let silent = try OddServer(answering: "")
+        defer { silent.stop() }
+        let addresses = try [silent.address, cluster.clientAddress(leader)].map {
+            try HostAddress($0)
+        }
+        var options = AdminOptions(action: .saveBackup(path: file))
+        options.endpoints = addresses
+        options.patience.secondsByServer = [addresses[0]: 1, addresses[1]: 3600]
+        let code = try await onOwnThread { [options, file] in try saveBackup(to: file, options) { _ in } }
+        #expect(code == .success)
+        #expect(try DataDirectory.list(path).count == 1)
+        await cluster.shutdown()
     }
 
     @Test("a server without a majority makes no backup, and the old file stays")
