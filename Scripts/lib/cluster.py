@@ -398,8 +398,8 @@ class ReplyError(str):
 class Client:
     """A connection with RESP2."""
 
-    def __init__(self, port, timeout=None):
-        self._socket = socket.create_connection(("127.0.0.1", port), timeout=timeout or patience(5))
+    def __init__(self, port, timeout=None, host="127.0.0.1"):
+        self._socket = socket.create_connection((host, port), timeout=timeout or patience(5))
         self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self._buffer = b""
 

@@ -48,6 +48,12 @@ class Host:
            f"link set {self._link} master switch up")
         ip(f"address add {self.address}/24 dev eth0", "link set eth0 up", on=self.entrance)
 
+    def limit(self, megabits: int | None, queue_milliseconds: int = 50) -> None:
+        """Limits the bandwidth to and from this host. None removes the limit, which must exist."""
+        rule = f"root tbf rate {megabits}mbit burst 64k latency {queue_milliseconds}ms" if megabits else "root"
+        for entrance, device in (([], self._link), (self.entrance, "eth0")):
+            call(*entrance, "tc", "qdisc", "replace" if megabits else "delete", "dev", device, *rule.split())
+
     def unplug(self) -> None:
         """Its peers get no answer and no reset, as after a power failure."""
         ip(f"link set {self._link} down")
