@@ -4,6 +4,13 @@ package protocol CommandStamper: Sendable {
     /// The leader calls this just before it appends a command. `self` is the initial state machine. Must return
     /// quickly. A command that is proposed again is stamped again.
     func stamp(_ command: UnsafeMutableRawBufferPointer, memoryLimit: MemoryLimit?)
+
+    /// The clock from which `stamp` reads the time of day, if it does. The server compares it with the other voters'.
+    var clock: AgreedClock? { get }
+}
+
+extension CommandStamper {
+    package var clock: AgreedClock? { nil }
 }
 
 /// What a leader writes into a proposal: the session time in the header, and the machine's facts in the command.

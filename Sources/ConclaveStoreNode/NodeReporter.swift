@@ -63,7 +63,7 @@ struct NodeReporter: Behavior {
             self.term = term
         case .changed(.lossFound(let entries)): write(.quarantined(id: id, entries: entries))
         case .changed(.quarantineOver): write(.repaired(id: id))
-        case .changed(.warning(let text)): tellOnce("server \(id.rawValue): \(text)")
+        case .changed(.warning(let text)): StandardStreams.log("server \(id.rawValue): \(text)")
         case .changed(.snapshotDamaged(_, let reason)):
             tellOnce(
                 "server \(id.rawValue) cannot read its snapshot for another server and takes a new one: \(reason)"

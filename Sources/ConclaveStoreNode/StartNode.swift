@@ -26,7 +26,7 @@ func startNode(
     raft.internals.clientAddress = options.access.advertisedHost.with(port: clientPort)
     raft.internals.observer = ReportingObserver(id: options.id, reporter: reporter, onFailure: onFailure)
     raft.internals.probe = probe
-    let store = StoreBoard()
+    let store = StoreBoard(clock: try ClockShiftFile.clock(reading: options.clockShiftFile))
     let node = try RaftNode(
         raft,
         machine: KeyValueMachine(board: store),

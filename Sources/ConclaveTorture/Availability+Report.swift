@@ -79,6 +79,7 @@ extension TortureKind {
         case .thin: "T"
         case .disk: "D"
         case .membership: "M"
+        case .clock: "C"
         }
     }
 }

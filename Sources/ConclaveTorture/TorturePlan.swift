@@ -4,7 +4,7 @@ import SeededRandom
 package enum TortureKind: String, CaseIterable {
     case kill, pause, partition
     case oneWay = "one-way"
-    case slow, thin, disk, membership
+    case slow, thin, disk, membership, clock
 }
 
 /// One fault of a torture run.
@@ -20,6 +20,7 @@ struct PlannedFault: Equatable {
         case thin(kilobitsPerSecond: Int)
         case damage(LogDamage)
         case replace(killsLeader: Bool)
+        case wrongClock(seconds: Int)
     }
 
     var kind: TortureKind
@@ -76,6 +77,7 @@ struct TorturePlan: Equatable {
         case .thin: return (.thin(kilobitsPerSecond: 250 << Int.random(in: 0...4, using: &random)), minority)
         case .disk: return (.damage(isRare ? .tornTail : .flippedBit), 1)
         case .membership: return (.replace(killsLeader: isRare), 1)
+        case .clock: return (.wrongClock(seconds: (isRare ? -1 : 1) * (Bool.random(using: &random) ? 10 : 86_400)), 1)
         }
     }
 }

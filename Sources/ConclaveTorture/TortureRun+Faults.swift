@@ -62,6 +62,7 @@ extension TortureRun {
             try hold()
             try restart(victims)
         case .replace(let killsLeader): try replace(victims[0], killsLeader: killsLeader)
+        case .wrongClock(let seconds): try setWrongClock(of: victims[0], seconds: seconds, hold: hold)
         }
     }
 

@@ -27,6 +27,7 @@ final class TortureServer {
             joins: joins
         )
         try makeDirectory(plan.directory, option: "--output")
+        try shiftClock(seconds: 0)
     }
 
     deinit { crash() }
@@ -37,6 +38,11 @@ final class TortureServer {
     /// Outside the data directory, so that the log survives when the data is deleted.
     var logFile: String { "\(plan.directory).log" }
 
+    private var clockFile: String { "\(plan.directory).clock" }
+
+    /// Shifts the time of day of this server only.
+    func shiftClock(seconds: Int) throws(CommandFailure) { try ClockShiftFile.write(seconds: seconds, to: clockFile) }
+
     /// Does nothing if the server is running.
     func start(in cluster: ClusterPlan) throws(CommandFailure) {
         guard process == nil else { return }
@@ -44,7 +50,7 @@ final class TortureServer {
         sealInheritedDescriptors()
         let child = try ChildProcess.start(
             ProgramFile.running ?? ProgramFile().path,
-            arguments: cluster.arguments(for: plan),
+            arguments: cluster.arguments(for: plan) + ["--clock-shift-file=\(clockFile)"],
             logFile: logFile,
             ignoresHangup: false
         )

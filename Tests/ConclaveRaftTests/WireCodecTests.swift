@@ -99,6 +99,7 @@ struct WireCodecTests {
         return raft + refusals + remote + [
             .proposal(ForwardedProposal(term: Term(9), payload: [UInt8](0..<40))),
             .introduction(record), .introduction(MemberRecord(NodeID(1))), .notMember(LogIndex(77)),
+            .clock(ClockReading(timeOfDay: 1 << 50, askedAt: -5, isQuestion: true)),
             .machineVersion(7, isQuestion: true),
             .notAdmitted(
                 ProposalID(process: 1, sequence: 2),

@@ -47,6 +47,7 @@ struct ClusterCommandTests {
             (request("RAFT.TRANSFER_LEADER", "4"), .administrate(.transferLeadership(to: four))),
             (request("RAFT.SNAPSHOT"), .snapshot), (request("RAFT.INFO"), .info), (request("RAFT.HASH"), .hash),
             (request("RAFT.HEALTH"), .health),
+            (request("RAFT.REPAIR_TIME"), .repairTime),
         ]
         for (request, expected) in cases { #expect(try Command.parse(request) == .cluster(expected)) }
     }

@@ -1,3 +1,4 @@
+import ConclaveRaft
 import Synchronization
 import TestSupport
 import Testing
@@ -12,8 +13,8 @@ struct LogTimeTests {
         func pass(milliseconds: Int64) { microseconds.add(1000 * milliseconds, ordering: .relaxed) }
 
         func machine(timeOfDay: UnixMilliseconds) -> KeyValueMachine {
-            let elapsed: LogClock.Reading = { self.microseconds.load(ordering: .relaxed) }
-            let clock = LogClock(timeOfDay: { 1000 * timeOfDay + elapsed() }, monotonic: elapsed)
+            let elapsed: AgreedClock.Reading = { self.microseconds.load(ordering: .relaxed) }
+            let clock = AgreedClock(timeOfDay: { 1000 * timeOfDay + elapsed() }, monotonic: elapsed)
             return KeyValueMachine(board: StoreBoard(clock: clock))
         }
     }
@@ -39,6 +40,69 @@ struct LogTimeTests {
         var entry = WriteBatch([.read(.get(key: "a"))]).bytes
         entry.withUnsafeMutableBytes { machine.stamp($0, memoryLimit: nil) }
         #expect(try machine.apply(entry[...], wantsResponse: true) == [.null])
+    }
+
+    @Test("after a repair, absolute deadlines work again and keys keep their remaining time")
+    func repair() throws {
+        let (ticks, day): (Ticks, Int64) = (Ticks(), 86_400_000)
+        var machine = ticks.machine(timeOfDay: 1_000_000)
+        func run(_ writes: KeyValueWrite...) throws -> [RESPReply] {
+            var entry = WriteBatch(writes).bytes
+            entry.withUnsafeMutableBytes { machine.stamp($0, memoryLimit: nil) }
+            defer { machine.batchEnded() }
+            return try machine.apply(entry[...], wantsResponse: true)
+        }
+        let ahead = WriteBatch([lease("lock", 600_000)]).stamped(BatchStamp(time: 1_000_000 + day))
+        _ = try machine.apply(ahead, wantsResponse: false)
+        machine.batchEnded()
+        ticks.pass(milliseconds: 5_000)
+        let absolute = KeyValueWrite.extendedSet(key: "a", value: "1", .init(), nil, .at(2_000_000))
+        #expect(try run(absolute, .read(.get(key: "a"))) == [.ok, .null])
+        #expect(try snapshot(of: machine).first == 2)
+
+        #expect(try run(.repairTime(timeOfDay: 0)) == [.integer(day)])
+        #expect(try run(.repairTime(timeOfDay: 0)) == [.integer(0)])
+        _ = try run(absolute)
+        let (bytes, hash) = (try snapshot(of: machine), machine.contentHash)
+        #expect(bytes.first == 3)
+
+        // Time passes while the server is down.
+        ticks.pass(milliseconds: 5_000)
+        machine = ticks.machine(timeOfDay: 1_000_000)
+        try machine.restoreSnapshot { try bytes.withUnsafeBytes($0) }
+        #expect(machine.contentHash == hash)
+        let reads: [KeyValueRead] = [
+            .deadline(key: "a", isRelative: false, inSeconds: false),
+            .deadline(key: "lock", isRelative: true, inSeconds: false),
+        ]
+        #expect(machine.answer(reads) == [.integer(2_000_000), .integer(590_000)])
+    }
+
+    @Test("a store that is ahead is reported")
+    func reported() throws {
+        let board = StoreBoard(clock: AgreedClock(timeOfDay: { 1_000_000 }, monotonic: { 0 }))
+        var machine = KeyValueMachine(board: board)
+        #expect(board.timeProblems.isEmpty)
+        _ = try machine.apply(WriteBatch().stamped(BatchStamp(time: 61_000)), wantsResponse: false)
+        machine.batchEnded()
+        #expect(board.timeProblems.first?.hasPrefix("the store's time is 60 s ahead") == true)
+    }
+
+    // If this fails for a new kind of write, give it a version: release 0.1.0 knows the codes up to 0x2C.
+    @Test("every write that release 0.1.0 cannot read needs a later version")
+    func versions() {
+        let newCodes = (0x2D...UInt8.max).compactMap { WriteBatch.Code(rawValue: $0) }
+        #expect(newCodes == [.repairTime] && WriteBatch.version == 2)
+        let stamp = [UInt8](repeating: 0, count: 12)
+        #expect(TimeRepair.batch == [2] + stamp + [0x2D, 8, 0, 0, 0, 0, 0, 0, 0, 0])
+        #expect(KeyValueMachine.requiredVersion(of: TimeRepair.batch[...]) == 1)
+        #expect(KeyValueMachine.requiredVersion(of: WriteBatch([lease("a", 1)]).bytes[...]) == 0)
+    }
+
+    private func snapshot(of machine: KeyValueMachine) throws -> [UInt8] {
+        var bytes: [UInt8] = []
+        try machine.writeSnapshot { bytes += $0 }
+        return bytes
     }
 
     // The log is ahead of the time of day. After an idle minute, a restarted leader continues from the last entry.

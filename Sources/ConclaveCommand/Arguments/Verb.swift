@@ -177,6 +177,11 @@ enum Verb: String, CaseIterable {
             help: "connect to the other servers through this fault proxy (for launchers)"
         ),
         OptionSpec(
+            name: "--clock-shift-file",
+            placeholder: "FILE",
+            help: "add the seconds in this file (4 bytes, little endian) to the clock (for tests)"
+        ),
+        OptionSpec(
             name: "--new-cluster",
             help: "found the cluster with a majority, without waiting for the others; first start only"
         ),

@@ -38,6 +38,7 @@ extension NodeOptions {
         )
         self.join = join
         self.access = access
+        clockShiftFile = arguments.values["--clock-shift-file"]
         if let text = arguments.values["--peer-proxy"] {
             peerProxy = try parseAddress(text, what: "--peer-proxy", verb: .node).numeric
             guard peerProxy != nil else { throw UsageError(message: "--peer-proxy needs an IP address", verb: .node) }

@@ -33,6 +33,7 @@ extension TortureOptions {
           thin         limit the bandwidth to and from some servers, and write a large value
           disk         kill a server, leave a torn write or a flipped bit in its log, and restart it
           membership   add a new server and remove an old one; sometimes kill the leader meanwhile
+          clock        give one server a wrong time of day, and let it lead; the machine's clock stays
 
         The same seed and options repeat the plan, but not the timing of the processes. A run ends at the first
         violation. Ctrl-C ends the current fault and judges what was recorded; a second Ctrl-C skips the final checks.

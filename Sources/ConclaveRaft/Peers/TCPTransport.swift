@@ -252,6 +252,7 @@ private struct LinkToPeer: PeerLinkOwner {
         onLinked(version, local)
         let handshake = Handshake(introduction)
         sink.linkUp(peer, incarnation: handshake.incarnation)
+        sink.link(to: peer, speaks: version)
         onEvent(.linked(peer, hasConflictingTiming: own.timing.conflicts(with: handshake.timing)))
     }
 

@@ -53,6 +53,9 @@ package protocol TransportSink: Sendable {
     /// Frames sent from now on arrive at this incarnation of the peer.
     func linkUp(_ peer: NodeID, incarnation: UInt64)
 
+    /// Follows `linkUp`, if the peer may run another build.
+    func link(to peer: NodeID, speaks version: ProtocolVersion)
+
     /// Frames sent from now on are dropped, and the last ones may be lost. Called once for each `linkUp`, in order.
     func linkDown(_ peer: NodeID, _ reason: LinkFailure)
 
@@ -67,6 +70,8 @@ package protocol TransportSink: Sendable {
 }
 
 extension TransportSink {
+    package func link(to peer: NodeID, speaks version: ProtocolVersion) {}
+
     package func bytesArrived(from peer: NodeID) {}
 
     package func bytesDelivered(to peer: NodeID) {}

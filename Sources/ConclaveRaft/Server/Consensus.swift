@@ -64,6 +64,9 @@ struct Consensus: Behavior {
     /// The number of terms in which this server knew a leader, and the latest such term.
     private var leaders = (count: 0, term: Term.zero)
     private var trace: ConsensusTrace?
+    var clocks: ClockExchange?
+    /// False until the server has compared its clock with a majority. A leader stamps nothing before that.
+    var knowsTime = true
     var versions: VersionGate
     var unreadableLogs = UnreadableLogs()
 
@@ -98,6 +101,7 @@ struct Consensus: Behavior {
         self.disk = disk
         self.codec = codec
         self.stamper = stamper
+        clocks = stamper?.clock.map { ClockExchange(clock: $0) }
         self.onEvent = onEvent
         self.onStanding = onStanding
     }
@@ -106,6 +110,7 @@ struct Consensus: Behavior {
         context.runAfterReadyActors()
         startedAt = context.now.nanoseconds
         membership.follow(core)
+        followVoters()
         publishStatus()
         setTimer(context)
     }
@@ -125,6 +130,8 @@ struct Consensus: Behavior {
         case .propose(let purpose, let command, let completion, let version):
             propose(purpose, command, version: version, completion)
         case .versions(let message): receive(message)
+        case .clock(let reading, let peer): receive(reading, from: peer)
+        case .olderBuild(let peer): linkedToOlderBuild(peer)
         case .read(let completion): read(completion)
         case .reportProgress(let completion): reportProgress(to: completion)
         case .persisted(let ticket, let writes):
@@ -154,7 +161,10 @@ struct Consensus: Behavior {
             membership.linkDown(peer, hasMoved: hasMoved, core)
             renewVersion(of: peer, isLinked: false)
         case .membership(let message):
-            if case .linkUp(let peer, _) = message { renewVersion(of: peer, isLinked: true) }
+            if case .linkUp(let peer, _) = message {
+                renewVersion(of: peer, isLinked: true)
+                compareClock(withLinked: peer)
+            }
             passToMembership(message)
         case .bytesArrived(let peer): core.bytesArrived(from: peer)
         case .bytesDelivered(let peer): core.bytesDelivered(to: peer)
@@ -213,6 +223,7 @@ struct Consensus: Behavior {
         // The leader does not announce a failed transfer, so followers resubmit on every timer.
         if core.leader != nil, core.role != .leader || isHoldingBack { submitWaiting() }
         handOverForSpace()
+        compareClocks()
         expireRemoteRequests()
         // Reads would hang on a leader that reaches a quorum but cannot commit its term's first entry.
         fail(reads.expire(at: now))
@@ -288,7 +299,7 @@ struct Consensus: Behavior {
 
     // MARK: Commands
 
-    private mutating func submitWaiting() {
+    mutating func submitWaiting() {
         isHoldingBack = false
         for sequence in proposals.waiting(upToBytes: Self.retriedBytes) { submit(sequence) }
     }
@@ -314,6 +325,10 @@ struct Consensus: Behavior {
     /// Appends a command to the log, or forwards it to the leader. Without a leader, it waits.
     private mutating func submit(_ sequence: UInt64) {
         if core.role == .leader {
+            guard knowsTime else {
+                isHoldingBack = true
+                return proposals.setTerm(sequence, nil)
+            }
             let stamp = stamp
             proposals.changePayload(sequence) { stamp.write(into: &$0) }
         }
@@ -343,6 +358,8 @@ struct Consensus: Behavior {
 
     private mutating func accept(_ proposal: consuming ForwardedProposal, from peer: NodeID) {
         guard core.role == .leader, proposal.term == core.term else { return refuse(proposal, .notLeading, from: peer) }
+        // The follower tries again.
+        guard knowsTime else { return refuse(proposal, .notLeading, from: peer) }
         guard !hasTooMuchUncommitted else { return refuse(proposal, .overloaded, from: peer) }
         if let gap = gap(toVersion: ProposalHeader.version(of: proposal.payload)) {
             return refuse(proposal, gap, from: peer)
@@ -507,7 +524,9 @@ struct Consensus: Behavior {
         case .transferAborted:
             membership.transferAborted()
             for sequence in proposals.waiting() { submit(sequence) }
-        case .configurationChanged: membership.follow(core)
+        case .configurationChanged:
+            membership.follow(core)
+            followVoters()
         case .leaderChanged(nil, _): leaderWait.reset()
         case .roleChanged, .diskStalled, .lossFound, .quarantineOver, .foundersAwaited,
             .snapshotDamaged, .warning:

@@ -9,6 +9,9 @@ enum ConsensusMessage: Sendable {
     /// A client of this server sends a command or a request for its session.
     case propose(ProposalPurpose, [UInt8], Completion, version: UInt32 = 0)
     case versions(VersionMessage)
+    case clock(ClockReading, from: NodeID)
+    /// Follows `linkUp` if the peer's protocol has neither clocks nor versions.
+    case olderBuild(NodeID)
     case read(Completion)
     case reportProgress(ProgressCompletion)
     /// Writes are durable, up to the ticket if there is one.

@@ -69,6 +69,7 @@ struct ConsensusSink: TransportSink {
                 }
             }
             consensus.send(.request(id, request, from: peer))
+        case .clock(let reading): consensus.send(.clock(reading, from: peer))
         case .machineVersion(let version, let isQuestion):
             consensus.send(.versions(.reported(version, by: peer, isQuestion: isQuestion)))
         case .notAdmitted(let id, let term, let gap): consensus.send(.versions(.notAdmitted(id, term, gap)))
@@ -95,6 +96,10 @@ struct ConsensusSink: TransportSink {
 
     func linkUp(_ peer: NodeID, incarnation: UInt64) {
         consensus.send(.membership(.linkUp(peer, incarnation: incarnation)))
+    }
+
+    func link(to peer: NodeID, speaks version: ProtocolVersion) {
+        if version < .v6 { consensus.send(.olderBuild(peer)) }
     }
 
     func refusal(of handshake: Handshake) -> Handshake.Refusal? {

@@ -56,6 +56,7 @@ package enum WireMessage: Hashable, Sendable {
     case machineVersion(UInt32, isQuestion: Bool)
     /// The leader of the term refuses a forwarded command, because a member may be unable to apply it.
     case notAdmitted(ProposalID, Term, VersionGap)
+    case clock(ClockReading)
 }
 
 extension WireMessage {
@@ -63,7 +64,7 @@ extension WireMessage {
     var since: ProtocolVersion {
         switch self {
         case .proposalRefused(let refused): refused.reason.since
-        case .machineVersion, .notAdmitted, .answer(_, .notAdmitted): .v6
+        case .machineVersion, .notAdmitted, .clock, .answer(_, .notAdmitted): .v6
         case .request(_, .progress): .v5
         case .request, .answer: .v4
         case .raft(let message): if case .acknowledged = message.kind { .v4 } else { .v3 }
@@ -124,6 +125,7 @@ package enum WireCodec {
         static let answer: UInt8 = 25
         static let machineVersion: UInt8 = 32
         static let notAdmitted: UInt8 = 33
+        static let clock: UInt8 = 34
     }
 
     package static func encode(_ message: WireMessage) -> [UInt8] {
@@ -151,6 +153,7 @@ package enum WireCodec {
             }
         case .request(let id, let request): encode(request, id: id)
         case .answer(let id, let answer): encode(answer, id: id)
+        case .clock(let reading): encoded(kind: Kind.clock, reserving: 24) { $0.put(reading) }
         case .machineVersion(let version, let isQuestion):
             encoded(kind: Kind.machineVersion, reserving: 8) { writer in
                 writer.put(version)
@@ -318,6 +321,7 @@ package enum WireCodec {
             let id: UInt64 = try reader.take()
             message = .answer(id, try reader.takeRemoteAnswer())
         case Kind.machineVersion: message = .machineVersion(try reader.take(), isQuestion: try reader.takeFlag())
+        case Kind.clock: message = .clock(try reader.takeClockReading())
         case Kind.notAdmitted:
             let id = ProposalID(process: try reader.take(), sequence: try reader.take())
             message = .notAdmitted(id, try reader.takeTerm(), try reader.takeGap())

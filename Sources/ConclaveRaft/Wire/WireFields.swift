@@ -22,6 +22,12 @@ struct WireWriter {
         put(position.term.rawValue)
     }
 
+    mutating func put(_ reading: ClockReading) {
+        put(reading.timeOfDay)
+        put(reading.askedAt)
+        put(reading.isQuestion)
+    }
+
     mutating func put(_ gap: VersionGap) {
         put(gap.member.rawValue)
         put(gap.needed)
@@ -110,6 +116,14 @@ struct WireReader {
         let code: UInt8 = try take()
         guard let reason = RefusedProposal.Reason(rawValue: code) else { throw .badRefusal }
         return RefusedProposal(id: id, term: term, reason: reason)
+    }
+
+    mutating func takeClockReading() throws(WireError) -> ClockReading {
+        let reading = ClockReading(timeOfDay: try take(), askedAt: try take(), isQuestion: try takeFlag())
+        for time in [reading.timeOfDay, reading.askedAt] where !ClockReading.range.contains(time) {
+            throw .numberOutOfRange(UInt64(bitPattern: time))
+        }
+        return reading
     }
 
     mutating func takeGap() throws(WireError) -> VersionGap {

@@ -29,6 +29,8 @@ package enum Fault: Hashable, Sendable {
     case restart(NodeID)
     case clockRate(NodeID, partsPerMillion: Int)
     case clockJump(NodeID, Duration)
+    /// Sets a server's time of day ahead of the true time, or behind it. 0 corrects it.
+    case wrongClock(NodeID, seconds: Int)
 
     // Disks
 

@@ -62,6 +62,7 @@ extension Fault: CustomStringConvertible {
         case .restart(let node): "restart \(node.rawValue)"
         case .clockRate(let node, let rate): "clock-rate \(node.rawValue) \(rate) ppm"
         case .clockJump(let node, let duration): "clock-jump \(node.rawValue) \(duration.milliseconds) ms"
+        case .wrongClock(let node, let seconds): "wrong-clock \(node.rawValue) \(seconds) s"
         case .failSync(let node): "fail-sync \(node.rawValue)"
         case .failWrite(let node): "fail-write \(node.rawValue)"
         case .failRead(let node): "fail-read \(node.rawValue)"
@@ -84,6 +85,13 @@ extension Fault: CustomStringConvertible {
     }
 
     init?(words: [String]) {
+        if words[0] == "wrong-clock" {
+            guard words.count == 4, words[3] == "s", let node = UInt64(words[1]), let seconds = Int32(words[2]) else {
+                return nil
+            }
+            self = .wrongClock(NodeID(node), seconds: Int(seconds))
+            return
+        }
         guard words[0] != "network" else {
             guard words.count == 11, let faults = NetworkFaults(words: words) else { return nil }
             self = .network(faults)

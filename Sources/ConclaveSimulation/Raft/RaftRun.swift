@@ -34,6 +34,10 @@ package struct RaftRunOptions: Sendable {
     package var leaseDriftPercent: Int?
     /// How fast each server's clock runs relative to true time, in ppm, by place; 0 if missing.
     package var clocksPartsPerMillion: [Int] = []
+    /// Whether half of the seeds with network faults also get wrong times of day.
+    package var hasWrongClocks = false
+    /// False plants a bug: leaders trust their own time of day.
+    package var comparesClocks = true
     /// Maximum time between leadership transfers to a random server. Nil, the default, disables them.
     package var transfersWithin: Duration?
     /// How long a server tolerates a silent peer before it closes the connection; 600 ms by default, as in production.

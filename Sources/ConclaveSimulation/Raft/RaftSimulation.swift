@@ -65,8 +65,8 @@ package struct RaftSimulation: Sendable {
         self.seed = seed
         self.options = options
         self.simulation = simulation
-        world = try RaftWorld(simulation, options)
         plan = options.plan ?? Self.plan(seed: seed, options)
+        world = try RaftWorld(simulation, options, hasWrongClocks: plan.hasWrongClocks)
     }
 
     package static func plan(seed: UInt64, _ options: RaftRunOptions) -> FaultPlan {
@@ -76,7 +76,13 @@ package struct RaftSimulation: Sendable {
         var knobs = FaultKnobs(options.profile, using: &random)
         // Leases need clocks within the promised drift. `options.clocksPartsPerMillion` sets their rates instead.
         if options.leaseDriftPercent != nil { (knobs.weights[.clockRate], knobs.weights[.clockJump]) = (0, 0) }
-        return FaultPlan(knobs, nodes: nodes, until: options.faultPhase, using: &random)
+        var plan = FaultPlan(knobs, nodes: nodes, until: options.faultPhase, using: &random)
+        // A generator of its own, so that a shorter run stays a prefix of a longer one.
+        random = SimulationRandom(seed: ~seed &+ 1 << 40)
+        if options.hasWrongClocks, options.profile.hasNetworkFaults, Bool.random(using: &random) {
+            plan.addWrongClocks(nodes: nodes, until: options.faultPhase, using: &random)
+        }
+        return plan
     }
 
     private func run() throws -> RaftRunReport {

@@ -32,6 +32,8 @@ extension RaftWorld {
         case .pause(let place, let duration): onMachine(place) { $0.pause(for: duration) }
         case .clockRate(let place, let rate): onMachine(place) { $0.setClockRate(partsPerMillion: rate) }
         case .clockJump(let place, let duration): onMachine(place) { $0.jumpClock(by: duration) }
+        case .wrongClock(let place, let seconds):
+            if let id = id(place), clocks?.shift(id, seconds: seconds) == true { countFault() }
         case .slowDisk(let place, let delay): onMachine(place) { $0.slowDisk(by: delay) }
         case .hangDisk(let place, let duration): onMachine(place) { $0.hangDisk(for: duration) }
         case .failSync(let place): onDisk(place) { $0.failNext(.sync) }

@@ -38,16 +38,21 @@ final class RaftWorld: Sendable {
     }
 
     let site: ClusterSite
+    /// Nil unless the plan has a wrong clock. Other runs compare no clocks.
+    let clocks: WrongClocks?
+    private let comparesClocks: Bool
     private let leaseDriftPercent: Int?
     private let state: Mutex<State>
 
-    init(_ simulation: Simulation, _ options: RaftRunOptions) throws {
+    init(_ simulation: Simulation, _ options: RaftRunOptions, hasWrongClocks: Bool = false) throws {
         site = ClusterSite(
             simulation,
             linkPatience: options.linkPatience,
             faultInjection: options.faultInjection,
             wrapDisk: options.wrapDisk
         )
+        clocks = hasWrongClocks ? WrongClocks(simulation, nodes: options.nodes) : nil
+        comparesClocks = options.comparesClocks
         leaseDriftPercent = options.leaseDriftPercent
         let ids = (1...options.nodes).map { NodeID(UInt64($0)) }
         let founders = Configuration(
@@ -91,12 +96,18 @@ final class RaftWorld: Sendable {
                 if id.rawValue.isMultiple(of: 3) { configuration.options.limits.bulkBytes = 200 }
                 configuration.onEvent = { [weak self] in self?.count($0) }
             },
-            makeMachine: { [watch] in
-                RegisterMachine(
+            makeMachine: { [watch, clocks, comparesClocks] in
+                var machine = RegisterMachine(
                     forgets: { watch.faultInjection.forgetsEffect(id, $0) },
                     onState: { watch.has(stateHash: $0, after: $1, of: id) },
                     onApply: { watch.applied($0, by: id) }
                 )
+                if let clocks {
+                    let clock = clocks.clock(of: id)
+                    machine.clock = comparesClocks ? clock : nil
+                    machine.onStamp = { clocks.check(stamp: clock.now, of: id) }
+                }
+                return machine
             },
             onRefusal: { [weak self] in self?.refusesToStart(id, $0) }
         )

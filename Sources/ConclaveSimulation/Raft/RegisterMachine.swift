@@ -3,9 +3,12 @@ internal import ConclaveRaft
 internal import RaftCore
 
 /// The state machine of the simulated cluster: registers by key. Reports every command that it applies.
-struct RegisterMachine: StateMachine {
+struct RegisterMachine: StateMachine, CommandStamper {
     struct UnknownCommand: Error {}
 
+    var clock: AgreedClock?
+    /// Called where the store would write the leader's time into a command.
+    var onStamp: @Sendable () -> Void = {}
     private var registers: [String: String] = [:]
     private var place = 0
     private let forgets: @Sendable (_ place: Int) -> Bool
@@ -54,6 +57,8 @@ struct RegisterMachine: StateMachine {
         }
         return RegisterModel().apply(call, to: &registers[key])
     }
+
+    func stamp(_ command: UnsafeMutableRawBufferPointer, memoryLimit: MemoryLimit?) { onStamp() }
 
     mutating func batchEnded() throws { report() }
 

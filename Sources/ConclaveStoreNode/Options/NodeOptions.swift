@@ -32,6 +32,8 @@ package struct NodeOptions: Equatable, Sendable {
     package var adoptedTerm: Term?
     /// A `FaultProxy` through which this server connects to its peers.
     package var peerProxy: SocketAddress?
+    /// See `ClockShiftFile`.
+    package var clockShiftFile: String?
     /// Write one JSON object per event to standard output, see `NodeEvent`.
     package var json = false
     /// Stop as on SIGTERM when standard input ends, which means that the launcher has exited or crashed.

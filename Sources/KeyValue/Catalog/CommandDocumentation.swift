@@ -36,7 +36,8 @@ extension CommandName {
             .generic
         case .discard, .exec, .multi, .unwatch, .watch: .transactions
         case .psubscribe, .publish, .pubsub, .punsubscribe, .subscribe, .unsubscribe: .pubsub
-        case .raftHash, .raftHealth, .raftInfo, .raftNode, .raftOnce, .raftSession, .raftSnapshot, .raftTransferLeader:
+        case .raftHash, .raftHealth, .raftInfo, .raftNode, .raftOnce, .raftRepairTime, .raftSession, .raftSnapshot,
+            .raftTransferLeader:
             .raft
         }
     }
@@ -126,6 +127,7 @@ extension CommandName {
         case .raftInfo: Row("0.1.0", "", "Returns the status of this server in its cluster")
         case .raftNode: Row("0.1.0", "[subcommand [argument]...]", "Lists and changes the servers of the cluster")
         case .raftOnce: Row("0.1.0", "session sequence first-unanswered command...", "Applies a write only once")
+        case .raftRepairTime: Row("0.2.0", "", "Corrects the store's time if it is ahead of the servers' clocks")
         case .raftSession: Row("0.1.0", "(REGISTER|KEEPALIVE session|END session)", "Manages a session")
         case .raftSnapshot: Row("0.1.0", "[OPEN|READ id offset]", "Takes or downloads a snapshot of this server")
         case .raftTransferLeader: Row("0.1.0", "[server]", "Transfers leadership to another server")

@@ -108,6 +108,7 @@ extension CommandName {
         case .raftHash, .raftHealth, .raftInfo: Row(1, .noData)
         case .raftNode, .raftSnapshot, .raftTransferLeader: Row(-1, [.admin, .noData])
         case .raftOnce: Row(-5, .write)
+        case .raftRepairTime: Row(1, [.admin, .write])
         case .raftSession: Row(-2, .write)
         }
     }

@@ -6,6 +6,8 @@ import RaftCore
 /// What a server knows about its cluster at one moment.
 package struct ClusterFacts: Sendable {
     package var conclaveVersion: String
+    /// Errors about the clock or the store's time. They do not keep the server from serving.
+    package var timeProblems: [String] = []
     package var clusterID: String
     package var incarnation: UInt64
     package var status: RaftStatus
@@ -27,6 +29,7 @@ package struct ClusterFacts: Sendable {
 
     /// The reply to RAFT.INFO and RAFT.HEALTH: a map. `errors` is a list of strings, empty if there is no problem.
     package var info: RESPReply {
+        let errors = problems.map(\.description) + timeProblems
         let leader = status.leader
         let leaderAddress = leader.flatMap { status.configuration.record(of: $0)?.clientAddress } ?? ""
         return .map([
@@ -46,7 +49,7 @@ package struct ClusterFacts: Sendable {
             pair("applied_index", status.appliedIndex.rawValue),
             pair("snapshot_index", status.snapshotIndex.rawValue),
             pair("log_size", UInt64(status.logSizeBytes)),
-            RESPReply.Pair(.bulk(text: "errors"), .array(problems.map { .bulk(text: $0.description) })),
+            RESPReply.Pair(.bulk(text: "errors"), .array(errors.map { .bulk(text: $0) })),
         ])
     }
 

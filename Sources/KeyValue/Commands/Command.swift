@@ -129,6 +129,7 @@ extension Command {
         case .raftSnapshot: return .cluster(request.count == 1 ? .snapshot : .backup(try BackupRequest(request)))
         case .raftInfo: return .cluster(.info)
         case .raftHealth: return .cluster(.health)
+        case .raftRepairTime: return .cluster(.repairTime)
         case .raftHash: return .cluster(.hash)
         default: return try parseAboutServer(name, request)
         }

@@ -4,7 +4,8 @@ package enum CommandName: Int, CaseIterable, Sendable {
     case exists, expire, expireat, expiretime, flushall, flushdb, get, getdel, getex, getrange, getset, hello
     case incr, incrby, incrbyfloat, info, keys, mget, mset, msetnx, multi, persist, pexpire, pexpireat
     case pexpiretime, ping, psetex, psubscribe, pttl, publish, pubsub, punsubscribe, quit, raftHash, raftHealth
-    case raftInfo, raftNode, raftOnce, raftSession, raftSnapshot, raftTransferLeader, randomkey, rename, renamenx, reset
+    case raftInfo, raftNode, raftOnce, raftRepairTime, raftSession, raftSnapshot, raftTransferLeader, randomkey
+    case rename, renamenx, reset
     case role, scan, select, set, setex, setnx, setrange, slowlog, strlen, subscribe, substr, time, touch, ttl
     case type, unlink, unsubscribe, unwatch, wait, watch
 

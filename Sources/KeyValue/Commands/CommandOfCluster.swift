@@ -12,6 +12,7 @@ extension Command {
         case snapshot
         case backup(BackupRequest)
         case hash
+        case repairTime
     }
 
     /// `RAFT.NODE [LIST]`, `RAFT.NODE ADD id host:port [LEARNER]`, `RAFT.NODE REMOVE id`, `RAFT.NODE PROMOTE id`,

@@ -158,6 +158,12 @@ extension ClientConnection {
         case .members: finish(.success([service.information.clusterFacts.members]))
         case .info: finish(.success([service.information.clusterFacts.info]))
         case .health: service.information.checkHealth { myself.send(.finished(.success([$0]))) }
+        case .repairTime:
+            // A needless repair would keep older builds from reading the log.
+            guard service.information.store.clock.aheadMilliseconds != nil else {
+                return finish(.success([.integer(0)]))
+            }
+            service.server.propose(TimeRepair.batch, commandCompletion(myself))
         case .hash:
             service.server.hashState(
                 StateHashCompletion { hash in

@@ -32,6 +32,17 @@ package struct KeyValueMachine: StateMachine, CommandStamper {
 
     package func stamp(_ command: UnsafeMutableRawBufferPointer, memoryLimit: MemoryLimit?) {
         BatchStamp(time: board.clock.now, memoryLimitBytes: memoryLimit?.stateBytes).write(into: command)
+        if TimeRepair.isBatch(command) { TimeRepair.stamp(command, timeOfDay: board.clock.agreed.now / 1000) }
+    }
+
+    package var clock: AgreedClock? { board.clock.agreed }
+
+    /// Release 0.1.0 has version 0. Raise this for each new kind of write, and return it from `requiredVersion`. A new
+    /// format of snapshots may be written only after such a write.
+    package static var machineVersion: Int { TimeRepair.version }
+
+    package static func requiredVersion(of command: ArraySlice<UInt8>) -> Int {
+        TimeRepair.isBatch(command) ? TimeRepair.version : 0
     }
 
     package mutating func batchEnded() {

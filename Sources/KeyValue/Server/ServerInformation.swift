@@ -54,13 +54,15 @@ package struct ServerInformation: Sendable {
     }
 
     var clusterFacts: ClusterFacts {
-        ClusterFacts(
+        var facts = ClusterFacts(
             conclaveVersion: conclaveVersion,
             clusterID: clusterID,
             incarnation: incarnation,
             status: server.status.current,
             problems: server.knownProblems
         )
+        facts.timeProblems = store.timeProblems
+        return facts
     }
 
     /// Calls `reply` with the reply to RAFT.HEALTH, on any thread.

@@ -1,4 +1,5 @@
 import Conclave
+package import ConclaveRaft
 import Synchronization
 
 /// What a `KeyValueMachine` shares with the rest of its server. Any thread may use it.
@@ -20,9 +21,15 @@ package final class StoreBoard: Sendable {
     let clock: LogClock
     private let state = Mutex(State())
 
-    init(clock: LogClock) { self.clock = clock }
+    package init(clock: AgreedClock = AgreedClock()) { self.clock = LogClock(clock) }
 
-    package convenience init() { self.init(clock: LogClock()) }
+    /// What is wrong with this server's clock or with the store's time, for operators.
+    package var timeProblems: [String] {
+        let ahead = clock.aheadMilliseconds.map {
+            "the store's time is \($0 / 1000) s ahead: check the clocks, then send RAFT.REPAIR_TIME"
+        }
+        return [clock.agreed.problem, ahead].compactMap { $0 }
+    }
 
     package var keyCount: Int { state.withLock { $0.keyCount } }
 
@@ -52,7 +59,7 @@ package final class StoreBoard: Sendable {
 
     func publish(_ store: KeyValueStore) {
         let expirer: ActorRef<Expirer.Message>? = state.withLock { state in
-            if state.revision != store.history.revision { clock.logReached(store.time) }
+            if state.revision != store.history.revision { clock.logReached(store.time, shift: store.timeShift) }
             state.revision = store.history.revision
             state.keyCount = store.count
             state.expiredCount += store.expiredCount

@@ -9,12 +9,13 @@ package enum Expiry: Hashable, Sendable {
     case after(milliseconds: Int64)
     case at(UnixMilliseconds)
 
-    func deadline(now: UnixMilliseconds, current: UnixMilliseconds?) -> UnixMilliseconds? {
+    /// - Parameter shift: see `KeyValueStore.timeShift`.
+    func deadline(now: UnixMilliseconds, shift: Int64, current: UnixMilliseconds?) -> UnixMilliseconds? {
         switch self {
         case .never: nil
         case .unchanged: current
         case .after(let milliseconds): now + min(milliseconds, .max - now)
-        case .at(let deadline): deadline
+        case .at(let deadline): min(deadline, .max - shift) + shift
         }
     }
 

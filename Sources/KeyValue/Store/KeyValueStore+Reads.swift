@@ -16,7 +16,7 @@ extension KeyValueStore {
         case .count: .integer(Int64(count))
         case .range(let key, let first, let last): .bulk(range(of: key, Int(first), Int(last)))
         case .deadline(let key, let isRelative, let inSeconds):
-            .integer(deadline(of: key, since: isRelative ? max(now, time) : 0, inSeconds: inSeconds))
+            .integer(deadline(of: key, since: isRelative ? max(now, time) : timeShift, inSeconds: inSeconds))
         case .keys(let pattern): keys(matching: pattern)
         case .scan(let cursor, let pattern, let count): scan(from: cursor, pattern, count: count)
         case .randomKey: .value(pairs.randomRecord { !$0.isOverdue(at: time) }.map { Array($0.key)[...] })

@@ -33,7 +33,9 @@ extension KeyValueStore {
             return .ok
         case .expire(let key, let expiry, let conditions): return try .integer(expire(key, expiry, conditions) ? 1 : 0)
         case .getAndExpire(let key, let expiry):
-            if expiry.deadline(now: time, current: nil) ?? .max <= time { return .value(delete(key)?.value) }
+            if expiry.deadline(now: time, shift: timeShift, current: nil) ?? .max <= time {
+                return .value(delete(key)?.value)
+            }
             // Reads the value last, because changing a pair copies it while its value is shared.
             _ = try expire(key, expiry, [])
             return .value(value(of: key))
@@ -43,6 +45,7 @@ extension KeyValueStore {
             return .integer(Int64(listener?.deliver(.message(channel: channel, payload: message)) ?? 0))
         case .read(let read): return answer(read)
         case .requireUnchanged(let watches): return watches.allSatisfy(isUnchanged) ? .ok : .null
+        case .repairTime(let timeOfDay): return .integer(repairTime(timeOfDay: timeOfDay))
         }
     }
 
@@ -65,7 +68,11 @@ extension KeyValueStore {
         let place = locate(key)
         let old = rule.returnsOldValue ? RESPReply.value(pairs[place]?.value) : nil
         if rule.condition == (place.isOccupied ? .ifAbsent : .ifPresent) { return old ?? .null }
-        let deadline = expiry.deadline(now: time, current: expiry == .unchanged ? pairs[place]?.deadline : nil)
+        let deadline = expiry.deadline(
+            now: time,
+            shift: timeShift,
+            current: expiry == .unchanged ? pairs[place]?.deadline : nil
+        )
         let isNewDeadline = deadline != nil && expiry != .unchanged
         if isNewDeadline, let deadline, deadline <= time {
             remove(at: place, .del)
@@ -144,7 +151,7 @@ extension KeyValueStore {
     {
         let place = locate(key)
         let current = pairs[place]?.deadline
-        let deadline = expiry.deadline(now: time, current: current)
+        let deadline = expiry.deadline(now: time, shift: timeShift, current: current)
         let isAllowed = deadline.map { conditions.allow($0, replacing: current) } ?? (current != nil)
         guard place.isOccupied, isAllowed else { return false }
         if let deadline, deadline <= time {

@@ -13,6 +13,8 @@ package struct KeyValueStore: Sendable {
     private(set) var pairs = Keyspace()
     private(set) var history = WriteHistory()
     package private(set) var time: UnixMilliseconds = 0
+    /// How far `time` and all deadlines are ahead of Unix time, in milliseconds. 0 until a `TimeRepair`.
+    private(set) var timeShift: Int64 = 0
     /// From the stamp of the current batch.
     private var memoryLimitBytes: Int?
     /// What remains for the current batch.
@@ -26,7 +28,8 @@ package struct KeyValueStore: Sendable {
 
     package init() {}
 
-    init(pairs: Keyspace, history: WriteHistory, time: UnixMilliseconds) {
+    init(pairs: Keyspace, history: WriteHistory, time: UnixMilliseconds, timeShift: Int64) {
+        self.timeShift = timeShift
         self.pairs = pairs
         self.history = history
         self.time = time
@@ -88,7 +91,7 @@ package struct KeyValueStore: Sendable {
     /// A hash of everything that later writes depend on: the contents, deadlines, revisions and time.
     /// Reads the whole store.
     package var contentHash: UInt64 {
-        var sum = ContentHash.numbers([UInt64(time)] + history.numbers)
+        var sum = ContentHash.numbers([UInt64(time)] + history.numbers + (timeShift > 0 ? [UInt64(timeShift)] : []))
         pairs.forEachInNoOrder {
             sum &+= ContentHash.numbers([ContentHash.pair($0.key, $0.value), $0.revision, UInt64($0.deadline ?? 0)])
         }
@@ -142,6 +145,13 @@ extension KeyValueStore {
         if count > 0, deletedTables.isEmpty { deletedTables.append(pairs) }
         if memoryBytes > 0 { pairs = Keyspace() }
         history.allKeysDeleted()
+    }
+
+    /// Returns the correction in milliseconds.
+    mutating func repairTime(timeOfDay: UnixMilliseconds) -> Int64 {
+        let correction = max(0, time - timeShift - timeOfDay)
+        timeShift += correction
+        return correction
     }
 
     func emit(_ event: KeyEvent, _ key: Bytes) {

@@ -28,6 +28,8 @@ package enum KeyValueWrite: Hashable, Sendable {
     case read(KeyValueRead)
     /// Starts a transaction. If a watched key has changed, the reply is null and the rest of the batch is skipped.
     case requireUnchanged([Watch])
+    /// See `TimeRepair`. The reply is the correction in milliseconds.
+    case repairTime(timeOfDay: UnixMilliseconds)
 
     /// Whether the write is accepted when memory or disk is nearly full: it deletes, sets a deadline or only reads.
     package var freesSpace: Bool {
@@ -35,6 +37,7 @@ package enum KeyValueWrite: Hashable, Sendable {
         case .delete, .deleteAll, .deleteIf, .getAndDelete, .expire, .getAndExpire, .read, .requireUnchanged: true
         case .set, .extendedSet, .setAll, .setAllIfAbsent, .add, .addFloat, .append, .overwrite: false
         case .rename, .copy, .publish: false
+        case .repairTime: true
         }
     }
 

@@ -10,9 +10,11 @@ package enum StoreSnapshotError: Error, Hashable {
 /// and differs between servers.
 ///
 /// The first pair describes the store: its deadline is the store's time, and its value is `WriteHistory.numbers`.
-/// Version 1 has no such pair, no revisions and no deadlines.
+/// Version 1 has no such pair, no revisions and no deadlines. Version 3 has the store's `timeShift` as the first pair's
+/// revision. It is written only after a `TimeRepair`, which all members can read.
 enum StoreSnapshotFormat {
     static let version: UInt8 = 2
+    static let shiftedVersion: UInt8 = 3
     static let chunkSizeBytes = 64 << 10
 }
 
@@ -40,11 +42,11 @@ extension UnsafeRawBufferPointer {
 
 extension KeyValueStore {
     func writeSnapshot(_ write: (UnsafeRawBufferPointer) throws -> Void) throws {
-        var chunk = [StoreSnapshotFormat.version]
+        var chunk = [timeShift > 0 ? StoreSnapshotFormat.shiftedVersion : StoreSnapshotFormat.version]
         chunk.reserveCapacity(StoreSnapshotFormat.chunkSizeBytes * 2)
         var numbers: [UInt8] = []
         for number in history.numbers { numbers.append(littleEndian: number) }
-        chunk.appendPair([], numbers[...], revision: 0, deadline: time)
+        chunk.appendPair([], numbers[...], revision: UInt64(timeShift), deadline: time)
         try pairs.forEachInNoOrder { record in
             chunk.appendPair(record.key, record.value, revision: record.revision, deadline: record.deadline ?? 0)
             guard chunk.count >= StoreSnapshotFormat.chunkSizeBytes else { return }
@@ -61,6 +63,7 @@ struct StoreSnapshotReader {
     /// Nil until the first pair is read.
     private var history: WriteHistory?
     private var time: UnixMilliseconds = 0
+    private var timeShift: Int64 = 0
     private var isValid = true
     /// The bytes of an incomplete pair.
     private var rest: [UInt8] = []
@@ -72,7 +75,7 @@ struct StoreSnapshotReader {
         var chunk = chunk
         if version == nil {
             guard let version = chunk.first else { return }
-            guard (1...StoreSnapshotFormat.version).contains(version) else { throw .unknownVersion(version) }
+            guard (1...StoreSnapshotFormat.shiftedVersion).contains(version) else { throw .unknownVersion(version) }
             self.version = version
             if version == 1 { history = WriteHistory() }
             chunk = UnsafeRawBufferPointer(rebasing: chunk.dropFirst())
@@ -97,7 +100,7 @@ struct StoreSnapshotReader {
     consuming func finish() throws(StoreSnapshotError) -> KeyValueStore {
         guard isValid else { throw .invalidContent }
         guard let history, rest.isEmpty else { throw .truncated }
-        return KeyValueStore(pairs: pairs, history: history, time: time)
+        return KeyValueStore(pairs: pairs, history: history, time: time, timeShift: timeShift)
     }
 
     /// The minimum bytes that the pair still needs. Until its header is complete, counts only the header.
@@ -129,7 +132,8 @@ struct StoreSnapshotReader {
         guard history != nil else {
             history = WriteHistory(numbers: (0..<value.count / 8).map { value.number(UInt64.self, at: 8 * $0) })
             time = deadline
-            return history != nil && time <= BatchStamp.latestTime
+            if version == StoreSnapshotFormat.shiftedVersion { timeShift = Int64(clamping: revision) }
+            return history != nil && time <= BatchStamp.latestTime && timeShift <= time
         }
         let place = pairs.find(key)
         guard !place.isOccupied else { return false }

@@ -53,6 +53,7 @@ package struct WriteBatch: Hashable, Sendable {
         case .publish(let channel, let message): put(Code.publish, channel, message)
         case .read(let read): put(Code.read, read)
         case .requireUnchanged(let watches): put(Code.requireUnchanged, watches)
+        case .repairTime(let timeOfDay): put(Code.repairTime, TimeRepair.field(timeOfDay))
         }
     }
 
@@ -75,13 +76,14 @@ package struct WriteBatch: Hashable, Sendable {
     }
 
     /// The code of each kind of write. The code of SET includes its rule, since SET is by far the most frequent.
-    /// Logs contain the raw values, so add new cases only at the end.
+    /// Logs contain the raw values, so add new cases only at the end. A new case needs a new
+    /// `KeyValueMachine.machineVersion`.
     enum Code: UInt8, BatchField {
         case delete = 1
         case add, setAll, append, deleteAll
         case extendedSet = 0x20
         case setAllIfAbsent, addFloat, overwrite, deleteIf, getAndDelete, expire, getAndExpire, rename, copy
-        case publish, read, requireUnchanged
+        case publish, read, requireUnchanged, repairTime
 
         /// Bits 0 and 1: the condition. Bit 2: whether to return the old value.
         private static let set: UInt8 = 0x10

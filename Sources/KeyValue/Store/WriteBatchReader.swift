@@ -58,6 +58,7 @@ package struct WriteBatchReader: Sendable {
         case .publish: return try .publish(channel: take(), message: take())
         case .read: return try .read(take())
         case .requireUnchanged: return try .requireUnchanged(take())
+        case .repairTime: return try .repairTime(timeOfDay: TimeRepair.timeOfDay(in: take()))
         case nil: throw .unknownCode(code)
         }
     }

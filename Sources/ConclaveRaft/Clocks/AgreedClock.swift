@@ -1,0 +1,70 @@
+import Synchronization
+
+#if canImport(Glibc)
+    import Glibc
+#else
+    import Darwin
+#endif
+
+/// The time of day that a majority of the voters has reached. Any thread may read it.
+///
+/// This is the server's own clock while that agrees with the majority. Otherwise it is the other servers' time,
+/// continued by the monotonic clock. So a jump of the own clock never shows here, not even before the next comparison.
+package final class AgreedClock: Sendable {
+    /// In microseconds.
+    package typealias Reading = @Sendable () -> Int64
+
+    package let timeOfDay: Reading
+    package let monotonic: Reading
+    // Relaxed: the values guard no other data, and each is valid alone. Consensus both writes them and stamps entries.
+    private let lowest = Atomic(ClockComparison.Bounds().lowest)
+    private let highest = Atomic(ClockComparison.Bounds().highest)
+    private let reportedError = Atomic<Int64>(0)
+
+    package init(timeOfDay: @escaping Reading = systemTimeOfDay, monotonic: @escaping Reading = systemMonotonic) {
+        self.timeOfDay = timeOfDay
+        self.monotonic = monotonic
+    }
+
+    package static let systemTimeOfDay: Reading = { microseconds(of: CLOCK_REALTIME) }
+    package static let systemMonotonic: Reading = { microseconds(of: CLOCK_MONOTONIC) }
+
+    /// In microseconds since 1970.
+    package var now: Int64 { now(monotonic: monotonic()) }
+
+    /// For a caller that has just read `monotonic`.
+    package func now(monotonic: Int64) -> Int64 {
+        let bounds = ClockComparison.Bounds(
+            lowest: lowest.load(ordering: .relaxed),
+            highest: highest.load(ordering: .relaxed)
+        )
+        return monotonic + bounds.offset(own: timeOfDay() - monotonic)
+    }
+
+    /// What is wrong with this server's own clock, for operators. Nil if it agrees with the majority.
+    package var problem: String? {
+        let error = reportedError.load(ordering: .relaxed)
+        guard error != 0 else { return nil }
+        let tenths = error.magnitude / 100_000
+        return """
+            the clock is \(tenths / 10).\(tenths % 10) s \(error > 0 ? "ahead of" : "behind") the other servers' clocks: \
+            synchronize the clocks
+            """
+    }
+
+    func set(_ bounds: ClockComparison.Bounds) {
+        lowest.store(bounds.lowest, ordering: .relaxed)
+        highest.store(bounds.highest, ordering: .relaxed)
+    }
+
+    /// Returns whether the clock has become wrong or right.
+    func report(error: Int64?) -> Bool {
+        (reportedError.exchange(error ?? 0, ordering: .relaxed) == 0) != (error == nil)
+    }
+}
+
+private func microseconds(of clock: clockid_t) -> Int64 {
+    var time = timespec()
+    clock_gettime(clock, &time)
+    return Int64(time.tv_sec) * 1_000_000 + Int64(time.tv_nsec) / 1000
+}

@@ -1,0 +1,77 @@
+import ConclaveNet
+import RaftCore
+
+/// The comparison of clocks on a server whose state machine stamps the time of day.
+struct ClockExchange {
+    static let interval = Duration.seconds(1)
+
+    let clock: AgreedClock
+    var comparison = ClockComparison()
+    /// When the next round of questions is due, in ticks.
+    var roundDueAt: UInt64 = 0
+}
+
+extension Consensus {
+    /// Asks the other voters for their time. Uses the timers of Raft, so that an idle server does not wake more often.
+    mutating func compareClocks() {
+        guard let clocks, now >= clocks.roundDueAt || (core.role == .leader && !knowsTime) else { return }
+        if now >= clocks.roundDueAt {
+            let dueAt = now + ClockExchange.interval.nanoseconds / options.tick.nanoseconds
+            self.clocks?.roundDueAt = dueAt
+            reportClock(clocks)
+            changeClocks { $0.beginRound() }
+        }
+        for peer in clocks.comparison.peers { askForTime(peer) }
+    }
+
+    mutating func receive(_ reading: ClockReading, from peer: NodeID) {
+        guard let clock = clocks?.clock else { return }
+        if reading.isQuestion { send(clock, askedAt: reading.askedAt, isQuestion: false, to: peer) }
+        changeClocks { $0.receive(reading, from: peer, at: clock.monotonic()) }
+    }
+
+    mutating func followVoters() {
+        guard clocks != nil else { return }
+        let configuration = core.configuration
+        let peers = configuration.members.filter { $0 != core.id && configuration.isVoter($0) }
+        changeClocks { $0.follow(peers: peers) }
+    }
+
+    /// Handles a link to a build whose protocol has neither clocks nor versions.
+    mutating func linkedToOlderBuild(_ peer: NodeID) {
+        changeClocks { $0.linked(peer, comparesClocks: false) }
+        receive(.reported(0, by: peer, isQuestion: false))
+    }
+
+    mutating func compareClock(withLinked peer: NodeID) {
+        changeClocks { $0.linked(peer, comparesClocks: true) }
+        askForTime(peer)
+    }
+
+    private func askForTime(_ peer: NodeID) {
+        if let clock = clocks?.clock { send(clock, askedAt: clock.monotonic(), isQuestion: true, to: peer) }
+    }
+
+    private func send(_ clock: AgreedClock, askedAt: Int64, isQuestion: Bool, to peer: NodeID) {
+        let time = min(max(clock.timeOfDay(), ClockReading.range.lowerBound), ClockReading.range.upperBound)
+        outbox.send(.clock(ClockReading(timeOfDay: time, askedAt: askedAt, isQuestion: isQuestion)), to: peer)
+    }
+
+    private func reportClock(_ clocks: ClockExchange) {
+        let clock = clocks.clock
+        guard clock.report(error: clocks.comparison.error(own: clock.timeOfDay() - clock.monotonic())),
+            let problem = clock.problem
+        else { return }
+        warn("\(problem). Until then, this server uses the time that a majority has reached")
+    }
+
+    private mutating func changeClocks(_ change: (inout ClockComparison) -> Void) {
+        guard var changed = clocks else { return }
+        change(&changed.comparison)
+        changed.clock.set(changed.comparison.bounds)
+        clocks = changed
+        let knewTime = knowsTime
+        knowsTime = changed.comparison.hasMajority
+        if knowsTime, !knewTime, core.role == .leader { submitWaiting() }
+    }
+}

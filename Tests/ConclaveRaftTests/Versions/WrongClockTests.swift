@@ -1,0 +1,122 @@
+import RaftCore
+import Synchronization
+import Testing
+
+@testable import ConclaveRaft
+
+/// Answers each command with the leader's time in seconds.
+private struct Stopwatch: StateMachine, CommandStamper {
+    let agreed: AgreedClock
+    var clock: AgreedClock? { agreed }
+
+    func stamp(_ command: UnsafeMutableRawBufferPointer, memoryLimit: MemoryLimit?) {
+        command.storeBytes(of: Int(agreed.now / 1_000_000), as: Int.self)
+    }
+
+    func apply(_ command: ArraySlice<UInt8>, wantsResponse: Bool) -> Int {
+        command.withUnsafeBytes { $0.loadUnaligned(as: Int.self) }
+    }
+
+    func answer(_ query: Int) -> Int { 0 }
+    static func encode(_ response: Int) -> [UInt8] { [] }
+    static func decode(response: [UInt8]) -> Int { 0 }
+    func writeSnapshot(_ write: (UnsafeRawBufferPointer) throws -> Void) {}
+    func restoreSnapshot(_ read: ((UnsafeRawBufferPointer) throws -> Void) throws -> Void) {}
+}
+
+/// A time of day that stands still unless the test sets it.
+private final class Wall: Sendable {
+    static let right = 1_000_000
+
+    private let seconds = Atomic(right)
+
+    func shift(by shift: Int) { seconds.store(Self.right + shift, ordering: .relaxed) }
+
+    var machine: Stopwatch {
+        Stopwatch(
+            agreed: AgreedClock(
+                timeOfDay: { Int64(self.seconds.load(ordering: .relaxed)) * 1_000_000 },
+                monotonic: { 7 }
+            )
+        )
+    }
+}
+
+@Suite("Wrong clocks") struct WrongClockTests {
+    private let cluster = MixedCluster()
+    private let wall = Wall()
+    private let command = "12345678"
+
+    private func startOthers() throws { for id: UInt64 in 2...3 { try cluster.start(id, as: Wall().machine) } }
+
+    @Test("a leader whose clock jumps stamps the majority's time, and is reported", arguments: [86_400, 2, -86_400])
+    func jump(_ shift: Int) throws {
+        let machine = wall.machine
+        try cluster.start(1, as: machine)
+        try startOthers()
+        cluster.lead(1)
+        wall.shift(by: shift)
+        #expect(cluster.submit(command, to: 1) == .success(Wall.right))
+        cluster.pass(.seconds(3))
+        #expect(cluster.submit(command, to: 2) == .success(Wall.right))
+        let text = "the clock is \(abs(shift)).0 s \(shift > 0 ? "ahead of" : "behind")"
+        #expect(cluster.log.all.map { $0.hasPrefix("n1: \(text)") } == [true])
+        #expect(machine.agreed.problem != nil)
+        wall.shift(by: 0)
+        cluster.pass(.seconds(2))
+        #expect(machine.agreed.problem == nil)
+    }
+
+    @Test("a leader stamps nothing before it has compared its clock")
+    func start() throws {
+        cluster.network.setFilter { message, _, _ in if case .clock = message { false } else { true } }
+        wall.shift(by: 86_400)
+        try cluster.start(1, as: wall.machine)
+        try startOthers()
+        cluster.lead(1)
+        #expect(cluster.submit(command, to: 1) == .failure(.overloaded))
+        #expect(cluster.submit(command, to: 2)?.isSuccess == false)
+        cluster.network.setFilter { _, _, _ in true }
+        #expect(cluster.submit(command, to: 1) == .success(Wall.right))
+    }
+
+    @Test("of two clocks that disagree, the earlier one counts", arguments: [1, 2] as [UInt64])
+    func oneDown(leader: UInt64) throws {
+        wall.shift(by: 86_400)
+        try cluster.start(1, as: wall.machine)
+        // All three are needed to found the cluster. The restart makes the two forget the third clock.
+        try startOthers()
+        cluster.lead(2)
+        cluster.stop(3)
+        try cluster.start(1, as: wall.machine)
+        try cluster.start(2, as: Wall().machine)
+        cluster.lead(leader)
+        #expect(cluster.submit(command, to: 1) == .success(Wall.right))
+    }
+
+    @Test("among builds that compare no clocks, a server uses its own")
+    func olderBuilds() {
+        var comparison = ClockComparison()
+        comparison.follow(peers: [NodeID(2), NodeID(3)])
+        #expect(!comparison.hasMajority)
+        comparison.linked(NodeID(2), comparesClocks: false)
+        #expect(comparison.hasMajority)
+        #expect(comparison.bounds.offset(own: 5_000_000) == 5_000_000)
+    }
+
+    @Test("slow messages neither move the time forward nor cause a report")
+    func delays() {
+        var comparison = ClockComparison()
+        comparison.follow(peers: [NodeID(2), NodeID(3)])
+        for peer in comparison.peers {
+            let answer = ClockReading(timeOfDay: 3_000_000, askedAt: 0, isQuestion: false)
+            comparison.receive(answer, from: peer, at: 6_000_000)
+        }
+        #expect(comparison.bounds.offset(own: 0) <= 0)
+        #expect(comparison.error(own: 0) == nil)
+    }
+}
+
+extension Result {
+    fileprivate var isSuccess: Bool { if case .success = self { true } else { false } }
+}
