@@ -21,8 +21,8 @@ struct ThreadState: ~Copyable {
     @usableFromInline let isHeld = Atomic<Bool>(false)
     /// When the current task began to lend this thread to the actor in `running`. 0 while no task does.
     let loanStart = Atomic<UInt64>(0)
-    /// The thread's `conclave_sender_slot`. Null there means the code was abandoned and its messages are discarded.
-    fileprivate let senderSlot = conclave_own_sender_slot()!
+    /// The thread's `conclave_sender_slot`. Null there means that the thread is cut off: see `cutOff`.
+    let senderSlot = conclave_own_sender_slot()!
     /// `SizeClass.count` lists of free mailbox nodes.
     @usableFromInline let freeLists: UnsafeMutablePointer<FreeList>
     /// See `HandlerProgress`.
@@ -101,70 +101,7 @@ struct ThreadState: ~Copyable {
         return key
     }()
 
-    private static let all = Guarded<Set<UInt>>([])
-
-    /// The number of nodes in all free lists. See `NodePool.inUse` for when it may be read.
-    static var freeNodes: Int {
-        all.withLock { states in
-            states.reduce(0) { sum, address in
-                let lists = ThreadPointer(bitPattern: address).unsafelyUnwrapped.pointee.freeLists
-                return (0..<SizeClass.count).reduce(sum) { $0 + lists[$1].count }
-            }
-        }
-    }
-
-    /// The `running` value of each thread that is in actor code or a batch, keyed by the address of its state.
-    static var runningActors: [UInt: UInt] {
-        all.withLock { states in
-            var found: [UInt: UInt] = [:]
-            for address in states {
-                let state = ThreadPointer(bitPattern: address).unsafelyUnwrapped
-                let running = state.pointee.running.load(ordering: .relaxed)
-                // A thread that runs no actor may still start one, which counts as code.
-                if running > job || state.pointee.runsCode.load(ordering: .relaxed) { found[address] = running }
-            }
-            return found
-        }
-    }
-
-    /// A scheduler's actors that run on threads of tasks. Only one thread at a time may call this.
-    static func loans(of schedulerID: UInt) -> [Loan] {
-        // Without the heavy fence, the thread might release an actor while we read it.
-        guard DispatchScheduler.canObserveThreads else { return [] }
-        return all.withLock { states in
-            var found: [Loan] = []
-            for address in states {
-                let state = ThreadPointer(bitPattern: address).unsafelyUnwrapped
-                let start = state.pointee.loanStart.load(ordering: .relaxed)
-                guard start != 0 else { continue }
-                // See `leave`: the thread does not release its actor until `isObserved` is cleared.
-                state.pointee.isObserved.store(true, ordering: .sequentiallyConsistent)
-                conclave_heavy_fence()
-                let running = IncarnationPointer(bitPattern: state.pointee.running.load(ordering: .acquiring))
-                if let header = running?.pointee.header,
-                    header.pointee.workersID.load(ordering: .relaxed) == schedulerID
-                {
-                    found.append(Loan(actor: header.pointee.cell, thread: address, start: start))
-                }
-                // Releasing: the thread continues only after the actor has been retained.
-                state.pointee.isObserved.store(false, ordering: .releasing)
-            }
-            return found
-        }
-    }
-
-    /// Holds a thread if it still runs the same actor. The thread then waits in its next `leaveCode` until `isHeld` is
-    /// cleared. Only one thread at a time may call this, and it must clear `isHeld` soon.
-    static func hold(_ address: UInt, running: UInt) -> Bool {
-        all.withLock { states in
-            guard states.contains(address), let state = ThreadPointer(bitPattern: address),
-                state.pointee.running.load(ordering: .relaxed) == running
-            else { return false }
-            // Sequentially consistent: see `leaveCode`.
-            state.pointee.isHeld.store(true, ordering: .sequentiallyConsistent)
-            return true
-        }
-    }
+    static let all = Guarded<Set<UInt>>([])
 
     private static func release(_ state: ThreadPointer) {
         let address = UInt(bitPattern: state)
@@ -190,7 +127,7 @@ struct StartFrame {
     /// The value of `running` for the spawning thread.
     let running: UInt
 
-    /// Returns to the code that called `spawn`. If that is no actor's code, any abandoned code has returned.
+    /// Returns to the code that called `spawn`. If that is no actor's code, the thread is no longer cut off.
     func end(_ thread: ThreadPointer) {
         thread.pointee.running.store(running, ordering: .relaxed)
         if outer == nil, running <= ThreadState.job { thread.restoreDelivery() }
@@ -240,56 +177,4 @@ extension UnsafeMutablePointer where Pointee == ThreadState {
         var pause = Pause()
         while pointee.isObserved.load(ordering: .acquiring) { pause.wait() }
     }
-
-    // MARK: The actor's code
-
-    /// Marks the start of a handler or hook. Releasing: a thread that takes the actor over sees the mailbox's state.
-    @inlinable @inline(__always)
-    func enterCode() { pointee.runsCode.store(true, ordering: .releasing) }
-
-    /// Marks the end of a handler or a hook, or a call into the runtime.
-    ///
-    /// While an actor's code runs, the runtime on this thread does not touch the actor. So another thread may take the
-    /// actor away: see `ActorCell.abandonCode`. That thread sets `isHeld`, runs the patient fence and reads `runsCode`.
-    /// Either it sees our store, or we see `isHeld` and wait for its decision.
-    @inlinable @inline(__always)
-    func leaveCode() {
-        pointee.runsCode.store(false, ordering: .relaxed)
-        conclave_free_fence()
-        // Acquiring: this thread sees what the other one did to the actor.
-        if pointee.isHeld.load(ordering: .acquiring) { waitWhileHeld() }
-    }
-
-    /// The wait counts as actor code. Otherwise an actor that constantly calls the runtime could never be abandoned.
-    @usableFromInline @inline(never)
-    func waitWhileHeld() {
-        repeat {
-            enterCode()
-            var pause = Pause()
-            while pointee.isHeld.load(ordering: .acquiring) { pause.wait() }
-            pointee.runsCode.store(false, ordering: .relaxed)
-            conclave_free_fence()
-        } while pointee.isHeld.load(ordering: .acquiring)
-    }
-
-    /// Runs the runtime's own code, possibly in the middle of an actor's code.
-    @inlinable
-    func outsideOfCode<Result: ~Copyable, Failure: Error>(
-        _ body: () throws(Failure) -> Result
-    ) throws(Failure) -> Result {
-        let wasInCode = pointee.runsCode.load(ordering: .relaxed)
-        if wasInCode { leaveCode() }
-        defer { if wasInCode { enterCode() } }
-        return try body()
-    }
-
-    /// Discards messages from this thread from now on. Called by the thread itself, or while it is held.
-    func cutOff() { conclave_store_sender(pointee.senderSlot, nil) }
-
-    func restoreDelivery() { conclave_store_sender(pointee.senderSlot, self) }
-
-    var isCutOff: Bool { conclave_load_sender(pointee.senderSlot) == nil }
-
-    /// Whether this thread's messages are discarded: true for abandoned code, but not for subscribers it triggers.
-    @usableFromInline var isDiscarding: Bool { isCutOff && !pointee.isPublishing }
 }

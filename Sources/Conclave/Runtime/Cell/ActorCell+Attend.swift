@@ -1,0 +1,215 @@
+// What an actor does between messages: system mail, and the steps of its lifecycle.
+
+internal import Synchronization
+
+extension ActorCell {
+    /// Ends the incarnation after the current handler. A failure takes precedence over a stop.
+    func requestEnd(_ reason: ExitReason) {
+        // Not a failure: the runtime has cancelled the handler.
+        if case .failed(let error) = reason, error is CancellationError, life.phase == .ending { return }
+        life.requestEnd(reason)
+        incarnation.pointee.needsAttention = true
+    }
+
+    /// A handler dropped the token of an ask. The asker's error depends on whether the handler fails.
+    func noteDropped(_ ask: AskPromise) {
+        require().droppedAsks.append(ask)
+        incarnation.pointee.needsAttention = true
+    }
+
+    /// Fails asks whose tokens were dropped. Called when the handler returns, and before it awaits or blocks.
+    func failDroppedAsks() {
+        guard let relations, !relations.droppedAsks.isEmpty else { return }
+        let failure: AskError =
+            if let exitReason = exitReason {
+                .stopped(by: exitReason)
+            } else if let endReason = life.endReason {
+                life.willRestart(after: endReason) ? .restarted(by: endReason) : .stopped(by: endReason)
+            } else {
+                .unanswered
+            }
+        for ask in relations.takeDroppedAsks() { ask.fail(failure) }
+    }
+
+    fileprivate enum Attended {
+        /// The caller still has the scheduling right and must schedule the actor again.
+        case goesOn
+        /// The scheduling right has been released.
+        case isDone
+        /// Another thread has taken the scheduling right while this one ran the actor's code.
+        case isAbandoned
+    }
+
+    fileprivate func attend(in incarnation: IncarnationPointer) -> Attended {
+        while true {
+            if isHandlerOver { attendToHandler() }
+            handleMail(in: incarnation)
+            if incarnation.pointee.isAbandoned { return .isAbandoned }
+            if isHandlerOver { continue }  // `started` of a restart needs attention
+            switch life.phase {
+            case .starting:
+                if !startIfAllowed(), header.park() { return .isDone }
+                if incarnation.pointee.isAbandoned { return .isAbandoned }
+            case .running:
+                // System mail resumes a suspended handler. Yield to other actors even if mail is waiting.
+                return incarnation.pointee.isAwaiting && header.park() ? .isDone : .goesOn
+            case .ending:
+                let isAlone = isLastChildGone  // also stops children while a handler awaits
+                if incarnation.pointee.isAwaiting {
+                    // A stop waits for the handler, which it has cancelled. A kill does not.
+                    guard case .killed = life.endReason else { return header.park() ? .isDone : .goesOn }
+                    abandonTask()
+                    return .isDone
+                }
+                if isAlone { endIncarnation() } else if header.park() { return .isDone }
+                if incarnation.pointee.isAbandoned { return .isAbandoned }
+            case .suspended:
+                if header.park() { return .isDone }
+            case .terminated:
+                // Access `isGone` before the drain releases the scheduling right. After the drain, another thread may
+                // already be handling a late order from the parent.
+                let (wasGone, byItself) = (isGone, !life.isFinal)
+                isGone = true
+                guard drainTerminated(sender: nil, atMost: BatchLimit.untimedMessages, isFirst: !wasGone) else {
+                    isGone = wasGone
+                    return .goesOn
+                }
+                if !wasGone {
+                    reportDroppedMail()
+                    if let parentReference {
+                        parentReference._withUnsafeGuaranteedRef { $0.childIsGone(self, byItself: byItself) }
+                    } else {
+                        system.rootIsGone()
+                    }
+                    factory = nil
+                }
+                return .isDone
+            }
+        }
+    }
+
+    /// Handles system mail. While one item runs actor code, which may be abandoned, the rest waits in `unreadMail`.
+    private func handleMail(in incarnation: IncarnationPointer) {
+        guard header.hasSystemMail || relations?.unreadMail.isEmpty == false else { return }
+        var mail = header.takeSystemMail()[...]
+        codeDeadline.receive(mail)
+        if let relations, !relations.unreadMail.isEmpty {
+            swap(&mail, &relations.unreadMail)
+            mail.append(contentsOf: relations.unreadMail)
+            relations.unreadMail = []
+        }
+        while let next = mail.popFirst() {
+            let keeper = next.runsCode && !mail.isEmpty ? require() : nil
+            if let keeper { swap(&mail, &keeper.unreadMail) }
+            handle(next)
+            if incarnation.pointee.isAbandoned { return }
+            if let keeper { swap(&mail, &keeper.unreadMail) }
+        }
+    }
+
+    /// A handler has returned, failed or stopped the actor, and needs attention.
+    private var isHandlerOver: Bool { incarnation.pointee.needsAttention && !incarnation.pointee.isAwaiting }
+
+    private func attendToHandler() {
+        incarnation.pointee.needsAttention = false
+        failDroppedAsks()
+        if relations?.unstashes == true { restoreStash() }
+        restoreSentInStart()
+        if life.mustEnd { beginEnding() }
+    }
+
+    func handle(_ mail: SystemMail) {
+        switch mail {
+        case .stop: take(life.receiveExit(.shutdown))
+        case .kill: take(life.receiveExit(.killed))
+        case .end(let order): take(life.receiveOrder(order), deadline: order.deadline)
+        case .endTimeOver(let entry): if relations?.endTimer === entry { take(life.receiveTimeout()) }
+        case .watch(let watch):
+            if exitReason != nil { watch.deliverDown(.noProcess) } else { require().add(watch) }
+        case .unwatch(let watch): relations?.remove(watch)
+        case .link(let link): accept(link)
+        case .unlink(let link): relations?.removeLinks(to: link.other(than: self)) { $0 === link }
+        case .childEnded(let child, let notBefore):
+            supervise(child) { $0.childEnded(child.number, notBefore: notBefore, now: $1, children: $2) }
+        case .childStopped(let child): supervise(child) { $0.childStopped(child.number, now: $1, children: $2) }
+        case .childStarted(let child): supervise(child) { $0.childStarted(child.number, now: $1, children: $2) }
+        case .childGone(let child, let byItself):
+            // A group restart may have replaced the child before this report arrived.
+            if let successor = relations?.children?.member(child.number), successor !== child { return }
+            supervise(nil) { $0.childGone(child.asEnded(byItself), byItself: byItself, now: $1, children: $2) }
+        case .restart(let notBefore, let isAnswered): restart(notBefore: notBefore, isAnswered: isAnswered)
+        case .backoffOver(let entry): if relations?.restartTimer === entry { restartIncarnation() }
+        case .mailboxOverflowed: failOverOverflow()
+        case .inspect(let inquiry): answer(inquiry)
+        case .endBatch: break  // the batch is over already
+        case .job(let job): job.run(for: self)
+        }
+    }
+
+    /// Performs the step that an exit signal or an order has led to.
+    private func take(_ step: Lifecycle.Step, deadline: UInt64? = nil) {
+        switch step {
+        case .nothing: break
+        case .beginEnding:
+            stopChildren()
+            startEndTimer(deadline)
+        case .finishMail:
+            deliver(EndOfMail(self))
+            if let deadline { setEndTimer(deadline) }
+        case .killChildren: killChildren()
+        case .limitTime: startEndTimer(deadline)
+        case .terminate(let reason): terminate(reason)
+        case .confirm:
+            relations?.clearTimers(system.timers)
+            parent?.header.post(.childStopped(self))
+        }
+    }
+
+    /// Limits how long an ending actor waits for its children or for a handler that awaits.
+    func startEndTimer(_ deadline: UInt64?) {
+        guard let deadline, let relations, relations.children?.last != nil || incarnation.pointee.isAwaiting else {
+            return
+        }
+        setEndTimer(deadline)
+    }
+
+    private func setEndTimer(_ deadline: UInt64) {
+        let relations = require()
+        if let earlier = relations.endTimer, earlier.deadline <= deadline { return }
+        // The entry captures `self` strongly and is dropped when the incarnation ends. A weak capture would permanently
+        // move the reference count to a side table, which is several times slower.
+        let entry = TimerCallback { entry in
+            self.header.post(.endTimeOver(entry))
+            // An actor that finishes its mail may have begun a handler since the last check.
+            self.checkCode(after: deadline)
+        }
+        if let earlier = relations.endTimer { system.timers.cancel(earlier) }
+        relations.endTimer = entry
+        system.timers.add(entry, deadline: deadline)
+    }
+
+    private func killChildren() {
+        guard let children = relations?.children else { return }
+        for child in children.stopTogether ? children.all : [children.stoppingChild].compactMap({ $0 }) {
+            child.orderEnd(isFinal: true, kills: true)
+        }
+    }
+}
+
+extension UnsafeMutablePointer where Pointee == Incarnation {
+    /// Handles everything but messages. Returns true if the caller keeps the scheduling right and must reschedule.
+    ///
+    /// No handler is running, so a dropped token fails its ask at once. May release the last reference to the actor.
+    func attend() -> Bool {
+        let thread = ThreadState.current
+        thread.leave()
+        let before = thread.pointee.current.take()
+        defer { thread.pointee.current = before }
+        if finishIfAbandoned() { return false }
+        return withExtendedLifetime(pointee.cell) { cell in
+            let attended = cell.attend(in: self)
+            if attended == .isAbandoned { _ = finishIfAbandoned() }
+            return attended == .goesOn
+        }
+    }
+}

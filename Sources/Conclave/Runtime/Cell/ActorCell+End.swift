@@ -1,0 +1,139 @@
+// The end of an incarnation, and of the actor.
+
+internal import Synchronization
+
+extension ActorCell {
+    /// A message found the mailbox full, and the overflow policy is `fail`.
+    func failOverOverflow() {
+        guard let lane else { preconditionFailure("\(path) has no bounded mailbox") }
+        lane.noteFailure()
+        guard life.phase == .running else { return }  // it ends anyway
+        beginEnding(.failed(MailboxOverflow(capacity: lane.capacity)))
+    }
+
+    /// Ends the incarnation, for `reason` or for the reason that a handler gave.
+    func beginEnding(_ reason: ExitReason? = nil, isFinal: Bool = false) {
+        life.beginEnding(reason, isFinal: isFinal)
+        stopChildren()
+    }
+
+    func stopChildren() {
+        if parentReference == nil { system.endReport.beginShutdown() }
+        if onStop == .cancelHandler { relations?.handler?.cancel() }
+        if let children = relations?.children {
+            children.close()
+            stopNextChildren()
+        }
+    }
+
+    /// Stops the children one by one, youngest first, or all at once if `stopTogether` is set.
+    private func stopNextChildren() {
+        guard let children = relations?.children, let last = children.last else { return }
+        var isKilled = false
+        if case .killed = life.endReason { isKilled = true }
+        // A handler that is allowed to finish may still need the children. `isLastChildGone` stops them later.
+        if onStop == .finishHandler, incarnation.pointee.isAwaiting, !isKilled { return }
+        children.stoppingChild = last
+        for child in children.stopTogether ? children.nextToStopTogether() : [last] {
+            child.orderEnd(isFinal: true, kills: isKilled)
+        }
+    }
+
+    /// Whether all children are gone. Stops the next child once the previous one has ended.
+    var isLastChildGone: Bool {
+        guard let children = relations?.children else { return true }
+        guard let last = children.last else {
+            children.stoppingChild = nil
+            return true
+        }
+        if children.stopTogether ? children.pace != nil : children.stoppingChild !== last { stopNextChildren() }
+        return false
+    }
+
+    /// Returns early if `stopping` is suspended, and is called again when the hook has returned.
+    func endIncarnation() {
+        let incarnation = incarnation
+        var reason = life.endReason ?? .shutdown
+        var isSuspended = life.willRestart(after: reason)
+        let isThrown =
+            parentReference == nil || (life.incarnation == 1 && !incarnation.pointee.hasBehavior && life.isFinal)
+        let thread = ThreadState.current
+        thread.withAskFailure(isSuspended ? .restarted(by: reason) : .stopped(by: reason)) {
+            if incarnation.pointee.hasBehavior {
+                incarnation.pointee.hasBehavior = false
+                let reasonForHook = skipsStopping ? .killed : reason
+                limitStoppingHook(after: reasonForHook)
+                incarnation.enterHook(thread)
+                thread.enterCode()
+                header.pointee.runtime.endBehavior(RunnableCell(incarnation), reasonForHook)
+                thread.leaveCode()
+                if incarnation.pointee.isAbandoned { return }
+                thread.leave()
+                if incarnation.pointee.isAwaiting { return }
+            }
+            // After the `stopping` hook, which may have started timers and monitors.
+            relations?.endActivities()
+            restoreStash()
+            restoreSentInStart()
+            relations?.clearTimers(system.timers)
+        }
+        if incarnation.pointee.isAbandoned { return }
+        if incarnation.pointee.isAwaiting { return watchStoppingHook(after: reason, isThrown: isThrown) }
+        // Relaxed: see `start`.
+        if isStarting.load(ordering: .relaxed) { startIsOver() }
+        relations?.hasBegunStopping = false
+        incarnation.pointee.needsAttention = false
+        // `stopping` may have thrown.
+        if case .failed(let error) = life.endReason {
+            reason = .failed(error)
+            isSuspended = life.willRestart(after: reason)
+        }
+        if case .failed(let error) = reason, relations?.hasReportedFailure != true {
+            system.publishFailure(path: path, error, isThrown: isThrown)
+        }
+        relations?.hasReportedFailure = false
+        if isSuspended, let parent {
+            life.suspend()
+            reportDroppedMail()
+            relations?.endLinks(of: self, reason)
+            if life.isEndOrdered {
+                parent.header.post(.childStopped(self))
+            } else {
+                parent.header.post(.childEnded(self, notBefore: endOfBackoff()))
+            }
+        } else {
+            terminate(reason)
+        }
+    }
+
+    private func endOfBackoff() -> UInt64 {
+        guard let backoff = relations?.backoff else { return 0 }
+        let now = system.timers.now
+        return now + backoff.delay(at: now, random: system.random())
+    }
+
+    // MARK: Termination
+
+    func terminate(_ reason: ExitReason) {
+        life.terminate(reason)
+        header.pointee.markTerminated()
+        lane?.close(reason)
+        releaseName()
+        if parent == nil {
+            system.rootHasEnded(reason)
+            system.summarizeShutdown()
+        }
+        publish(.actorStopped(path: path, reason: reason))
+        if header.pointee.isInstrumented { instrument?.pointee.actorEnded(ActorInfo(self), reason: reason) }
+        if let relations {
+            relations.deliverDowns(reason)
+            relations.endLinks(of: self, reason)
+            relations.clearTimers(system.timers)
+        }
+        lane?.keeper?.actorEnded(self)
+        // Releasing: a thread that sees the flag also sees the reason.
+        hasEnded.store(true, ordering: .releasing)
+        // Relaxed: only a hint. A sender that reads the old value uses the mailbox, which is drained.
+        isPlain.store(false, ordering: .relaxed)
+    }
+}

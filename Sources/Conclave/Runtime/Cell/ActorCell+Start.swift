@@ -1,0 +1,163 @@
+// The first start of an actor, and its restarts.
+
+internal import Synchronization
+
+extension ActorCell {
+    /// Runs the first start on the calling thread. If the start throws, the actor ends, although its children may still
+    /// be stopping when this method returns.
+    ///
+    /// - Parameter make: a `FirstStart` that makes the behaviour; nil to use the factory.
+    @usableFromInline
+    func startFirst(_ make: UnsafeRawPointer?) throws {
+        let thread = ThreadState.current
+        let running = thread.pointee.running.load(ordering: .relaxed)
+        let incarnation = incarnation
+        var frame = StartFrame(incarnation: incarnation, outer: thread.pointee.starting, running: running)
+        // If an agent's action is spawning this actor, the actor's sends must not be held with the agent's.
+        let held = thread.pointee.heldSends
+        thread.pointee.heldSends = nil
+        defer { thread.pointee.heldSends = held }
+        do {
+            try withUnsafeMutablePointer(to: &frame) { frame in
+                thread.pointee.starting = frame
+                defer { thread.pointee.starting = frame.pointee.outer }
+                thread.pointee.firstStart = make
+                try start()
+            }
+        } catch is AbandonedStart {
+            _ = incarnation.finishIfAbandoned()
+            frame.end(thread)
+            throw SpawnError.parentStopping
+        } catch {
+            life.beginEnding(.failed(error), isFinal: true)
+            // Release the name now, so that the caller can reuse it while the children are still stopping.
+            releaseName()
+            withdrawReservedNames()
+            stopChildren()
+            if attendInPassing() {
+                precondition(life.phase == .terminated, "\(path) failed to start and yet is running")
+                header.schedule(thread)  // to drain its mailbox
+            }
+            throw error
+        }
+        if incarnation.pointee.isAwaiting { return header.schedule(thread) }
+        // An actor that stopped itself in `started` ends here, without being scheduled or waiting for its parent.
+        if incarnation.pointee.needsAttention {
+            guard attendInPassing() else { return }
+            if life.phase == .terminated { return header.schedule(thread) }
+        }
+        let first = header.pointee.head.unsafelyUnwrapped
+        let isIdle = !incarnation.pointee.needsAttention && header.becomeIdle(after: first)
+        if isIdle { NodePool.free(first, thread) } else { header.schedule(thread) }
+    }
+
+    /// Calls `attend` on the spawning thread, then restores the thread's state for the code that called `spawn`.
+    private func attendInPassing() -> Bool {
+        let thread = ThreadState.current
+        let running = thread.pointee.running.load(ordering: .relaxed)
+        var frame = StartFrame(incarnation: incarnation, outer: thread.pointee.starting, running: running)
+        defer {
+            frame.end(thread)
+            // `attend` overwrote `running`, so a check for overdue code may have missed the spawning actor.
+            if running != ThreadState.job {
+                IncarnationPointer(bitPattern: running)?.call {
+                    $0.expectEndOfHook(minimumWait: CodeDeadline.graceNanoseconds)
+                }
+            }
+        }
+        return withUnsafeMutablePointer(to: &frame) { frame in
+            thread.pointee.starting = frame
+            defer { thread.pointee.starting = frame.pointee.outer }
+            return incarnation.attend()
+        }
+    }
+
+    /// Undoes the initialiser for an actor that was rejected before its start.
+    func discardUnstarted() {
+        NodePool.free(header.pointee.head.unsafelyUnwrapped, ThreadState.current)
+    }
+
+    func start() throws {
+        let thread = ThreadState.current
+        let before = thread.pointee.current
+        let incarnation = incarnation
+        thread.pointee.current = incarnation
+        defer { thread.pointee.current = before }
+        // Relaxed: only messages that `started` itself sends must find the actor starting.
+        isStarting.store(true, ordering: .relaxed)
+        isPlain.store(false, ordering: .relaxed)
+        if let backoff = relations?.backoff { backoff.noteStart(at: system.timers.now) }
+        incarnation.pointee.owesBatchEnd = false
+        var failure: (any Error)?
+        thread.enterCode()
+        do { try header.pointee.runtime.startBehavior(RunnableCell(incarnation)) } catch { failure = error }
+        thread.leaveCode()
+        incarnation.pointee.hasBehavior = failure == nil
+        if incarnation.pointee.isAbandoned { throw AbandonedStart() }
+        if let failure {
+            startIsOver()
+            throw failure
+        }
+        life.start()
+        // An asynchronous `started` may be suspended, or may have failed the actor.
+        if !incarnation.pointee.isAwaiting, life.endReason?.isNormal ?? true { finishStart() }
+        if restart == .temporary { factory = nil }
+    }
+
+    /// `started` has succeeded.
+    func finishStart() {
+        startIsOver()
+        showReservedNames()
+        if header.pointee.isInstrumented {
+            instrument?.pointee.actorStarted(ActorInfo(self), incarnation: Int(life.incarnation))
+        }
+    }
+
+    func startIsOver() {
+        isStarting.store(false, ordering: .relaxed)
+        let watchesSenders = owningSystem._withUnsafeGuaranteedRef { $0.onOutsider != nil }
+        isPlain.store(lane == nil && !header.pointee.isInstrumented && !watchesSenders, ordering: .relaxed)
+    }
+
+    func restart(notBefore: UInt64, isAnswered: Bool) {
+        guard life.phase == .suspended else { return }
+        isStartAnswered = isAnswered
+        let now = system.timers.now
+        guard notBefore > now else { return restartIncarnation() }
+        let entry = TimerCallback { entry in self.header.post(.backoffOver(entry)) }
+        require().restartTimer = entry
+        publish(.restartDelayed(path: path, by: .nanoseconds(Int64(clamping: notBefore - now))))
+        system.timers.add(entry, deadline: notBefore)
+    }
+
+    func restartIncarnation() {
+        guard life.phase == .suspended else { return }
+        if onRestart == .discardMailbox { discardMessages() }
+        life.restartIncarnation()
+        codeDeadline = CodeDeadline(unread: relations?.unreadMail ?? [])
+        if codeDeadline.isSet { codeDeadline.allowGrace(from: system.timers.now) }
+        expectEndOfHook()
+        if let relations {
+            relations.restartTimer = nil
+            relations.children?.reopen(relations.intensity)
+        }
+        let thread = ThreadState.current
+        incarnation.enterHook(thread)
+        defer { thread.leave() }
+        do {
+            try start()
+            let relations = require()
+            relations.restartCount += 1
+            system.counters.restarts.add(1, ordering: .relaxed)
+            publish(.actorRestarted(path: path, restarts: relations.restartCount))
+            if isStartAnswered { parent?.header.post(.childStarted(self)) }
+        } catch is AbandonedStart {
+            // Another thread runs this actor now.
+        } catch {
+            beginEnding(.failed(error))
+        }
+    }
+}
+
+/// Thrown when a start returns after it was abandoned.
+struct AbandonedStart: Error {}
