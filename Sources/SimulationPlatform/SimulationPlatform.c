@@ -110,16 +110,19 @@ static enqueue_hook previous_global;
 
 static SWIFT_CALL void on_global(void *job, enqueue_function original) {
     if (own_slot != 0) has_escaped = 1;
-    if (previous_global) previous_global(job, original);
+    // Acquire: pairs with `install_hooks`.
+    enqueue_hook previous = __atomic_load_n(&previous_global, __ATOMIC_ACQUIRE);
+    if (previous) previous(job, original);
     else original(job);
 }
 
 static void install_hooks(void) {
     enqueue_hook *global = dlsym(RTLD_DEFAULT, "swift_task_enqueueGlobal_hook");
-    if (global) {
-        previous_global = *global;
-        *global = on_global;
-    }
+    if (!global) return;
+    // The actor library may add its hook meanwhile. Release: a thread that calls ours finds the previous one.
+    enqueue_hook previous = __atomic_load_n(global, __ATOMIC_RELAXED);
+    do __atomic_store_n(&previous_global, previous, __ATOMIC_RELEASE);
+    while (!__atomic_compare_exchange_n(global, &previous, on_global, 0, __ATOMIC_RELEASE, __ATOMIC_RELAXED));
 }
 
 // MARK: Starting and ending a simulation

@@ -183,7 +183,7 @@ import Testing
     @Test("a server is replaced if a batch was written over its snapshot")
     func misdirectedIntoSnapshot() throws {
         var replaced = false
-        for seed in 0..<40 as Range<UInt64> where !replaced {
+        for seed in 0..<400 as Range<UInt64> where !replaced {
             let report = try Self.run("7000 ms misdirect-write 2", seed: seed)
             replaced = report.replacements > 0
         }

@@ -94,7 +94,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("a check is scheduled for code that begins after the check for its order has passed")
+    @Test("code that begins after the check for its order gets another check")
     func checksAgain() async throws {
         let world = SteppedWorld()
         let grace = CodeDeadline.graceNanoseconds

@@ -26,6 +26,7 @@ final class HandlerExecutor: TaskExecutor, @unchecked Sendable {
     func enqueue(_ job: consuming ExecutorJob) {
         let job = HandlerJob(job: UnownedJob(job), executor: self)
         jobs.wrappingAdd(1, ordering: .relaxed)
+        ThreadState.current.noteHandOff()
         if keepsFirstJob {
             keepsFirstJob = false
             firstJob = job.job
