@@ -79,6 +79,9 @@ struct ClusterLauncher {
 
     init(_ plan: ClusterPlan) { servers = plan.servers.map { Server(plan: $0) } }
 
+    /// A server that loses its majority reports within an election timeout that it no longer leads.
+    var hasLeader: Bool { phase == .serving && servers.contains { $0.role == .leader && !$0.isPaused } }
+
     var rows: [ClusterTable.Row] { servers.map(ClusterTable.Row.init) }
 
     mutating func handle(_ event: LauncherEvent, at now: Duration) -> [LauncherAction] {

@@ -82,6 +82,9 @@ struct ClusterShell {
     private func answer(_ request: PageServer.Request) -> [LauncherEvent] {
         switch request {
         case .faults(let faults): return faults.flatMap { page?.inject($0) ?? [] }
+        case .readiness:
+            page?.server.answerProbes(isReady: launcher.hasLeader)
+            return []
         case .reports(let isTracing):
             for child in children.values { child.send(isTracing ? .tracing : .plain) }
             return []

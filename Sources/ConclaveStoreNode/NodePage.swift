@@ -23,7 +23,11 @@ struct NodePage: Sendable {
         let reserved = options.peers.map(\.address.port) + [options.clientPort]
         guard let socket = try options.httpPort.listen(on: options.access.host, reserved: reserved) else { return }
         let page = try PageServer.start(on: socket, in: system, password: options.access.password) { request, page in
-            if case .reports(let isTracing) = request { report(isTracing: isTracing) { page.add($0) } }
+            switch request {
+            case .reports(let isTracing): report(isTracing: isTracing) { page.add($0) }
+            case .readiness: server.checkReadiness { page.answerProbes(isReady: $0) }
+            case .faults: break
+            }
         }
         page.show(.processes([Int(options.id.rawValue): .running]))
         StandardStreams.log("server \(options.id.rawValue) serves its page at \(options.access.pageURL(of: socket))")

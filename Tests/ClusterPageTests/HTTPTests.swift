@@ -129,6 +129,17 @@ struct HTTPTests {
         check(locked, isFromLoopback: false, .success(.events(mayInjectFaults: false)), get("/events", bearer))
     }
 
+    @Test("only the two probes need no password")
+    func probes() {
+        for router in [open, locked] {
+            check(router, isFromLoopback: false, .success(.file(.ok)), get("/livez", host: "10.0.0.1:7080"))
+            check(router, isFromLoopback: false, .success(.readiness), "HEAD /readyz?verbose HTTP/1.0\r\n\r\n")
+            check(router, .failure(.crossSite), get("/readyz", "Sec-Fetch-Site: cross-site"))
+            check(router, .failure(.wrongMethod(allowed: .get)), "POST /livez HTTP/1.0\r\n\r\n")
+        }
+        check(locked, .failure(.needsPassword), get("/readyz/../metrics"), get("/livez/"))
+    }
+
     @Test("faults must be enabled, and must name the launcher's servers")
     func faults() {
         let faults: [PageFault] = [.process(.kill, 1), .link(.slow, 2, 3), .split([1, 3])]

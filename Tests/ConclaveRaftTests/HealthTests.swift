@@ -57,6 +57,22 @@ private final class ResultBox<Value: Sendable>: Sendable {
         #expect(cluster.status(leader).lastIndex == last)
     }
 
+    @Test("a server at its memory limit is not healthy, but ready while it has a majority")
+    func readiness() throws {
+        let limit = MemoryLimit(totalBytes: MemoryLimit.minimumBytes)
+        let full = try SteppedCluster(3) { $0.memoryLimit = limit }
+        let id = full.elect()
+        let server = full.server(id)
+        _ = try full.write(on: id).get()
+        server.status.setApplied(server.status.appliedIndex, sizeBytes: limit.stateBytes)
+        #expect(server.knownProblems == [.memoryFull])
+        let isReady = try full.awaitResult(server.checkReadiness)
+        #expect(isReady)
+        full.network.isolate(id)
+        let staysReady = try full.awaitResult(server.checkReadiness)
+        #expect(!staysReady)
+    }
+
     @Test("a follower is healthy only when it has caught up")
     func behind() throws {
         cluster.withholdEntries(from: [followers[0]])

@@ -22,6 +22,7 @@ struct HTTPConnection: ConnectionBehavior {
     /// False once the request is complete or refused.
     private var isReading = true
     private var route: Router.Route?
+    private var isProven = false
 
     init(
         _ connection: Connection,
@@ -50,10 +51,13 @@ struct HTTPConnection: ConnectionBehavior {
             guard let request = try parser.append(bytes) else { return }
             let route = try router.route(request, isFromLoopback: connection.remoteAddress?.isLoopback ?? false)
             self.route = route
-            unproven.remove(context.myself)
+            // Any client can send a probe, so a probe stays under the limit for strangers.
+            isProven = !Router.isOpen(request.path)
+            if isProven { unproven.remove(context.myself) }
             switch route {
             case .file(let response): respond(response, context)
             case .metrics: hub.send(.scrape(context.myself))
+            case .readiness: hub.send(.probe(context.myself))
             case .events(let mayInjectFaults): hub.send(.view(context.myself, mayInjectFaults: mayInjectFaults))
             case .faults(let faults):
                 hub.send(.inject(faults))
@@ -66,8 +70,8 @@ struct HTTPConnection: ConnectionBehavior {
     }
 
     mutating func inputEnded(_ failure: SocketError?, _ context: borrowing Context<Message>) {
-        // A client that has half-closed the connection can still read the metrics.
-        if failure != nil || route != .metrics { context.stop() }
+        // A client that has half-closed the connection can still read the response.
+        if failure != nil || (route != .metrics && route != .readiness) { context.stop() }
     }
 
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
@@ -77,7 +81,7 @@ struct HTTPConnection: ConnectionBehavior {
             let hello = "retry: 2000\nevent: hello\ndata: {\"mayInjectFaults\":\(mayInjectFaults)}\n\n"
             send(HTTPResponse.eventStream.bytes + Array(hello.utf8), context)
         case .frame(let bytes): send(bytes, context)
-        case .displaced: if route == nil { context.stop() }
+        case .displaced: if !isProven { context.stop() }
         case .timedOut:
             if case .events = route { return }
             context.stop()

@@ -10,6 +10,8 @@ struct PageHub: Behavior {
         case viewerLeft(Int)
         case scrape(Client)
         case scrapeTimedOut(Int)
+        case probe(Client)
+        case readiness(Bool)
         case inject([PageFault])
         case report(ServerReport)
         case change(PageFrame.Change)
@@ -30,6 +32,8 @@ struct PageHub: Behavior {
     private var frame = PageFrame()
     private var viewers: [Int: Client] = [:]
     private var scrapes: [Int: (client: Client, reports: [Int: ServerReport])] = [:]
+    /// They share the check of readiness that is in progress.
+    private var probes: [Client] = []
     private var lastNumber = 0
     private var progress: [Int: [UInt64]] = [:]
     private var quietFrames = 0
@@ -49,6 +53,14 @@ struct PageHub: Behavior {
             context.after(Self.scrapePatience, send: .scrapeTimedOut(lastNumber))
             askForReports(context)
         case .scrapeTimedOut(let number): finishScrape(number)
+        case .probe(let client):
+            if probes.isEmpty { request(.readiness, PageServer(hub: context.myself)) }
+            probes.append(client)
+            // The oldest one has probably been displaced already.
+            if probes.count > PageServer.maximumConnections { probes.removeFirst().send(.respond(.notReady)) }
+        case .readiness(let isReady):
+            for client in probes { client.send(.respond(isReady ? .ok : .notReady)) }
+            probes = []
         case .inject(let faults): request(.faults(faults), PageServer(hub: context.myself))
         case .report(let report): take(report, context)
         case .change(let change):

@@ -5,6 +5,8 @@ struct HTTPResponse: Equatable {
     /// Nil for a stream, which ends with the connection.
     var body: String?
 
+    static let ok = HTTPResponse(body: "ok\n")
+    static let notReady = HTTPResponse(status: "503 Service Unavailable", body: "not ready\n")
     static let eventStream = HTTPResponse(type: "text/event-stream")
 
     private static let commonHeaders = [
@@ -49,7 +51,7 @@ enum HTTPRefusal: Error, Equatable {
         case .bodyTooLarge:
             ("413 Content Too Large", "Only POST takes a body, of at most \(HTTPParser.maximumBodyBytes) bytes.")
         case .unknownMethod: ("501 Not Implemented", "Use GET, HEAD or POST.")
-        case .unknownPath: ("404 Not Found", "This path does not exist. Use / or /metrics.")
+        case .unknownPath: ("404 Not Found", "This path does not exist. Use /, /metrics, /livez or /readyz.")
         case .unknownFault: ("400 Bad Request", "This fault or server does not exist. Try 'kill 1' or 'cut 1 2'.")
         case .wrongMethod(let allowed): ("405 Method Not Allowed", "Use \(allowed.rawValue) for this path.")
         case .notLocal: ("403 Forbidden", "This request works only on the same machine. Use the host 127.0.0.1.")

@@ -13,14 +13,23 @@ struct Router {
         case file(HTTPResponse)
         case events(mayInjectFaults: Bool)
         case metrics
+        case readiness
         case faults([PageFault])
     }
+
+    /// Supervisors and load balancers send no password, and name any host. The responses reveal one bit.
+    private static let probes: [String: Route] = ["/livez": .file(.ok), "/readyz": .readiness]
 
     var password: Secret?
     /// The servers that faults may name. Empty if faults are off.
     var faultTargets: Set<UInt64> = []
 
     func route(_ request: HTTPRequest, isFromLoopback: Bool) throws(HTTPRefusal) -> Route {
+        if let probe = Self.probes[request.path] {
+            guard !request.isCrossSite else { throw .crossSite }
+            guard request.method != .post else { throw .wrongMethod(allowed: .get) }
+            return probe
+        }
         // A hostile site can point its own name at 127.0.0.1 (DNS rebinding). The Host header then has that name.
         let isLocal = isFromLoopback && request.namesOnlyLoopback
         guard isLocal || password != nil else { throw .notLocal }
@@ -41,6 +50,9 @@ struct Router {
         if request.method == .head, case .events = route { return .file(.eventStream) }
         return route
     }
+
+    /// Whether a client may request this path without a password.
+    static func isOpen(_ path: String) -> Bool { probes[path] != nil }
 
     private func faults(in body: String) throws(HTTPRefusal) -> [PageFault] {
         guard !faultTargets.isEmpty else { throw .faultsAreOff }

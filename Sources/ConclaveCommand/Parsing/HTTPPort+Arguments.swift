@@ -4,7 +4,7 @@ extension HTTPPort {
     static let specification = OptionSpec(
         name: "--http-port",
         placeholder: "PORT",
-        help: "port of the live page and /metrics, or 'off' (default: chosen and printed at startup)"
+        help: "port of the page, /metrics, /livez and /readyz, or 'off' (default: printed at startup)"
     )
 
     init(_ arguments: ScannedArguments) throws(UsageError) {

@@ -222,8 +222,15 @@ package final class RaftServer<Machine: StateMachine>: Sendable {
     /// Checks whether this server can serve a read and keep a write. Writes nothing. See `HealthChecks`.
     ///
     /// - Parameter reply: called once, within 2 s, on any thread. Must return quickly and never block.
-    package func checkHealth(_ reply: @escaping @Sendable (RaftHealth) -> Void) {
-        let known = knownProblems
+    package func checkHealth(_ reply: @escaping @Sendable (RaftHealth) -> Void) { check(given: knownProblems, reply) }
+
+    /// Like `checkHealth`, but a server that still stores deletions passes. All servers run short of space together,
+    /// and their clients must then reach them to delete data.
+    package func checkReadiness(_ reply: @escaping @Sendable (Bool) -> Void) {
+        check(given: knownProblems.filter { $0 != .memoryFull && $0 != .diskNearlyFull }) { reply($0.isHealthy) }
+    }
+
+    private func check(given known: [RaftHealth.Problem], _ reply: @escaping @Sendable (RaftHealth) -> Void) {
         guard known.isEmpty else { return reply(RaftHealth(known)) }
         consensus.send(.health(.asked(EntryCompletion { reply((try? $0.get()) ?? RaftHealth([.stopped])) })))
     }
