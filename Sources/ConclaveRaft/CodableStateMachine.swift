@@ -26,7 +26,7 @@ public protocol CodableStateMachine: StateMachine, Codable where Response: Codab
 extension CodableStateMachine {
     /// Decodes the command and applies it.
     public mutating func apply(_ command: ArraySlice<UInt8>, wantsResponse: Bool) throws -> Response {
-        apply(try MachineJSON.decodeWhole(Command.self, Data(command)))
+        apply(try MachineJSON.decodeMarked(Command.self, Data(command)))
     }
 
     /// Every version can apply every command.
@@ -40,7 +40,7 @@ extension CodableStateMachine {
 
     /// Whether the command can be decoded, and has no key that this build does not know.
     public static func canApply(_ command: ArraySlice<UInt8>) -> Bool {
-        let result = Result { try MachineJSON.decodeWhole(Command.self, Data(command)) }
+        let result = Result { try MachineJSON.decodeMarked(Command.self, Data(command)) }
         return if case .success = result { true } else { false }
     }
 
@@ -58,27 +58,27 @@ extension CodableStateMachine {
     }
 
     /// Encodes the query as JSON.
-    public static func encode(query: Query) -> [UInt8]? { try? Array(MachineJSON.encode(query)) }
+    public static func encode(query: Query) -> [UInt8]? { try? Array(MachineJSON.encodeMarked(query).data) }
 
     /// Decodes the query from JSON.
-    public static func decode(query: [UInt8]) throws -> Query { try MachineJSON.decodeWhole(Query.self, Data(query)) }
+    public static func decode(query: [UInt8]) throws -> Query { try MachineJSON.decodeMarked(Query.self, Data(query)) }
 
     /// Writes this value as JSON.
     public func writeSnapshot(_ write: (UnsafeRawBufferPointer) throws -> Void) throws {
-        try MachineJSON.encode(self).withUnsafeBytes(write)
+        try MachineJSON.encodeMarked(self).data.withUnsafeBytes(write)
     }
 
     /// Replaces this value with the decoded one.
     public mutating func restoreSnapshot(_ read: ((UnsafeRawBufferPointer) throws -> Void) throws -> Void) throws {
         var data = Data()
         try read { data.append(contentsOf: $0) }
-        self = try MachineJSON.decodeWhole(Self.self, data)
+        self = try MachineJSON.decodeMarked(Self.self, data)
     }
 
     /// Encodes a command and checks that it decodes, because an unreadable command in the log would stop every server.
     package static func encode(command: Command) throws -> [UInt8] {
-        let data = try MachineJSON.encode(command)
-        _ = try MachineJSON.decode(Command.self, data)
+        let (data, isMarked) = try MachineJSON.encodeMarked(command)
+        if !isMarked { _ = try MachineJSON.decode(Command.self, data) }
         return Array(data)
     }
 }

@@ -57,6 +57,16 @@ private func outcome(_ body: () async throws -> Int) async -> String {
         await expect(["/b /a", "2"])
     }
 
+    @Test("a handler can await its asker after it has published the token")
+    func published() async {
+        let (topic, tokens) = (Topic<Reply<Int>>(), Journal<Reply<Int>>())
+        topic.observe { tokens.note($0) }
+        askBack { topic.publish($0) }
+        world.settle()
+        tokens.entries.first?(7)
+        await expect(["7", "1"])
+    }
+
     @Test("of two handlers that ask each other at the same time, the second fails")
     func simultaneous() async {
         for (asker, asked) in [(a, b), (b, a)] {

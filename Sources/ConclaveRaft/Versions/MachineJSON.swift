@@ -19,6 +19,20 @@ package struct UnknownKeys: Error, CustomStringConvertible {
 
 /// JSON coding with sorted keys and support for infinity and NaN.
 package enum MachineJSON {
+    /// Ends JSON whose writer reads all of it back. Release 0.1.0 never wrote it, and ignores it.
+    private static var wholeMark: UInt8 { UInt8(ascii: "\n") }
+
+    /// Encodes a value for other builds, and marks it if this build reads all of it.
+    static func encodeMarked<Value: Codable>(_ value: Value) throws -> (data: Data, isMarked: Bool) {
+        let data = try encode(value)
+        return (try? decodeWhole(Value.self, data)) == nil ? (data, false) : (data + [wholeMark], true)
+    }
+
+    /// Decodes marked data whole. Other data may have keys that its type dropped when that was still allowed.
+    static func decodeMarked<Value: Codable>(_ type: Value.Type, _ data: Data) throws -> Value {
+        try data.last == wholeMark ? decodeWhole(type, data) : decode(type, data)
+    }
+
     /// Decodes a value, and throws `UnknownKeys` if that leaves out a part of the input.
     package static func decodeWhole<Value: Codable>(_ type: Value.Type, _ data: Data) throws -> Value {
         let watched = try decode(Watched<Value>.self, data)

@@ -110,7 +110,9 @@ final class MixedCluster {
     }
 
     func submit(_ json: String, to id: UInt64) -> Answer? {
-        wait { running[id]?.propose(Array(json.utf8), EntryCompletion($0)) }
+        // The library ends its JSON with a newline.
+        let bytes = Array((json.hasPrefix("{") ? json + "\n" : json).utf8)
+        return wait { running[id]?.propose(bytes, EntryCompletion($0)) }
     }
 
     func read(on id: UInt64) -> Answer? { wait { running[id]?.read($0) } }

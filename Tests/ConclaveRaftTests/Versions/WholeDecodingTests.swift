@@ -82,6 +82,28 @@ private struct Renamed: Codable {
         #expect(try MachineJSON.decodeWhole(Renamed.self, Data(json.utf8)).new == 4)
     }
 
+    private struct Sum: CodableStateMachine {
+        struct Command: Codable { var amount: Int }
+        var total = 0
+
+        mutating func apply(_ command: Command) -> Int {
+            total += command.amount
+            return total
+        }
+        func answer(_ query: Int) -> Int { total }
+    }
+
+    @Test("a snapshot and a command of release 0.1.0 open, although a property was removed")
+    func removedProperty() throws {
+        var sum = Sum()
+        try sum.restoreSnapshot { try Array(#"{"note":"x","total":3}"#.utf8).withUnsafeBytes($0) }
+        let command = Array(#"{"amount":4,"note":"x"}"#.utf8)[...]
+        #expect(Sum.canApply(command))
+        #expect(try sum.apply(command, wantsResponse: true) == 7)
+        #expect(!Sum.canApply(command + [10]))
+        #expect(try Sum.encode(command: Sum.Command(amount: 4)) == Array("{\"amount\":4}\n".utf8))
+    }
+
     @Test("damaged JSON is refused, or decodes as it does with Foundation")
     func garbage() throws {
         var random = SplitMix64(seed: 24)
