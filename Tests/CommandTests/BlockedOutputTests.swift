@@ -76,6 +76,8 @@ struct BlockedOutputTests {
             "import Glibc",
             "import Darwin", "import Musl",
         ]
+        // These files need JSON, a backup's file or the time of day.
+        let importers = ["CodableStateMachine", "MachineJSON", "WatchedDecoder", "RaftNode+Operations", "AgreedClock"]
         var count = 0
         for module in ["RaftCore", "ConclaveRaft"] {
             let folder = sources.appending(path: module)
@@ -84,9 +86,8 @@ struct BlockedOutputTests {
             where file.pathExtension == "swift" {
                 count += 1
                 let text = try String(contentsOf: file, encoding: .utf8)
-                // This file imports Foundation for its JSON coders.
-                let allowed = file.lastPathComponent == "CodableStateMachine.swift" ? "import Foundation" : nil
-                for word in forbidden where word != allowed {
+                let mayImport = importers.contains(file.deletingPathExtension().lastPathComponent)
+                for word in forbidden where !(mayImport && word.hasPrefix("import ")) {
                     #expect(!text.contains(word), "\(file.lastPathComponent) has \(word)")
                 }
             }

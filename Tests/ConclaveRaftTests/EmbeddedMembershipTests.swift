@@ -171,17 +171,21 @@ import Testing
         await cluster.shutdown()
     }
 
-    @Test("without a leader, a change is not done or unknown after its timeout")
+    @Test("without a majority, a change is refused, not done or unknown")
     func withoutLeader() async throws {
         let cluster = try Cluster(.memory)
         let client = try cluster.client()
         _ = try await client.submit([7], timeout: .seconds(20))
         for id in cluster.founders.dropFirst() { await cluster.stop(id) }
+        // A leader that has not stepped down yet refuses the change.
+        func isExpected(_ error: any Error) -> Bool {
+            error is NotDone || error is OutcomeUnknown || (error as? ChangeRefused)?.reason == .unreachable
+        }
         for timeout in [100, 600] {
             do {
                 try await client.remove(NodeID(3), timeout: .milliseconds(timeout))
                 Issue.record("removed without a majority")
-            } catch { #expect(error is NotDone || error is OutcomeUnknown) }
+            } catch { #expect(isExpected(error)) }
         }
         let task = Task { try await client.remove(NodeID(3), timeout: .seconds(3_600)) }
         task.cancel()
@@ -189,7 +193,7 @@ import Testing
             Issue.record("removed without a majority")
             return
         }
-        #expect(error is NotDone || error is OutcomeUnknown)
+        #expect(isExpected(error))
         await cluster.shutdown()
     }
 

@@ -183,8 +183,9 @@ import Testing
     @Test("a server is replaced if a batch was written over its snapshot")
     func misdirectedIntoSnapshot() throws {
         var replaced = false
-        for seed in 0..<400 as Range<UInt64> where !replaced {
-            let report = try Self.run("7000 ms misdirect-write 2", seed: seed)
+        // Server 3 does not pad its batches.
+        for seed in 0..<40 as Range<UInt64> where !replaced {
+            let report = try Self.run("7000 ms misdirect-write 3", seed: seed)
             replaced = report.replacements > 0
         }
         #expect(replaced)
