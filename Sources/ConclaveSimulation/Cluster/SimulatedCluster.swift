@@ -183,7 +183,7 @@ extension SimulatedCluster {
     /// Limits the bandwidth from one node to another until ``heal()``. As on a real link, heartbeats, votes and
     /// acknowledgements overtake commands and snapshots.
     ///
-    /// - Parameter bitsPerSecond: at least 1,000.
+    /// - Precondition: `bitsPerSecond` is at least 1,000.
     public func limitBandwidth(from: NodeID, to: NodeID, bitsPerSecond: Int) {
         precondition(bitsPerSecond >= 1000, "a link carries at least 1,000 bits per second, not \(bitsPerSecond)")
         site.network.limitBandwidth(from: from, to: to, bitsPerSecond: bitsPerSecond)
