@@ -5,21 +5,21 @@
 
 /// Whether `state` contains a `Reply` whose asker still waits.
 ///
-/// Searches structs, enums, tuples and collections. Does not enter closures, or objects other than `state` itself:
-/// another thread may be changing them.
+/// Searches structs, enums, tuples, arrays, sets and dictionaries. Does not enter closures, or objects other than
+/// `state` itself: another thread may be changing them.
 func holdsAwaitedReply<State>(_ state: State) -> Bool {
     if isPlainData(State.self) { return false }
     // Not recursive: an indirect enum may be deeper than the stack.
-    var mirrors = [Mirror(reflecting: state)]
-    while let mirror = mirrors.popLast() {
-        if let inherited = mirror.superclassMirror { mirrors.append(inherited) }
-        for (_, value) in mirror.children {
-            let kind = type(of: value)
-            if kind is any AnyReply.Type {
-                if (value as? any AnyReply)?.isAwaited == true { return true }
-            } else if !(kind is AnyClass), !isPlainData(kind) {
-                mirrors.append(Mirror(reflecting: value))
-            }
+    var pending = strongFields(of: state)
+    while let value = pending.popLast() {
+        let kind = type(of: value)
+        if kind is AnyClass || isPlainData(kind) { continue }
+        if kind is any AnyReply.Type {
+            if (value as? any AnyReply)?.isAwaited == true { return true }
+        } else if kind is any StandardCollection.Type {
+            pending += (value as? any StandardCollection)?.items ?? []
+        } else {
+            pending += strongFields(of: value)
         }
     }
     return false
@@ -37,6 +37,17 @@ extension Reply: AnyReply {}
 
 private protocol Container { static var contentTypes: [Any.Type] { get } }
 extension Optional: Container { fileprivate static var contentTypes: [Any.Type] { [Wrapped.self] } }
-extension Array: Container { fileprivate static var contentTypes: [Any.Type] { [Element.self] } }
-extension Set: Container { fileprivate static var contentTypes: [Any.Type] { [Element.self] } }
-extension Dictionary: Container { fileprivate static var contentTypes: [Any.Type] { [Key.self, Value.self] } }
+
+/// A collection that keeps its elements in an object, and whose iteration runs no user's code.
+private protocol StandardCollection: Container, Collection {}
+
+extension StandardCollection {
+    fileprivate static var contentTypes: [Any.Type] { [Element.self] }
+    fileprivate var items: [Any] { map { $0 } }
+}
+
+extension Array: StandardCollection {}
+extension ArraySlice: StandardCollection {}
+extension ContiguousArray: StandardCollection {}
+extension Set: StandardCollection {}
+extension Dictionary: StandardCollection { fileprivate static var contentTypes: [Any.Type] { [Key.self, Value.self] } }

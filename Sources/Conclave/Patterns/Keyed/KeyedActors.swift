@@ -9,9 +9,9 @@
 /// let users = try await rooms.ask("swift") { .count($0) }
 /// ```
 ///
-/// If an actor ends for any reason, a new one receives the messages in its mailbox, in order. They become dead letters
-/// if the actor ended before receiving any message, because a new actor would probably end the same way. Stashed
-/// messages always become dead letters.
+/// If an actor ends for any reason, a new one receives the messages in its mailbox, in order. If it ended before
+/// receiving any message, the oldest becomes a dead letter, so each failed start costs one message. Stashed messages
+/// always become dead letters.
 ///
 /// Send all messages with their key. An actor's own reference is valid only until the actor ends.
 ///
@@ -57,7 +57,7 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
     /// How many actors stop at a time. A hook that blocks needs a thread, and one that awaits does not. During a
     /// shutdown no actor starts, so more threads are free.
     private static var stopsAtOnce: (idle: Int, shutdown: Int) {
-        Child.self is any AsyncBehavior.Type ? (1024, 1024) : (128, 192)
+        Child.self is any AsyncBehavior.Type ? (1024, 1024) : (64, 192)
     }
 
     private let options: SpawnOptions
@@ -65,6 +65,8 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
     private let table = Table()
     private var schedule: KeyedSchedule<Key, Child.Message>
     private var isIdleTimerSet = false
+    /// `schedule.placements` when the timer for `reconsider` was set. Nil if it is not set.
+    private var placementsAtTimer: UInt64?
     private var nextWarning: UInt64 = 0
 
     /// Makes the actor that starts and stops the others.
@@ -109,7 +111,10 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
     /// Sets up supervision. Actors start on demand.
     public mutating func started(_ context: borrowing Context<Message>) throws {
         context.superviseDynamically()
-        context.call { $0.children.pace = StopPace(width: Self.stopsAtOnce.shutdown) }
+        context.call {
+            $0.children.pace = StopPace(width: Self.stopsAtOnce.shutdown)
+            $0.children.defersEndOfMail = true
+        }
     }
 
     /// Passes messages on, and starts and stops actors.
@@ -130,18 +135,17 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
         case .news(let news, let entry):
             // The news may be for an earlier incarnation of this actor.
             guard table.entries[entry.key] === entry else { return }
-            if news == .declined, !schedule.hasDeclined {
-                context.after(Self.patience, send: Message(request: .reconsider))
-            }
             schedule.note(news, of: entry, at: now)
             if news == .ended { replace(entry, at: now, context) }
         case .checkIdle: isIdleTimerSet = false
         case .reconsider:
-            if schedule.isStuck { warn(at: now, context) }
+            if placementsAtTimer.take() == schedule.placements, schedule.isStuck { warn(at: now, context) }
             schedule.reconsiderDeclined()
+        case .endOfMail: schedule.endStops()
         case .keys(let reply): return reply(table.inOrder { $0.stage != .waitsForPlace }.map(\.key))
         }
         performSteps(at: now, context)
+        if schedule.hasEndedStops { resumeEndOfMail(context) }
     }
 
     /// Does nothing. Undelivered messages become dead letters when this value is destroyed.
@@ -159,9 +163,9 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
     /// Passes the messages that an ended actor did not receive to a new one.
     private mutating func replace(_ ended: Entry, at now: UInt64, _ context: borrowing Context<Message>) {
         table.remove(ended.key)
-        guard ended.hasLeftovers, ended.cell?.bounded.hasDelivered == true,
-            let next = try? add(ended.key, ended.leftoverBaggage, context)
-        else {
+        // Otherwise a start that always fails would be repeated for ever.
+        if ended.cell?.bounded.hasDelivered == false { ended.discardOldestLeftover() }
+        guard ended.hasLeftovers, let next = try? add(ended.key, ended.leftoverBaggage, context) else {
             ended.discardLeftovers()
             return
         }
@@ -177,9 +181,22 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
             case .stop(let entry): question(entry, stops: true)
             }
         }
+        if placementsAtTimer == nil, schedule.hasDeclined || schedule.isStuck {
+            placementsAtTimer = schedule.placements
+            context.after(Self.patience, send: Message(request: .reconsider))
+        }
         guard !isIdleTimerSet, let due = schedule.nextIdleTime else { return }
         isIdleTimerSet = true
         context.after(.nanoseconds(due - min(due, now)), send: Message(request: .checkIdle))
+    }
+
+    /// Lets this actor stop, now that the mail for keys that were stopping is with their new actors.
+    private func resumeEndOfMail(_ context: borrowing Context<Message>) {
+        context.call { cell in
+            guard cell.children.defersEndOfMail else { return }
+            cell.children.defersEndOfMail = false
+            cell.deliver(EndOfMail(cell))
+        }
     }
 
     private func question(_ entry: Entry, stops: Bool) {

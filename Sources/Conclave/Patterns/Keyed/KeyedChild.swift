@@ -93,12 +93,21 @@ final class KeyedChild<Key: Hashable & Sendable, ChildMessage>: MailboxKeeper, @
     @discardableResult
     func discardLeftovers() -> Int {
         guard let cell else { return 0 }
-        let (parcels, reason, thread) = (takeLeftovers(), cell.exitReason ?? .noProcess, ThreadState.current)
-        for parcel in parcels {
-            thread.withAskFailure(.stopped(by: reason)) { cell.discard(parcel.node, nil, .ended(reason)) }
-            NodePool.free(parcel.node, thread)
-        }
+        let parcels = takeLeftovers()
+        for parcel in parcels { discard(parcel, for: cell) }
         return parcels.count
+    }
+
+    /// Turns the oldest of those messages into a dead letter, and fails its ask.
+    func discardOldestLeftover() {
+        guard let cell, hasLeftovers else { return }
+        discard(unreceived.isEmpty ? refused.removeFirst() : unreceived.removeFirst(), for: cell)
+    }
+
+    private func discard(_ parcel: KeyedParcel, for cell: ActorCell) {
+        let (reason, thread) = (cell.exitReason ?? .noProcess, ThreadState.current)
+        thread.withAskFailure(.stopped(by: reason)) { cell.discard(parcel.node, nil, .ended(reason)) }
+        NodePool.free(parcel.node, thread)
     }
 
     /// Whether the actor runs or has mail. Relaxed: only a hint, because the actor checks again before it stops.

@@ -6,6 +6,8 @@ public struct KeyedMessage<Key: Hashable & Sendable, ChildMessage> {
         case checkIdle
         /// Actors that have declined to stop may be asked again.
         case reconsider
+        /// The parent must stop after its mail.
+        case endOfMail
         case keys(Reply<[Key]>)
     }
     let request: Request
@@ -34,6 +36,10 @@ extension KeyedMessage: ForwardedMessage {
         let message = message.assumingMemoryBound(to: Self.self)
         guard case .deliver(let key, let forwarded, _, _) = message.pointee.request else { return }
         message.pointee = Self(request: .deliver(key, forwarded, nil, wait))
+    }
+
+    static func makeEndOfMail(at destination: UnsafeMutableRawPointer) {
+        destination.bindMemory(to: Self.self, capacity: 1).initialize(to: Self(request: .endOfMail))
     }
 }
 

@@ -49,7 +49,7 @@ struct KeyedSchedule<Key: Hashable & Sendable, ChildMessage> {
 
     private let idleTime: UInt64
     private let limit: Int
-    private let stopsAtOnce: Int
+    private var stopsAtOnce: Int
     /// Both may contain children that have ended meanwhile.
     private var waitingForPlace = Ring<Child>()
     private var waitingForStart = Ring<Child>()
@@ -60,6 +60,8 @@ struct KeyedSchedule<Key: Hashable & Sendable, ChildMessage> {
     private var latestUse: UInt64 = 0
     /// The numbers of children that have a place, wait for one, are `starting` and are `stopping`.
     private var (placed, unplaced, starting, stopping) = (0, 0, 0, 0)
+    /// How many places were given so far.
+    private(set) var placements: UInt64 = 0
 
     init(idleTime: UInt64, limit: Int, stopsAtOnce: Int) {
         self.idleTime = idleTime
@@ -74,8 +76,11 @@ struct KeyedSchedule<Key: Hashable & Sendable, ChildMessage> {
 
     var hasDeclined: Bool { !declined.isEmpty }
 
-    /// Whether keys wait for a place, and every actor has declined to stop.
-    var isStuck: Bool { unplaced > 0 && declined.count >= limit }
+    /// Whether keys wait for a place, and every actor has declined to stop or has not answered.
+    var isStuck: Bool { unplaced > 0 && stopping == 0 && stopsAtOnce > 0 }
+
+    /// Whether `endStops` was called, and the stops before it are over.
+    var hasEndedStops: Bool { stopsAtOnce == 0 && stopping == 0 }
 
     // MARK: Events
 
@@ -92,7 +97,7 @@ struct KeyedSchedule<Key: Hashable & Sendable, ChildMessage> {
     }
 
     mutating func note(_ news: KeyedNews, of child: Child, at now: UInt64) {
-        // Any news ends the start, because a start that traps sends none.
+        // Any news ends the start, because an actor whose start traps may end without `started`.
         if child.stage == .starting {
             starting -= 1
             child.stage = .running
@@ -115,6 +120,9 @@ struct KeyedSchedule<Key: Hashable & Sendable, ChildMessage> {
         }
     }
 
+    /// No further child is asked to stop.
+    mutating func endStops() { stopsAtOnce = 0 }
+
     /// Lets the children that have declined be asked again.
     mutating func reconsiderDeclined() {
         for child in declined where child.stage != .ended {
@@ -131,6 +139,7 @@ struct KeyedSchedule<Key: Hashable & Sendable, ChildMessage> {
         while placed < limit, let child = waitingForPlace.popFirst() {
             guard child.stage == .waitsForPlace else { continue }
             (placed, unplaced, child.stage) = (placed + 1, unplaced - 1, .waitsForStart)
+            placements += 1
             waitingForStart.append(child)
             byUse.insert(child, deadline: child.lastUse)
         }

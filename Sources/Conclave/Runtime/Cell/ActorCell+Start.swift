@@ -146,6 +146,7 @@ extension ActorCell {
         defer { thread.leave() }
         do {
             try start()
+            lane?.keeper?.startReturned(in: self)  // the first start may have trapped
             let relations = require()
             relations.restartCount += 1
             system.counters.restarts.add(1, ordering: .relaxed)

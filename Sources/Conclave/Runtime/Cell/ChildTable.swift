@@ -10,6 +10,8 @@ final class ChildTable: @unchecked Sendable {
     var stopTogether = false
     /// Limits how many of those children stop at a time.
     var pace: StopPace?
+    /// The parent receives an `EndOfMail` as a message, and delivers it again when it has forwarded all its mail.
+    var defersEndOfMail = false
     /// The child that was told to stop last.
     var stoppingChild: ActorCell?
 
@@ -188,6 +190,7 @@ final class ChildTable: @unchecked Sendable {
         supervision = SupervisionState(SupervisionRules(intensity: intensity))
         stopTogether = false
         pace = nil
+        defersEndOfMail = false
         lock.withLock {
             isClosed = false
             group = nil

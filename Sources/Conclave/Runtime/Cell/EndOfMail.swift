@@ -5,6 +5,10 @@ final class EndOfMail: Signal {
     init(_ cell: ActorCell) { self.cell = cell }
 
     override func makeMessage(at destination: UnsafeMutableRawPointer) -> Bool {
+        if cell.relations?.children?.defersEndOfMail == true, let kind = cell.forwardedKind {
+            kind.makeEndOfMail(at: destination)
+            return true
+        }
         cell.require().owesLastBatchEnd = true
         cell.requestEnd(.shutdown)
         return false

@@ -18,7 +18,7 @@ class MailboxKeeper: TimerEntry, @unchecked Sendable {
     /// What to bind around the first start. Called once.
     func takeBaggage() -> Baggage? { nil }
 
-    /// The first start no longer holds a thread. Not called if it traps or is abandoned.
+    /// The first start, or a successful restart, no longer holds a thread. Not called if it traps or is abandoned.
     func startReturned(in cell: ActorCell) {}
 
     /// The actor has ended and has notified its watches. Its mailbox is closed, and has not been drained yet.

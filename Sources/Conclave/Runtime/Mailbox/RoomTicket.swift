@@ -15,6 +15,8 @@ protocol ForwardedMessage {
     static func attach(_ ticket: RoomTicket, to message: UnsafeMutableRawPointer)
     /// The supervisor puts `wait` into the envelope for the child.
     static func attach(_ wait: HandlerWait, to message: UnsafeMutableRawPointer)
+    /// Initialises `destination` with the message that stands for an `EndOfMail`: see `ChildTable.defersEndOfMail`.
+    static func makeEndOfMail(at destination: UnsafeMutableRawPointer)
 }
 
 extension ActorCell {
@@ -26,10 +28,18 @@ extension ActorCell {
     }
 
     /// Attaches a ticket if this actor forwards the message. The stream has no elements, and ends with the ticket.
+    ///
+    /// A descendant of this actor gets no stream. It might wait for its own mailbox, or for this actor, which forwards
+    /// nothing while it waits for its children to stop.
     func attachRoomTicket(to message: NodePointer) -> AsyncStream<Never>? {
         guard let kind = forwardedKind else { return nil }
         let (wait, end) = AsyncStream<Never>.makeStream()
         kind.attach(RoomTicket(end), to: message.payload)
+        var caller = ThreadState.current.pointee.current?.pointee.cell
+        while let cell = caller {
+            if cell === self { return nil }
+            caller = cell.parent
+        }
         return wait
     }
 }
