@@ -46,6 +46,43 @@ import Testing
         }
     }
 
+    @Test("an old log continues on a full disk without a spare segment", arguments: [false, true], [false, true])
+    func oldLogOnFullDisk(isTorn: Bool, isInBackground: Bool) throws {
+        let disk = try oldLog(on: DiskMedium(sectorBytes: 4096))
+        if isTorn { try #require(try LogDamage.tornTail.inflict(on: disk)) }
+        disk.setFaults { operation, _, _ in operation == .reserve ? .noSpace : nil }
+        let (log, recovered) = try open(disk, options: options)
+        #expect((recovered.tornTail != nil) == isTorn)
+        if isInBackground { log.use(DeferredWriter(disk)) }
+        var acknowledged = 0
+        if !isInBackground {
+            try log.append(hardState: vote(1))
+            #expect(try log.syncHardState())
+        }
+        try write(4...5, to: log, acknowledged: &acknowledged)
+
+        // Only the first batch has shared a sector, so destroying the next one loses nothing.
+        disk.cutPower(atOperation: disk.operationCount + 1)
+        try? write(6...6, to: log, acknowledged: &acknowledged)
+        log.close()
+        disk.crash { _ in false }
+        #expect(try recover(disk, options: options).entries == entries(1...5))
+    }
+
+    @Test("after a torn batch, a full disk that copies on write needs a new segment")
+    func tornBatchWithoutSpare() throws {
+        let disk = try oldLog(on: DiskMedium(sectorBytes: 4096, copiesOnWrite: true))
+        try #require(try LogDamage.tornTail.inflict(on: disk))
+        disk.setCapacity(0)
+        let (log, _) = try open(disk, options: options)
+        try log.append(entries: [entry(4)])
+        #expect(throws: LogError.self) { try log.sync() }
+        disk.setCapacity(nil)
+        try log.sync()
+        log.close()
+        #expect(try recover(disk, options: options).entries == entries(1...4))
+    }
+
     @Test("P32: a batch whose sync has failed is written again at the next start")
     func failedSync() throws {
         let disk = MemoryDisk(medium: DiskMedium(sectorBytes: 4096))

@@ -185,8 +185,8 @@ private struct Opening {
         // open would mistake the damage for a torn batch and forget acknowledged entries and votes. A new segment gives
         // the same proof and appears atomically.
         let needsNextSegment = torn != nil && recovery.corruptions.contains { $0.file == tail.reader.file.name }
-        var hasTornTail = false
-        if let torn, !needsNextSegment { hasTornTail = try !recovery.remove(torn, tail) }
+        var remaining: TornTail?
+        if let torn, !needsNextSegment, try !recovery.remove(torn, tail) { remaining = torn }
         try survey.complete(disk)
         try recovery.makeDurable(&tail)
         let lost = try io { () throws(DiskError) in
@@ -201,7 +201,7 @@ private struct Opening {
             spares: try removeStale(survey, leftOver),
             replay: recovery.replay
         )
-        files.hasTornTail = hasTornTail
+        files.tornTail = remaining
         let log = WriteAheadLog(files: files, lockFile: lockFile, replay: recovery.replay)
         log.snapshot = survey.best
         log.restore(lost: lost)

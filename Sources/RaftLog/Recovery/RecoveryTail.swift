@@ -20,11 +20,10 @@ extension Recovery {
     /// Overwrites a torn batch, so that it cannot be mistaken for a later one.
     ///
     /// Returns false, and changes nothing, if that would rewrite a sector of an earlier batch or need free space. No
-    /// batch may then follow in this segment.
+    /// batch may follow in this segment until it is erased.
     func remove(_ torn: TornTail, _ tail: Tail) throws(LogError) -> Bool {
         guard torn.offset.isMultiple(of: disk.medium.sectorBytes), !disk.medium.copiesOnWrite else { return false }
-        let range = torn.offset..<torn.offset + torn.lengthBytes
-        try io { () throws(DiskError) in try overwriteWithZeros(tail.reader.file, range) }
+        try io { () throws(DiskError) in try torn.erase(in: tail.reader.file, on: disk) }
         return true
     }
 
@@ -56,16 +55,6 @@ extension Recovery {
         guard isOurs else { return nil }
         let length = tail.stop.header?.lengthBytes ?? FrameHeader.sizeBytes
         return start..<min(start + length, tail.reader.sizeBytes)
-    }
-
-    private func overwriteWithZeros(_ file: DiskFile, _ range: Range<Int>) throws(DiskError) {
-        let zeros = RawStorage(zeros: min(range.count, SegmentReader.windowSizeBytes))
-        var offset = range.lowerBound
-        while offset < range.upperBound {
-            let count = min(zeros.bytes.count, range.upperBound - offset)
-            try disk.write(file, at: offset, UnsafeRawBufferPointer(zeros.bytes).part(0, count))
-            offset += count
-        }
     }
 
     /// Makes the last batch durable, because the process may have been killed before it synced that batch.
@@ -100,5 +89,18 @@ extension Recovery {
         defer { withExtendedLifetime(stored) {} }
         let buffer = UnsafeMutableRawBufferPointer(rebasing: stored.bytes[..<frame.count])
         return try disk.read(file, at: offset, into: buffer) == frame.count && frame.elementsEqual(buffer)
+    }
+}
+
+extension TornTail {
+    /// Overwrites the torn batch with zeros. Does not sync.
+    func erase(in file: DiskFile, on disk: any Disk) throws(DiskError) {
+        let zeros = RawStorage(zeros: min(lengthBytes, SegmentReader.windowSizeBytes))
+        var done = 0
+        while done < lengthBytes {
+            let count = min(zeros.bytes.count, lengthBytes - done)
+            try disk.write(file, at: offset + done, UnsafeRawBufferPointer(zeros.bytes).part(0, count))
+            done += count
+        }
     }
 }

@@ -3,7 +3,7 @@ import RaftCore
 /// The segment files of a log. Appends batches to the last one, starts the next one when it is full, removes old ones.
 ///
 /// Each batch is padded to whole physical sectors, so that a power failure during one write cannot destroy an earlier
-/// batch (rule P33).
+/// batch (rule P33). `makeRoom` has the one exception.
 ///
 /// If a method throws `LogError.failed`, the content of the files is unknown, and no other method may be called.
 struct SegmentFiles {
@@ -14,8 +14,8 @@ struct SegmentFiles {
     private(set) var active: ActiveSegment
     /// Of the active segment, when it was opened. Nil if that could not be read.
     private var activeInode: UInt64?
-    /// The active segment ends with a torn batch that was not erased, so the next batch needs a new segment.
-    var hasTornTail = false
+    /// A torn batch at the end of the active segment that was not erased. No batch may follow it in this segment.
+    var tornTail: TornTail?
     private var sealed: [SealedSegment]
     private var sealedBytes: Int
     private var spares: SpareSegments
@@ -89,7 +89,7 @@ struct SegmentFiles {
     }
 
     /// False after a torn batch, and if an earlier release has ended the segment within a sector.
-    private var acceptsBatches: Bool { !hasTornTail && active.end.isMultiple(of: sectorBytes) }
+    private var acceptsBatches: Bool { tornTail == nil && active.end.isMultiple(of: sectorBytes) }
 
     var count: Int { sealed.count + 1 }
     var names: [String] { sealed.map { SegmentHeader.fileName($0.id) } + [active.file.name] }
@@ -114,10 +114,8 @@ extension SegmentFiles {
         payloadBytes: Int = 0
     ) throws(LogError) {
         let length = FrameHeader.lengthBytes(purpose, entryCount: entries.count, payloadBytes: payloadBytes)
-        let whole = length.roundedUp(to: sectorBytes)
-        if !acceptsBatches || active.end + whole > (payloadBytes > 0 ? payloadEnd : active.sizeBytes) {
-            try startNextSegment(atLeast: whole)
-        }
+        try makeRoom(for: length, before: payloadBytes > 0 ? payloadEnd : active.sizeBytes)
+        let whole = (active.end + length).roundedUp(to: sectorBytes) - active.end
         let padded = payloadBytes > 0 ? paddedLength(length) ?? whole : whole
         let encoded = encode(purpose, after: base, hardState, snapshot, entries, lengthBytes: padded)
         do {
@@ -133,6 +131,31 @@ extension SegmentFiles {
         noteDurable(encoded)
         paddingBytes += padded - length
         addToAverage(length)
+    }
+
+    /// Starts the next segment if the active one does not accept a batch of this length.
+    ///
+    /// If there is no space for that, a batch that fits shares a sector with the one before it. Otherwise the server
+    /// could not even store a vote or a deletion. The batch ends with a whole sector, so later ones share none.
+    private mutating func makeRoom(for length: Int, before limit: Int) throws(LogError) {
+        let fits = (active.end + length).roundedUp(to: sectorBytes) <= limit
+        if fits, acceptsBatches { return }
+        do { try startNextSegment(atLeast: length.roundedUp(to: sectorBytes)) } catch {
+            guard case .diskFull = error, fits, tornTail == nil || !disk.medium.copiesOnWrite else { throw error }
+            try eraseTornTail()
+        }
+    }
+
+    private mutating func eraseTornTail() throws(LogError) {
+        guard let torn = tornTail else { return }
+        do {
+            try torn.erase(in: active.file, on: disk)
+            // Otherwise a crash could leave a mix of the torn batch and the next one, which has the same sequence.
+            try disk.sync(active.file)
+        } catch {
+            throw error.cause == .noSpace && error.operation == .write ? .diskFull(error) : .failed(error)
+        }
+        tornTail = nil
     }
 
     /// Starts appending one batch in the background. Returns false, and changes nothing, if the batch needs a step that
@@ -303,7 +326,7 @@ extension SegmentFiles {
         sealed.append(active.sealed)
         sealedBytes += active.end
         active = next
-        hasTornTail = false
+        tornTail = nil
         activeInode = try? disk.inode(of: next.file.name)
     }
 
