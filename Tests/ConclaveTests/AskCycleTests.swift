@@ -1,6 +1,7 @@
-import Conclave
 import TestSupport
 import Testing
+
+@testable import Conclave
 
 private typealias Awaiting = ActorRef<AsyncPuppet.Message>
 
