@@ -75,8 +75,8 @@ struct Batch {
 
     /// Saves the position for the next holder of the scheduling right.
     @inlinable @inline(__always)
-    mutating func save(to incarnation: IncarnationPointer) {
-        incarnation.pointee.header.pointee.head = node
+    mutating func save(to header: CellPointer, _ incarnation: IncarnationPointer) {
+        header.pointee.head = node
         pause(incarnation)
     }
 
@@ -103,17 +103,17 @@ struct Batch {
 extension Behavior {
     /// The mailbox loop.
     @inlinable
-    public static func runBatch(_ runnable: RunnableCell) -> BatchEnd { runBatch(runnable.incarnation, NoProbe()) }
+    public static func runBatch(_ runnable: RunnableCell) -> BatchEnd { runBatch(runnable, NoProbe()) }
 
     /// The mailbox loop of a system with an instrument.
     @inlinable
     public static func runInstrumentedBatch(_ runnable: RunnableCell) -> BatchEnd {
-        runBatch(runnable.incarnation, InstrumentProbe())
+        runBatch(runnable, InstrumentProbe())
     }
 
     @inlinable @inline(__always)
-    static func runBatch<Probe: BatchProbe>(_ incarnation: IncarnationPointer, _ probe: Probe) -> BatchEnd {
-        let header = incarnation.pointee.header
+    static func runBatch<Probe: BatchProbe>(_ runnable: RunnableCell, _ probe: Probe) -> BatchEnd {
+        let (incarnation, header) = (runnable.incarnation, runnable.header)
         guard header.pointee.isReceiving, !incarnation.pointee.needsAttention else { return .needsAttention }
         let thread = ThreadState.current
         let behavior = incarnation.behavior(Self.self)
@@ -123,14 +123,14 @@ extension Behavior {
             // Relaxed: only a hint; an acquiring exchange takes the mail. If this load misses mail, its sender also
             // enqueues a hollow node, so the mailbox cannot become idle before the mail is handled.
             if header.pointee.systemLane.load(ordering: .relaxed) != 0 {
-                batch.save(to: incarnation)
+                batch.save(to: header, incarnation)
                 return .needsAttention
             }
             let next = batch.node.pointee.next.load(ordering: .acquiring)
             if batch.node.pointee.kind == .hollow {
                 if next != 0 {
                     batch.advance(to: next, thread)
-                } else if let end = finishMailbox(&batch, behavior, context, thread) {
+                } else if let end = finishMailbox(&batch, header, behavior, context, thread) {
                     return end
                 }
                 continue
@@ -138,7 +138,7 @@ extension Behavior {
             batch.isFlushed = false
             do {
                 if batch.node.pointee.kind == .message {
-                    try receiveMessage(&batch, next, behavior, context, thread, probe)
+                    try receiveMessage(&batch, header, next, behavior, context, thread, probe)
                 } else {
                     incarnation.noteActivity(&batch.messages)
                     header.pointee.head = batch.node
@@ -166,13 +166,13 @@ extension Behavior {
     @inlinable @inline(__always)
     static func receiveMessage<Probe: BatchProbe>(
         _ batch: inout Batch,
+        _ header: CellPointer,
         _ next: UInt,
         _ behavior: UnsafeMutablePointer<Self>,
         _ context: borrowing Context<Message>,
         _ thread: ThreadPointer,
         _ probe: Probe
     ) throws {
-        let header = context.header
         let mark = probe.mark(of: batch.node, MessageLayout<Message>.markOffset)
         let baggage = probe.baggage(of: batch.node)
         let message = batch.node.payload.assumingMemoryBound(to: Message.self).move()
@@ -192,14 +192,15 @@ extension Behavior {
     @inlinable @inline(__always)
     static func finishMailbox(
         _ batch: inout Batch,
+        _ header: CellPointer,
         _ behavior: UnsafeMutablePointer<Self>,
         _ context: borrowing Context<Message>,
         _ thread: ThreadPointer
     ) -> BatchEnd? {
-        let (incarnation, header) = (context.incarnation, context.header)
+        let incarnation = context.incarnation
         if !batch.isFlushed {
             batch.isFlushed = true
-            batch.save(to: incarnation)
+            batch.save(to: header, incarnation)
             endBatch(behavior, context, thread)
             if incarnation.pointee.needsAttention { return .needsAttention }
         }

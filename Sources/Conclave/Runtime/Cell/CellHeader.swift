@@ -65,10 +65,14 @@ struct CellHeader: ~Copyable {
 public struct RunnableCell: @unchecked Sendable {
     // SAFETY: the memory is guarded by the scheduling right described at `CellHeader`.
     @usableFromInline let incarnation: IncarnationPointer
+    /// The incarnation has it too. Reading it there would make a batch wait for that cache line first.
+    @usableFromInline let header: CellPointer
 
-    @inlinable init(_ incarnation: IncarnationPointer) { self.incarnation = incarnation }
+    @inlinable init(_ header: CellPointer, _ incarnation: IncarnationPointer) {
+        self.header = header
+        self.incarnation = incarnation
+    }
+    @inlinable init(_ incarnation: IncarnationPointer) { self.init(incarnation.pointee.header, incarnation) }
     /// The caller has the scheduling right.
-    @inlinable init(_ header: CellPointer) { incarnation = header.pointee.incarnation }
-
-    @inlinable var header: CellPointer { incarnation.pointee.header }
+    @inlinable init(_ header: CellPointer) { self.init(header, header.pointee.incarnation) }
 }

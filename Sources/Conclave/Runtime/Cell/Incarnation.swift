@@ -59,7 +59,7 @@ extension UnsafeMutablePointer where Pointee == Incarnation {
     /// Frees an incarnation without a behaviour.
     func free(_ thread: ThreadPointer) {
         let layout = Incarnation.layout(with: pointee.header.pointee.runtime)
-        MemoryReturn.noteFreed(bytes: MemoryReturn.actorBytes, thread)
+        MemoryReturn.noteEndedActor(thread)
         NodePool.freeMemory(deinitialize(count: 1), layout.byteCount, alignment: layout.alignment, thread)
     }
 

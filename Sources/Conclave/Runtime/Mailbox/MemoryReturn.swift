@@ -32,13 +32,21 @@ struct BurstDetector {
 /// Relaxed everywhere: the counts are hints. Bytes that one check misses count in a later one.
 enum MemoryReturn {
     /// What an actor that has ended counts for. It is a guess, because its behaviour may own any amount.
-    static var actorBytes: Int { 1024 }
+    private static var actorBytes: Int { 1024 }
+    private static var actorsPerNote: Int { 32 }
     private static var period: DispatchTimeInterval { .seconds(4) }
 
     private static let freed = ShardedCount()
     private static let isChecking = Atomic<Bool>(false)
     private static let state = Guarded((detector: BurstDetector(), freedBefore: 0))
     private static let queue = DispatchQueue(label: "conclave.memory")
+
+    /// Counts in groups, which keeps an atomic operation out of most actors' ends.
+    @inline(__always)
+    static func noteEndedActor(_ thread: ThreadPointer) {
+        thread.pointee.endedActors &+= 1
+        if thread.pointee.endedActors % actorsPerNote == 0 { noteFreed(bytes: actorsPerNote * actorBytes, thread) }
+    }
 
     static func noteFreed(bytes: Int, _ thread: ThreadPointer) {
         freed.add(bytes, thread)

@@ -87,7 +87,8 @@ enum NodePool {
         (node.pointee.hasEnvelope ? node.envelope.deinitialize(count: 1) : UnsafeMutableRawPointer(node)).deallocate()
     }
 
-    /// Allocates memory for an actor's header and behaviour from the same pools. It holds no node header while in use.
+    /// Allocates memory for an actor's header or incarnation from the same pools. It holds no node header while in use.
+    @inline(__always)
     static func allocateMemory(_ byteCount: Int, alignment: Int, _ thread: ThreadPointer) -> UnsafeMutableRawPointer {
         let sizeClass = classOfMemory(byteCount, alignment)
         guard sizeClass != SizeClass.unpooled else { return .allocate(byteCount: byteCount, alignment: alignment) }
@@ -95,6 +96,7 @@ enum NodePool {
     }
 
     /// Frees memory from `allocateMemory`. Size and alignment must match the allocation.
+    @inline(__always)
     static func freeMemory(
         _ memory: UnsafeMutableRawPointer,
         _ byteCount: Int,
@@ -109,6 +111,7 @@ enum NodePool {
         }
     }
 
+    @inline(__always)
     private static func classOfMemory(_ byteCount: Int, _ alignment: Int) -> UInt32 {
         // The sanitizer cannot see that releasing an actor's last reference comes before the reuse of its memory.
         if alignment > NodeHeader.payloadOffset || conclave_has_thread_sanitizer != 0 { return SizeClass.unpooled }

@@ -16,7 +16,7 @@ extension ActorSystem {
         let inspection = Inspection(count: cells.count, startedAt: timers.now)
         for (index, cell) in cells.enumerated() { inquiries.ask(cell, for: inspection, index) }
         await inspection.complete(within: patience, timers)
-        let running = inspection.isComplete ? [] : Set(scheduler.runningCells().map(\.incarnation))
+        let running = inspection.isComplete ? [] : Set(scheduler.runningCells())
         let now = timers.now
         // Children come after their parents. In reverse order each actor is complete before it joins its parent.
         var children: [[ActorSnapshot]] = Array(repeating: [], count: cells.count)
@@ -28,7 +28,8 @@ extension ActorSystem {
             case .some(.alive(let found)): actor = found
             case nil:
                 let cell = cells[index]
-                let isRunning = cell.header.pointee.runsOnOwnThread || running.contains(cell.incarnation)
+                let isRunning =
+                    cell.header.pointee.runsOnOwnThread || running.contains(UInt(bitPattern: cell.incarnation))
                 actor = cell.describeFromOutside(isRunning: isRunning, since: now &- inspection.askedAt(index))
             }
             actor.children = children[index].reversed()

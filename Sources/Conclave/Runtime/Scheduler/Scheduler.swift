@@ -10,8 +10,8 @@ package protocol Scheduler: TaskExecutor {
     func schedule(_ job: RunnableJob)
     /// Runs code that has no actor's scheduling right, soon. If it may block, it must not delay actors.
     func schedule(mayBlock: Bool, _ code: @escaping @Sendable () -> Void)
-    /// The actors currently running on workers. For comparison only: callers must not access them.
-    func runningCells() -> [RunnableCell]
+    /// The addresses of the incarnations that run on workers, for comparison only.
+    func runningCells() -> [UInt]
     /// Checks at `deadline` for code that has overrun its `CodeDeadline`.
     func expectEnd(by deadline: UInt64)
     /// In a simulation, called on a non-simulated thread before its message is delivered.
@@ -37,7 +37,7 @@ extension Scheduler {
     package var allowsTaskThreads: Bool { false }
     package func watchLoan() {}
 
-    package func runningCells() -> [RunnableCell] { [] }
+    package func runningCells() -> [UInt] { [] }
 
     package func enqueue(_ job: consuming ExecutorJob) {
         ThreadState.current.noteHandOff()

@@ -55,6 +55,8 @@ struct ThreadState: ~Copyable {
     @usableFromInline var messagesToFirstCheck = BatchLimit.firstClockCheck
     /// Whether a batch ends at its first such check. Set while a simulation runs on this thread.
     @usableFromInline var yieldsAtCheck = false
+    /// See `MemoryReturn.noteEndedActor`.
+    var endedActors = 0
 
     init() {
         freeLists = .allocate(capacity: SizeClass.count)
