@@ -17,7 +17,7 @@ extension ActorCell {
         // The mailbox loop then returns without touching the actor.
         old.pointee.needsAttention = true
         old.pointee.notesActivity = false
-        let new = IncarnationPointer.make(header.pointee.runtime, header, ThreadState.current)
+        let new = memory.makeIncarnation(of: header, ThreadState.current)
         // Relaxed: see `CellHeader.incarnation`.
         header.pointee.incarnationAddress.store(new, ordering: .relaxed)
         _ = relations?.handlerExecutor.take()?.abandoned.storeIfNil(code)
@@ -69,7 +69,7 @@ extension UnsafeMutablePointer where Pointee == Incarnation {
     /// The thread that ran this incarnation has trapped, and never runs again.
     func loseThread(_ reason: ExitReason, isFirstStart: Bool) {
         guard pointee.isAbandoned else { return pointee.cell.loseCode(reason, isFirstStart: isFirstStart) }
-        withExtendedLifetime(pointee.cell) { free(ThreadState.current) }
+        withExtendedLifetime(pointee.cell) { $0.memory.free(self, ThreadState.current) }
     }
 
     /// Cleans up if the code that has just returned was abandoned. Returns true in that case: the caller has lost the
@@ -137,6 +137,6 @@ final class AbandonedCode: @unchecked Sendable {
                 cell.header.pointee.runtime.endBehavior(RunnableCell(incarnation), .killed)
             }
         }
-        withExtendedLifetime(self) { incarnation.free(thread) }
+        withExtendedLifetime(self) { cell.memory.free(incarnation, thread) }
     }
 }

@@ -84,8 +84,8 @@ final class ActorCell: @unchecked Sendable {
         borrowsTaskThreads = Atomic(system._withUnsafeGuaranteedRef { $0.lendsTaskThreads(to: options) })
         let stopsAsUsual = options.shutdown == nil && options.onStop == .cancelHandler && !options.stopsAfterMail
         particulars = name == nil && stopsAsUsual ? nil : Particulars(name: name, options)
-        header = NodePool.allocateMemory(MemoryLayout<CellHeader>.size, alignment: 8, thread)
-            .bindMemory(to: CellHeader.self, capacity: 1)
+        let incarnation: IncarnationPointer
+        (header, incarnation) = ActorMemory(for: runtime).makeActor(thread)
         // A hollow node keeps the mailbox from being idle: the spawner holds the scheduling right during the start.
         let first = NodePool.allocate(0, thread)
         first.pointee.kind = .hollow
@@ -100,7 +100,7 @@ final class ActorCell: @unchecked Sendable {
                 cellReference: .passUnretained(self),
                 systemLane: Atomic(0),
                 head: first,
-                incarnationAddress: Atomic(.make(runtime, header, thread)),
+                incarnationAddress: Atomic(incarnation),
                 isTerminated: Atomic(false),
                 isInstrumented: isInstrumented,
                 runsOnOwnThread: options.runsOn == .ownThread
@@ -117,8 +117,7 @@ final class ActorCell: @unchecked Sendable {
         owningSystem._withUnsafeGuaranteedRef { $0.cellCount.add(-1, thread) }
         // Avoids recursive release, because the error may refer to another failed actor.
         if case .failed = life.endReason { thread.release(life.endReason as Any) { life.releaseReason() } }
-        incarnation.free(thread)
-        NodePool.freeMemory(header.deinitialize(count: 1), MemoryLayout<CellHeader>.size, alignment: 8, thread)
+        memory.free(header, thread)
         // Not recursive: this may be the last reference to a long chain of ended ancestors.
         var link = parentReference
         while let reference = link {
@@ -127,6 +126,8 @@ final class ActorCell: @unchecked Sendable {
             if isKnownUniquelyReferenced(&above) { swap(&link, &above.parentReference) }
         }
     }
+
+    var memory: ActorMemory { ActorMemory(for: header.pointee.runtime) }
 
     /// See `CellHeader.incarnation`.
     var incarnation: IncarnationPointer { header.pointee.incarnation }

@@ -35,34 +35,11 @@ struct Incarnation: ~Copyable {
     static func behaviorOffset(_ alignment: Int) -> Int {
         (MemoryLayout<Incarnation>.size + alignment - 1) / alignment * alignment
     }
-
-    /// The size and alignment of an incarnation with its behaviour, in bytes.
-    fileprivate static func layout(with runtime: any BehaviorRuntime.Type) -> (byteCount: Int, alignment: Int) {
-        let (size, alignment) = runtime.behaviorLayout
-        // The smallest size class would put the behaviour on a cache line with messages that other threads write.
-        return (max(64, behaviorOffset(alignment) + size), max(alignment, MemoryLayout<Incarnation>.alignment))
-    }
 }
 
 @usableFromInline typealias IncarnationPointer = UnsafeMutablePointer<Incarnation>
 
 extension UnsafeMutablePointer where Pointee == Incarnation {
-    /// Makes an incarnation without a behaviour. `header` need not be initialised yet.
-    static func make(_ runtime: any BehaviorRuntime.Type, _ header: CellPointer, _ thread: ThreadPointer) -> Self {
-        let layout = Incarnation.layout(with: runtime)
-        let made = NodePool.allocateMemory(layout.byteCount, alignment: layout.alignment, thread)
-            .bindMemory(to: Incarnation.self, capacity: 1)
-        made.initialize(to: Incarnation(header: header))
-        return made
-    }
-
-    /// Frees an incarnation without a behaviour.
-    func free(_ thread: ThreadPointer) {
-        let layout = Incarnation.layout(with: pointee.header.pointee.runtime)
-        MemoryReturn.noteEndedActor(thread)
-        NodePool.freeMemory(deinitialize(count: 1), layout.byteCount, alignment: layout.alignment, thread)
-    }
-
     /// Initialised while `hasBehavior` is true.
     @inlinable
     func behavior<Held: ActorBehavior>(_ type: Held.Type) -> UnsafeMutablePointer<Held> {
