@@ -18,6 +18,8 @@ func startNode(
         try Socket.listen(on: options.access.host.with(port: options.clientPort))
     }
     let clientPort = clientSocket.localAddress?.port ?? options.clientPort
+    // A directory that cannot be used is reported before a peer port that is taken, as in release 0.1.0.
+    _ = try PosixDisk(directory: options.dataDirectory, createIfMissing: true)
     let peerPort = try RaftPort(on: HostAddress(options.access.host.with(port: options.peerPort)))
     let reporter = try NodeReporter.start(in: system, id: options.id) {
         $0.print(json: options.json, host: options.access.host)

@@ -1,5 +1,6 @@
 import Conclave
 import ConclaveSimulation
+import RaftLog
 import TestSupport
 import Testing
 
@@ -183,10 +184,15 @@ import Testing
     @Test("a server is replaced if a batch was written over its snapshot")
     func misdirectedIntoSnapshot() throws {
         var replaced = false
-        // Server 3 does not pad its batches.
+        var options = RaftRunOptions()
+        options.plan = try FaultPlan(text: "7000 ms misdirect-write 2")
+        options.faultPhase = .seconds(8)
+        // No seed reaches this case with padded batches, so the disks report no sectors.
+        options.wrapDisk = {
+            SyncHookDisk($0, medium: DiskMedium()) { disk, file throws(DiskError) in try disk.sync(file) }
+        }
         for seed in 0..<40 as Range<UInt64> where !replaced {
-            let report = try Self.run("7000 ms misdirect-write 3", seed: seed)
-            replaced = report.replacements > 0
+            replaced = try RaftSimulation.run(seed: seed, options).replacements > 0
         }
         #expect(replaced)
     }

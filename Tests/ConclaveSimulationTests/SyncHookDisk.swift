@@ -4,8 +4,14 @@ import RaftLog
 final class SyncHookDisk: Disk {
     private let disk: any Disk
     private let onSync: @Sendable (any Disk, DiskFile) throws(DiskError) -> Void
+    let medium: DiskMedium
 
-    init(_ disk: any Disk, onSync: @escaping @Sendable (any Disk, DiskFile) throws(DiskError) -> Void) {
+    init(
+        _ disk: any Disk,
+        medium: DiskMedium? = nil,
+        onSync: @escaping @Sendable (any Disk, DiskFile) throws(DiskError) -> Void
+    ) {
+        self.medium = medium ?? disk.medium
         self.disk = disk
         self.onSync = onSync
     }
@@ -15,7 +21,6 @@ final class SyncHookDisk: Disk {
     var location: String { disk.location }
     var isAtLocation: Bool { disk.isAtLocation }
     func inode(of name: String) throws(DiskError) -> UInt64 { try disk.inode(of: name) }
-    var medium: DiskMedium { disk.medium }
     func dropCache(of file: DiskFile) -> Bool { disk.dropCache(of: file) }
     func lock() throws(DiskError) -> DiskFile { try disk.lock() }
     func list() throws(DiskError) -> [String] { try disk.list() }
