@@ -49,5 +49,5 @@ extension ActorCell {
 extension UnsafeMutablePointer where Pointee == ThreadState {
     /// Notes that the running code may have passed a value to another actor or task.
     @inlinable @inline(__always)
-    func noteHandOff() { pointee.handOffs &+= 1 }
+    func noteHandOff() { pointee.handOffs = pointee.handOffs &+ 1 }
 }

@@ -122,7 +122,8 @@ final class AbandonedCode: @unchecked Sendable {
         let thread = ThreadState.current
         thread.leave()
         thread.cutOff()
-        let before = thread.pointee.current.take()
+        let before = thread.pointee.current
+        thread.pointee.current = nil
         defer { thread.pointee.current = before }
         while incarnation.pointee.isAwaiting {
             let job = turn.withLock { turn in

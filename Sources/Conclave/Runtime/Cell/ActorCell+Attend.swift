@@ -203,7 +203,8 @@ extension UnsafeMutablePointer where Pointee == Incarnation {
     func attend() -> Bool {
         let thread = ThreadState.current
         thread.leave()
-        let before = thread.pointee.current.take()
+        let before = thread.pointee.current
+        thread.pointee.current = nil
         defer { thread.pointee.current = before }
         if finishIfAbandoned() { return false }
         return withExtendedLifetime(pointee.cell) { cell in

@@ -44,7 +44,7 @@ enum MemoryReturn {
     /// Counts in groups, which keeps an atomic operation out of most actors' ends.
     @inline(__always)
     static func noteEndedActor(_ thread: ThreadPointer) {
-        thread.pointee.endedActors &+= 1
+        thread.pointee.endedActors = thread.pointee.endedActors &+ 1
         if thread.pointee.endedActors % actorsPerNote == 0 { noteFreed(bytes: actorsPerNote * actorBytes, thread) }
     }
 

@@ -8,6 +8,8 @@ public import Synchronization
 #endif
 
 /// Thread-local runtime state. Only the owning thread accesses the non-atomic fields.
+///
+/// Change those by assignment. The thread sanitizer counts `+=` or `take()` as a write to the whole struct.
 @usableFromInline
 struct ThreadState: ~Copyable {
     /// The address of the incarnation that this thread runs, `job` while it runs a job of a task, or 0. Others may
