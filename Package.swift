@@ -38,6 +38,7 @@ let package = Package(
         .target(name: "RaftCore", dependencies: ["SeededRandom"]),
         .target(name: "RaftLog", dependencies: ["ConclavePlatform", "RaftCore"]),
         .target(name: "ConclaveRaft", dependencies: ["Conclave", "ConclaveNet", "RaftCore", "RaftLog"]),
+        .target(name: "ConclaveRemote", dependencies: ["Conclave", "ConclaveNet", "ConclaveRaft", "RaftCore"]),
         // C helpers that print a notice if the process crashes, and detect tasks that escape a simulation.
         .target(name: "SimulationPlatform"),
         .target(name: "ConclaveActorSimulation", dependencies: ["Conclave", "SeededRandom", "SimulationPlatform"]),

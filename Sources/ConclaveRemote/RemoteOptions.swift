@@ -1,0 +1,29 @@
+/// The limits and times of a `RemoteNode`.
+package struct RemoteOptions: Sendable {
+    /// The largest value of `messageLimitBytes`.
+    package static let highestMessageLimitBytes = 256 << 20
+
+    /// The largest encoded message or reply that this server sends or accepts.
+    package var messageLimitBytes = 16 << 20
+    /// With this many bytes waiting for one peer, its actors act as if their mailboxes were full.
+    package var queueLimitBytes = 32 << 20
+    /// The most replies that one peer may owe this server. Further requests find the mailbox full.
+    package var openReplyLimit = 100_000
+    /// How often an idle association sends a frame, and how often a lost one is tried again.
+    package var heartbeat = Duration.milliseconds(250)
+    /// An association ends if the peer is silent for this long.
+    package var patience = Duration.seconds(3)
+    package var plantedBug: PlantedBug?
+
+    /// Known bugs that the simulation's checkers must catch.
+    package enum PlantedBug: String, CaseIterable, Sendable {
+        /// The last messages of an association are sent again in the next one.
+        case twiceAfterReconnect
+        /// The end of an association does not end its proxies.
+        case lostMonitor
+        /// Frames after a lost one are accepted.
+        case ignoredGap
+    }
+
+    package init() {}
+}
