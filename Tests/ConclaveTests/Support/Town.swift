@@ -52,6 +52,10 @@ final class Town: Sendable {
     /// On a busy machine these threads may get more time than the workers. More actors would only slow down everything.
     var isCrowded: Bool { residents.value > 400 }
 
+    /// Eight visitors send faster than four workers receive, above all under the thread sanitizer. Without a limit on
+    /// the mail, the wait for a reply would grow with the length of the run, and exceed any `patience`.
+    private var isBacklogged: Bool { payloads.value > 2000 }
+
     /// Spawns a citizen for this place and stops the previous one.
     func replace(_ place: Int, _ kind: Int) {
         if isCrowded { return }
@@ -84,7 +88,9 @@ final class Town: Sendable {
                 group.addTask {
                     await onOwnThread {
                         var visitor = Visitor(town: self, random: random)
-                        while ContinuousClock.now < end { visitor.act() }
+                        while ContinuousClock.now < end {
+                            if self.isBacklogged { usleep(1000) } else { visitor.act() }
+                        }
                     }
                 }
             }
