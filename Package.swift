@@ -32,6 +32,8 @@ let package = Package(
         .target(name: "SeededRandom"),
         // Escaping and formatting of text, and the format of scenario files.
         .target(name: "ConclaveText"),
+        // The binary format of `Codable` messages.
+        .target(name: "ConclaveCoding"),
 
         .target(name: "Conclave", dependencies: ["ConclavePlatform", "SeededRandom"]),
         .target(name: "ConclaveNet", dependencies: ["Conclave", "ConclavePlatform"]),

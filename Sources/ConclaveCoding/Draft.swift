@@ -1,0 +1,279 @@
+/// A value while it is encoded.
+///
+/// Containers can be filled in any order, and their lengths are known only at the end. So `bytes` collects names and
+/// scalars in the order of the calls, `parts` says where they belong, and `finish` copies each byte once to its place.
+final class Draft {
+    enum Kind: UInt8 {
+        /// Complete fields or elements of the parent.
+        case run
+        /// Elements of the parent that are bytes without tags.
+        case rawBytes
+        /// A value that has no content yet. If it stays so, it becomes an empty record.
+        case empty
+        /// A value that consists of its one child.
+        case single
+        /// A list that has only `rawBytes` so far.
+        case bytes
+        case list
+        case record
+        /// A value whose encoding threw. It is left out.
+        case dropped
+    }
+
+    /// Invariant: a part comes after its parent, and after the siblings that precede it in the output.
+    struct Part {
+        var kind: Kind
+        /// How many lists and records contain this part.
+        var depth: UInt8
+        var parent: Int32
+        /// Where the part's own bytes start. They end where the next part's start. Those of a value are its name.
+        var start: Int32
+        /// The position among the parent's children.
+        var ordinal: Int32 = 0
+        /// The number of fields or elements.
+        var count: Int32 = 0
+        /// The first child that `nestedContainer` made, or 0.
+        var firstNested: Int32 = 0
+        /// In `finish`: first the size of the content, then where its next byte goes.
+        var cursor = 0
+    }
+
+    /// Why nothing more can be written. It is permanent, because some methods of an encoder cannot throw.
+    enum Halt { case tooLarge, tooDeep, conflict, finished }
+
+    private struct NestedName: Hashable {
+        let parent: Int
+        let name: [UInt8]
+    }
+
+    static var root: Int { 0 }
+
+    let context: AnyObject?
+    let limit: Int
+    // SAFETY: no access to these properties spans a call of a user's code, so accesses cannot overlap.
+    @exclusivity(unchecked) var halt: Halt?
+    @exclusivity(unchecked) var bytes: [UInt8] = []
+    @exclusivity(unchecked) var parts: [Part] = []
+    @exclusivity(unchecked) private var calls = 0
+    /// The tags and lengths of containers take at least this many bytes.
+    @exclusivity(unchecked) private var headerBytes = 0
+    /// The nested containers of each record, except its first.
+    private var nested: [NestedName: Int]?
+
+    init(limit: Int, context: AnyObject?) {
+        self.limit = limit
+        self.context = context
+        bytes.reserveCapacity(128)
+        parts.reserveCapacity(12)
+        parts.append(Part(kind: .single, depth: 0, parent: 0, start: 0))
+    }
+
+    // MARK: Values
+
+    /// Adds a value to `parent`. It has a name if `parent` is a record.
+    func put<T: Encodable>(_ value: T, in parent: Int, name: String?) throws {
+        // SAFETY: each cast is to the type that `T` is. `as` would look it up at run time.
+        func cast<U>(_: U.Type) -> U { unsafeBitCast(value, to: U.self) }
+        if T.self == Int.self { return try putInteger(cast(Int.self), parent, name) }
+        if T.self == String.self { return try putString(cast(String.self), parent, name) }
+        if T.self == Bool.self { return try putTag(cast(Bool.self) ? Tag.yes : Tag.no, in: parent, name: name) }
+        if T.self == Double.self { return try putFixed(Tag.double, cast(Double.self).bitPattern, parent, name) }
+        if T.self == Float.self { return try putFixed(Tag.float, cast(Float.self).bitPattern, parent, name) }
+        if T.self == [UInt8].self { return try putBytes(cast([UInt8].self), parent, name) }
+        if T.self == UInt64.self { return try putInteger(cast(UInt64.self), parent, name) }
+        if T.self == UInt32.self { return try putInteger(Int64(cast(UInt32.self)), parent, name) }
+        if T.self == UInt16.self { return try putInteger(Int(cast(UInt16.self)), parent, name) }
+        if T.self == UInt8.self { return try putInteger(Int(cast(UInt8.self)), parent, name) }
+        if T.self == UInt.self { return try putInteger(UInt64(cast(UInt.self)), parent, name) }
+        if T.self == Int64.self { return try putInteger(cast(Int64.self), parent, name) }
+        if T.self == Int32.self { return try putInteger(Int(cast(Int32.self)), parent, name) }
+        if T.self == Int16.self { return try putInteger(Int(cast(Int16.self)), parent, name) }
+        if T.self == Int8.self { return try putInteger(Int(cast(Int8.self)), parent, name) }
+        if T.self == Int128.self { return try putInteger(cast(Int128.self), parent, name) }
+        if T.self == UInt128.self { return try putInteger(cast(UInt128.self), parent, name) }
+        try putComposite(value, parent, name)
+    }
+
+    func putTag(_ tag: UInt8, in parent: Int, name: String?) throws {
+        try beginScalar(size: 1, parent, name)
+        bytes.append(tag)
+    }
+
+    /// Adds elements to a list. If the list gets no others, it is written as bytes.
+    func putRawBytes(_ elements: UnsafeBufferPointer<UInt8>, in list: Int) throws {
+        guard hasRoom(for: elements.count) else { throw haltError }
+        if parts[list].kind == .list && parts[list].count == 0 { parts[list].kind = .bytes }
+        addPart(.rawBytes, to: list)
+        parts[list].count += Int32(elements.count)
+        bytes.append(contentsOf: elements)
+    }
+
+    private func putComposite(_ value: some Encodable, _ parent: Int, _ name: String?) throws {
+        if calls == WireFormat.maximumCalls { stop(.tooDeep) }
+        let part = addValue(to: parent, name: name)
+        guard halt == nil else { throw haltError }
+        calls += 1
+        defer { calls -= 1 }
+        do {
+            try value.encode(to: WireEncoder(draft: self, part: part))
+        } catch {
+            // The caller may catch the error and write something else.
+            parts[part].kind = .dropped
+            parts[parent].count -= 1
+            if parts[parent].kind == .single { parts[parent].kind = .empty }
+            throw error
+        }
+    }
+
+    private func putInteger<T: FixedWidthInteger>(_ value: T, _ parent: Int, _ name: String?) throws {
+        if value >= 0 && value < 128 { return try putTag(UInt8(truncatingIfNeeded: value), in: parent, name: name) }
+        let magnitude = value < 0 ? ~value : value
+        let width = max(1, (T.bitWidth - magnitude.leadingZeroBitCount + 7) / 8)
+        try putFixed((value < 0 ? Tag.negative : Tag.positive) + UInt8(width - 1), magnitude, parent, name)
+    }
+
+    private func putFixed(_ tag: UInt8, _ bits: some FixedWidthInteger, _ parent: Int, _ name: String?) throws {
+        let width = Tag.width(tag)
+        try beginScalar(size: 1 + width, parent, name)
+        bytes.append(tag)
+        for index in 0..<width { bytes.append(UInt8(truncatingIfNeeded: bits &>> (8 * index))) }
+    }
+
+    private func putString(_ value: String, _ parent: Int, _ name: String?) throws {
+        try beginScalar(size: 2 + value.utf8.count, parent, name)
+        bytes.append(Tag.string)
+        appendWithLength(value)
+    }
+
+    private func putBytes(_ value: [UInt8], _ parent: Int, _ name: String?) throws {
+        try beginScalar(size: 2 + value.count, parent, name)
+        bytes.append(Tag.bytes)
+        Self.writeLength(value.count) { bytes.append($0) }
+        bytes.append(contentsOf: value)
+    }
+
+    // MARK: Containers
+
+    /// Adds a value whose content follows later. After a halt, it has no name.
+    func addValue(to parent: Int, name: String?) -> Int {
+        let hasRoom = hasRoom(for: name?.utf8.count ?? 0)
+        addPart(.empty, to: parent)
+        countChild(of: parent)
+        if hasRoom, let name { appendWithLength(name) }
+        return parts.count - 1
+    }
+
+    /// The container that a record has under `name`. The first call adds it.
+    func nestedContainer(_ kind: Kind, in parent: Int, name: String) -> Int {
+        let first = Int(parts[parent].firstNested)
+        let part: Int
+        if first == 0 {
+            part = addValue(to: parent, name: name)
+            parts[parent].firstNested = Int32(part)
+        } else if self.name(of: first).elementsEqual(name.utf8) {
+            part = first
+        } else {
+            let key = NestedName(parent: parent, name: Array(name.utf8))
+            if nested == nil { nested = [:] }
+            part = nested?[key] ?? addValue(to: parent, name: name)
+            nested?[key] = part
+        }
+        open(part, as: kind)
+        return part
+    }
+
+    /// Decides the kind of a value. A list or record can be opened again, but a value cannot have two kinds.
+    func open(_ part: Int, as kind: Kind) {
+        switch (parts[part].kind, kind) {
+        case (.empty, _):
+            parts[part].kind = kind
+            if kind != .single { headerBytes += 2 }
+        case (.record, .record), (.list, .list), (.bytes, .list): break
+        default: stop(.conflict)
+        }
+    }
+
+    private func beginScalar(size: Int, _ parent: Int, _ name: String?) throws {
+        guard hasRoom(for: size + (name?.utf8.count ?? 0)) else { throw haltError }
+        let last = parts.count - 1
+        if parts[last].kind != .run || parts[last].parent != parent { addPart(.run, to: parent) }
+        countChild(of: parent)
+        if let name { appendWithLength(name) }
+    }
+
+    private func addPart(_ kind: Kind, to parent: Int) {
+        let owner = parts[parent]
+        var depth = owner.depth
+        if owner.kind != .single && kind != .rawBytes {
+            if depth < WireFormat.maximumDepth { depth += 1 } else { stop(.tooDeep) }
+        }
+        let start = Int32(bytes.count)
+        parts.append(Part(kind: kind, depth: depth, parent: Int32(parent), start: start, ordinal: owner.count))
+    }
+
+    private func countChild(of parent: Int) {
+        parts[parent].count += 1
+        if parts[parent].kind == .bytes { parts[parent].kind = .list }
+    }
+
+    private func appendWithLength(_ text: String) {
+        var text = text
+        text.withUTF8 { utf8 in
+            Self.writeLength(utf8.count) { bytes.append($0) }
+            bytes.append(contentsOf: utf8)
+        }
+    }
+
+    @inline(__always)
+    static func writeLength(_ length: Int, to write: (UInt8) -> Void) {
+        var rest = length
+        while rest >= 0x80 {
+            write(UInt8(truncatingIfNeeded: rest) | 0x80)
+            rest >>= 7
+        }
+        write(UInt8(truncatingIfNeeded: rest))
+    }
+
+    // MARK: Errors
+
+    /// Checks a lower bound of the size, before memory is taken. `finish` checks the exact size.
+    private func hasRoom(for size: Int) -> Bool {
+        if bytes.count + headerBytes + size > limit { stop(.tooLarge) }
+        return halt == nil
+    }
+
+    private func stop(_ reason: Halt) {
+        if halt == nil { halt = reason }
+    }
+
+    var haltError: CodingFailure {
+        switch halt {
+        case .tooLarge: .tooLarge(limit: limit)
+        case .tooDeep: .tooDeep
+        case .conflict: CodingFailure(.refused, "a type encoded two values, or two kinds of container, in one place")
+        case .finished, nil: .finished
+        }
+    }
+
+    func explain(_ error: any Error) -> CodingFailure { halt == nil ? .wrapping(error) : haltError }
+
+    func path(to part: Int) -> [any CodingKey] {
+        var path: [any CodingKey] = []
+        var part = part
+        while part != Self.root {
+            let parent = Int(parts[part].parent)
+            switch parts[parent].kind {
+            case .record: path.append(PathKey(stringValue: String(decoding: name(of: part), as: UTF8.self)))
+            case .list: path.append(PathKey(intValue: Int(parts[part].ordinal)))
+            default: break
+            }
+            part = parent
+        }
+        return path.reversed()
+    }
+
+    private func name(of part: Int) -> ArraySlice<UInt8> {
+        let end = part + 1 < parts.count ? Int(parts[part + 1].start) : bytes.count
+        return bytes[Int(parts[part].start)..<end].drop { $0 >= 0x80 }.dropFirst()
+    }
+}

@@ -1,0 +1,228 @@
+/// Where a value is in the input.
+struct Place {
+    let offset: Int
+    /// Whether the value is an element of bytes, which has no tag.
+    var isRawByte = false
+}
+
+/// A value while it is decoded.
+///
+/// SAFETY: `input` is valid only until `run` returns, but a type can keep its decoder. So `run` sets `halt`, and each
+/// method of a decoder or container checks `halt` before it touches `input`.
+final class Reading {
+    /// Why nothing more can be read. It is permanent, so that a type that catches errors cannot keep recursing.
+    private enum Halt { case tooDeep, finished }
+
+    let input: WireBytes
+    let context: AnyObject?
+    private let logsReads: Bool
+    // SAFETY: no access to these properties spans a call of a user's code, so accesses cannot overlap.
+    /// The offsets of the values that were read, if `logsReads`.
+    @exclusivity(unchecked) private(set) var reads: [Int32] = []
+    @exclusivity(unchecked) private var halt: Halt?
+    @exclusivity(unchecked) private var calls = 0
+    /// The work that coding paths may still cost. A path is found by a search from the start of the input. Without a
+    /// limit, a type that catches an error for each element would take quadratic time. Later paths are incomplete.
+    @exclusivity(unchecked) private var pathSteps: Int
+    /// The first field, if the type knew no name of the record whose keys it asked for last.
+    @exclusivity(unchecked) var unknownCase: WireBytes.Field?
+
+    init(_ input: WireBytes, context: AnyObject?, logsReads: Bool) {
+        self.input = input
+        self.context = context
+        self.logsReads = logsReads
+        pathSteps = 4096 + 4 * input.count
+    }
+
+    func run<T: Decodable>(_ type: T.Type) throws -> T {
+        defer { halt = .finished }
+        do {
+            let value = try read(type, at: Place(offset: 0))
+            try check()
+            return value
+        } catch {
+            throw explain(error)
+        }
+    }
+
+    var isHalted: Bool { halt != nil }
+
+    @inline(__always)
+    func check() throws {
+        if let halt { throw halt == .tooDeep ? CodingFailure.tooDeep : CodingFailure.finished }
+    }
+
+    // MARK: Values
+
+    func read<T: Decodable>(_ type: T.Type, at place: Place) throws -> T {
+        try check()
+        // SAFETY: each cast is from the type that `T` is. `as` would look it up at run time.
+        func cast<U>(_ value: U) -> T {
+            noteRead(at: place.offset)
+            return unsafeBitCast(value, to: T.self)
+        }
+        if T.self == Int.self { return cast(try integer(Int.self, place)) }
+        if T.self == String.self { return cast(try string(place)) }
+        if T.self == Bool.self { return cast(try bool(place)) }
+        if T.self == Double.self { return cast(try floatingPoint(Double.self, place)) }
+        if T.self == Float.self { return cast(try floatingPoint(Float.self, place)) }
+        if T.self == UInt64.self { return cast(try integer(UInt64.self, place)) }
+        if T.self == UInt32.self { return cast(try integer(UInt32.self, place)) }
+        if T.self == UInt16.self { return cast(try integer(UInt16.self, place)) }
+        if T.self == UInt8.self { return cast(try integer(UInt8.self, place)) }
+        if T.self == UInt.self { return cast(try integer(UInt.self, place)) }
+        if T.self == Int64.self { return cast(try integer(Int64.self, place)) }
+        if T.self == Int32.self { return cast(try integer(Int32.self, place)) }
+        if T.self == Int16.self { return cast(try integer(Int16.self, place)) }
+        if T.self == Int8.self { return cast(try integer(Int8.self, place)) }
+        if T.self == Int128.self { return cast(try integer(Int128.self, place)) }
+        if T.self == UInt128.self { return cast(try integer(UInt128.self, place)) }
+        if tag(at: place) == Tag.bytes {
+            let content = input[input.content(at: place.offset)]
+            if T.self == [UInt8].self { return cast([UInt8](content)) }
+            if let data = Self.data(type, content) { return cast(data) }
+        }
+        return try composite(type, place)
+    }
+
+    func readNil(at place: Place) -> Bool {
+        guard !isHalted && tag(at: place) == Tag.null else { return false }
+        noteRead(at: place.offset)
+        return true
+    }
+
+    func openRecord(at place: Place) throws -> Record {
+        try check()
+        guard tag(at: place) == Tag.record else { throw mismatch([String: Any].self, "a record", place) }
+        noteRead(at: place.offset)
+        return Record(at: place.offset, in: input)
+    }
+
+    /// Returns the number of elements, and where the first one starts.
+    func openList(at place: Place) throws -> (count: Int, start: Int) {
+        try check()
+        let tag = tag(at: place)
+        guard tag == Tag.list || tag == Tag.bytes else { throw mismatch([Any].self, "a list", place) }
+        let content = input.content(at: place.offset)
+        if tag == Tag.list || content.isEmpty { noteRead(at: place.offset) }
+        if tag == Tag.bytes { return (content.count, content.lowerBound) }
+        var (count, cursor) = (0, content.lowerBound)
+        while cursor < content.upperBound { (count, cursor) = (count + 1, input.end(at: cursor)) }
+        return (count, content.lowerBound)
+    }
+
+    private func composite<T: Decodable>(_ type: T.Type, _ place: Place) throws -> T {
+        if calls == WireFormat.maximumCalls { halt = .tooDeep }
+        try check()
+        let readCount = reads.count
+        calls += 1
+        defer { calls -= 1 }
+        // A type without fields need not open its record.
+        if tag(at: place) == Tag.record { noteRead(at: place.offset) }
+        do {
+            return try T(from: WireDecoder(reading: self, place: place))
+        } catch {
+            reads.removeLast(reads.count - readCount)
+            throw error
+        }
+    }
+
+    /// Copies `content` whole if `type` is Foundation's `Data`, which would read byte by byte. Other collections may
+    /// check what they read, so they run their own code.
+    private static func data<T>(_ type: T.Type, _ content: UnsafeRawBufferPointer) -> T? {
+        guard let collection = type as? any RangeReplaceableCollection<UInt8>.Type else { return nil }
+        let name = String(reflecting: type)
+        return name == "FoundationEssentials.Data" || name == "Foundation.Data" ? collection.init(content) as? T : nil
+    }
+
+    private func integer<T: FixedWidthInteger>(_ type: T.Type, _ place: Place) throws -> T {
+        let tag = tag(at: place)
+        if tag < Tag.positive { return T(truncatingIfNeeded: tag) }
+        guard tag < Tag.null else { throw mismatch(type, "an integer", place) }
+        guard let magnitude = T(exactly: bits(at: place)), T.isSigned || tag < Tag.negative else {
+            throw corrupted("the number does not fit into \(type)", place)
+        }
+        return tag < Tag.negative ? magnitude : ~magnitude
+    }
+
+    private func floatingPoint<T: BinaryFloatingPoint>(_ type: T.Type, _ place: Place) throws -> T {
+        let exact: T?
+        switch tag(at: place) {
+        case Tag.float:
+            return T(Float(bitPattern: UInt32(bits(at: place))))
+        case Tag.double:
+            let value = Double(bitPattern: UInt64(bits(at: place)))
+            exact = value.isNaN || Double(T(value)) == value ? T(value) : nil
+        case ..<Tag.negative: exact = T(exactly: try integer(UInt128.self, place))
+        case ..<Tag.null: exact = T(exactly: try integer(Int128.self, place))
+        default: throw mismatch(type, "a number", place)
+        }
+        guard let exact else { throw corrupted("the number does not fit into \(type)", place) }
+        return exact
+    }
+
+    private func bool(_ place: Place) throws -> Bool {
+        let tag = tag(at: place)
+        guard tag == Tag.no || tag == Tag.yes else { throw mismatch(Bool.self, "a Boolean", place) }
+        return tag == Tag.yes
+    }
+
+    private func string(_ place: Place) throws -> String {
+        guard tag(at: place) == Tag.string else { throw mismatch(String.self, "a string", place) }
+        let content = input[input.content(at: place.offset)]
+        let text = content.withMemoryRebound(to: UInt8.self) { String(validating: $0, as: UTF8.self) }
+        guard let text else { throw corrupted("a string is not UTF-8", place) }
+        return text
+    }
+
+    private func tag(at place: Place) -> UInt8 { place.isRawByte ? Tag.positive : input[place.offset] }
+
+    /// The bytes after the tag of a number.
+    private func bits(at place: Place) -> UInt128 {
+        if place.isRawByte { return UInt128(input[place.offset]) }
+        var bits: UInt128 = 0
+        for index in (0..<Tag.width(input[place.offset])).reversed() {
+            bits = bits &<< 8 | UInt128(input[place.offset + 1 + index])
+        }
+        return bits
+    }
+
+    @inline(__always)
+    private func noteRead(at offset: Int) {
+        if logsReads { reads.append(Int32(offset)) }
+    }
+
+    // MARK: Errors
+
+    func path(to offset: Int) -> [any CodingKey] { isHalted ? [] : input.path(to: offset, steps: &pathSteps) }
+
+    func errorContext(_ reason: String, at offset: Int) -> DecodingError.Context {
+        DecodingError.Context(codingPath: path(to: offset), debugDescription: reason)
+    }
+
+    private func mismatch(_ type: Any.Type, _ expected: String, _ place: Place) -> DecodingError {
+        let context = errorContext("expected \(expected), found \(Tag.describe(tag(at: place)))", at: place.offset)
+        return tag(at: place) == Tag.null ? .valueNotFound(type, context) : .typeMismatch(type, context)
+    }
+
+    private func corrupted(_ reason: String, _ place: Place) -> DecodingError {
+        .dataCorrupted(errorContext(reason, at: place.offset))
+    }
+
+    private func explain(_ error: any Error) -> CodingFailure {
+        if halt == .tooDeep { return .tooDeep }
+        // This is what the compiler's code for an enum throws. It does not name the case.
+        if let unknownCase, case DecodingError.typeMismatch(let type, let context) = error,
+            context.debugDescription.utf8.starts(with: "Invalid number of keys".utf8)
+        {
+            let name = String(decoding: input[unknownCase.name].prefix(60), as: UTF8.self)
+            return CodingFailure(
+                .mismatch,
+                "\(type) has no case \"\(name)\"",
+                at: context.codingPath,
+                underlying: error
+            )
+        }
+        return .wrapping(error)
+    }
+}

@@ -1,0 +1,148 @@
+// The decoder and its containers are handles of a place in a `Reading`. Those that are existentials fit without a box.
+// One generic method serves all overloads of `decode`, except those for 128 bits, whose defaults would throw.
+
+struct WireDecoder: Decoder, SingleValueDecodingContainer {
+    let reading: Reading
+    let place: Place
+
+    var codingPath: [any CodingKey] { reading.path(to: place.offset) }
+    var userInfo: [CodingUserInfoKey: Any] { [:] }
+
+    func container<Key: CodingKey>(keyedBy type: Key.Type) throws -> KeyedDecodingContainer<Key> {
+        KeyedDecodingContainer(RecordDecoder(reading: reading, record: try reading.openRecord(at: place)))
+    }
+
+    func unkeyedContainer() throws -> any UnkeyedDecodingContainer { try ListDecoder(reading, at: place) }
+    func singleValueContainer() -> any SingleValueDecodingContainer { self }
+
+    func decodeNil() -> Bool { reading.readNil(at: place) }
+    func decode<T: Decodable>(_ type: T.Type) throws -> T { try reading.read(type, at: place) }
+    func decode(_ type: Int128.Type) throws -> Int128 { try reading.read(type, at: place) }
+    func decode(_ type: UInt128.Type) throws -> UInt128 { try reading.read(type, at: place) }
+}
+
+private struct RecordDecoder<Key: CodingKey>: KeyedDecodingContainerProtocol {
+    let reading: Reading
+    let record: Record
+
+    var codingPath: [any CodingKey] { reading.path(to: record.offset) }
+
+    var allKeys: [Key] {
+        guard !reading.isHalted else { return [] }
+        var keys: [Key] = []
+        var first: WireBytes.Field?
+        record.forEachField(in: reading.input) { field in
+            if first == nil { first = field }
+            if let key = Key(stringValue: reading.input.name(of: field)) { keys.append(key) }
+        }
+        reading.unknownCase = keys.isEmpty ? first : nil
+        return keys
+    }
+
+    func contains(_ key: Key) -> Bool { reading.find(key.stringValue, in: record) != nil }
+
+    func decodeNil(forKey key: Key) throws -> Bool { reading.readNil(at: try place(key)) }
+
+    @inline(__always)
+    func decode<T: Decodable>(_ type: T.Type, forKey key: Key) throws -> T { try reading.read(type, at: place(key)) }
+
+    func decode(_ type: Int128.Type, forKey key: Key) throws -> Int128 { try reading.read(type, at: place(key)) }
+    func decode(_ type: UInt128.Type, forKey key: Key) throws -> UInt128 { try reading.read(type, at: place(key)) }
+
+    func nestedContainer<Nested: CodingKey>(
+        keyedBy type: Nested.Type,
+        forKey key: Key
+    ) throws -> KeyedDecodingContainer<Nested> {
+        try WireDecoder(reading: reading, place: place(key)).container(keyedBy: type)
+    }
+
+    func nestedUnkeyedContainer(forKey key: Key) throws -> any UnkeyedDecodingContainer {
+        try ListDecoder(reading, at: place(key))
+    }
+
+    func superDecoder() throws -> any Decoder {
+        WireDecoder(reading: reading, place: try place(PathKey(stringValue: PathKey.superName)))
+    }
+
+    func superDecoder(forKey key: Key) throws -> any Decoder { WireDecoder(reading: reading, place: try place(key)) }
+
+    @inline(__always)
+    private func place(_ key: some CodingKey) throws -> Place {
+        if let offset = reading.find(key.stringValue, in: record) { return Place(offset: offset) }
+        try reading.check()
+        throw DecodingError.keyNotFound(key, reading.errorContext("a field is missing", at: record.offset))
+    }
+}
+
+extension Reading {
+    fileprivate func find(_ name: String, in record: Record) -> Int? {
+        guard !isHalted else { return nil }
+        var name = name
+        return name.withUTF8 { record.find(UnsafeRawBufferPointer($0), in: input) }
+    }
+}
+
+/// Reads a list or bytes. It moves to the next element only if reading one succeeds.
+private struct ListDecoder: UnkeyedDecodingContainer {
+    private let reading: Reading
+    private let offset: Int32
+    private let elementCount: Int32
+    private var index: Int32 = 0
+    private var cursor: Int32
+
+    init(_ reading: Reading, at place: Place) throws {
+        let (count, start) = try reading.openList(at: place)
+        self.reading = reading
+        (offset, elementCount, cursor) = (Int32(place.offset), Int32(count), Int32(start))
+    }
+
+    var codingPath: [any CodingKey] { reading.path(to: Int(offset)) }
+    var count: Int? { Int(elementCount) }
+    var currentIndex: Int { Int(index) }
+    // After a halt, a loop that skips unreadable elements must end.
+    var isAtEnd: Bool { index == elementCount || reading.isHalted }
+
+    mutating func decodeNil() throws -> Bool {
+        let place = try current(Any?.self)
+        guard reading.readNil(at: place) else { return false }
+        advance(past: place)
+        return true
+    }
+
+    mutating func decode<T: Decodable>(_ type: T.Type) throws -> T { try read(type) }
+    mutating func decode(_ type: Int128.Type) throws -> Int128 { try read(type) }
+    mutating func decode(_ type: UInt128.Type) throws -> UInt128 { try read(type) }
+
+    mutating func nestedContainer<Key: CodingKey>(keyedBy type: Key.Type) throws -> KeyedDecodingContainer<Key> {
+        try next([String: Any].self) { try $0.container(keyedBy: type) }
+    }
+
+    mutating func nestedUnkeyedContainer() throws -> any UnkeyedDecodingContainer {
+        try next([Any].self) { try $0.unkeyedContainer() }
+    }
+
+    mutating func superDecoder() throws -> any Decoder { try next(Any.self) { $0 } }
+
+    private mutating func read<T: Decodable>(_ type: T.Type) throws -> T { try next(type) { try $0.decode(type) } }
+
+    @inline(__always)
+    private mutating func next<T>(_ type: Any.Type, _ body: (WireDecoder) throws -> T) throws -> T {
+        let place = try current(type)
+        let value = try body(WireDecoder(reading: reading, place: place))
+        advance(past: place)
+        return value
+    }
+
+    private func current(_ type: Any.Type) throws -> Place {
+        try reading.check()
+        guard index < elementCount else {
+            throw DecodingError.valueNotFound(type, reading.errorContext("the list is too short", at: Int(offset)))
+        }
+        return Place(offset: Int(cursor), isRawByte: reading.input[Int(offset)] == Tag.bytes)
+    }
+
+    private mutating func advance(past place: Place) {
+        index += 1
+        cursor = Int32(place.isRawByte ? place.offset + 1 : reading.input.end(at: place.offset))
+    }
+}
