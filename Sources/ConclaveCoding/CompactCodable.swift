@@ -69,7 +69,7 @@ public struct CompactReader {
     /// Whether all values have been read.
     public var isAtEnd: Bool { container.isAtEnd }
 
-    /// Reads the next value. Throws if there is none, or if it is not of this type.
+    /// Reads the next value. Throws at the end, or if the value is of another type.
     public mutating func read<Value: Decodable>(_ type: Value.Type = Value.self) throws -> Value {
         try container.decode(type)
     }

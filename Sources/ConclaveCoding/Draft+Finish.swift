@@ -8,7 +8,7 @@ extension Draft {
         output.append(contentsOf: repeatElement(0, count: size))
         parts[Self.root].cursor = start
         // SAFETY: `place` writes the `size` bytes that `measure` counted.
-        output.withUnsafeMutableBytes { output in bytes.withUnsafeBytes { place($0, in: output) } }
+        output.withUnsafeMutableBytes { place(UnsafeRawBufferPointer(bytes.elements), in: $0) }
     }
 
     /// Sets each part's `cursor` to the size of its content, children first. Returns the size of the whole.
@@ -24,7 +24,7 @@ extension Draft {
             case .dropped: continue
             case .run, .single: break
             case .rawBytes:
-                if parts[parent].kind == .list { size += bytes[own].count { $0 >= Tag.positive } }
+                if parts[parent].kind == .list { size += bytes.elements[own].count { $0 >= Tag.positive } }
             case .empty, .bytes, .list, .record:
                 guard part.kind == .bytes || part.depth < WireFormat.maximumDepth else { throw CodingFailure.tooDeep }
                 size += 1

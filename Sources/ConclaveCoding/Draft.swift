@@ -52,8 +52,8 @@ final class Draft {
     let limit: Int
     // SAFETY: no access to these properties spans a call of a user's code, so accesses cannot overlap.
     @exclusivity(unchecked) var halt: Halt?
-    @exclusivity(unchecked) var bytes: [UInt8] = []
-    @exclusivity(unchecked) var parts: [Part] = []
+    @exclusivity(unchecked) var bytes = Scratch<UInt8>(capacity: 256)
+    @exclusivity(unchecked) var parts = Scratch<Part>(capacity: 16)
     @exclusivity(unchecked) private var calls = 0
     /// The tags and lengths of containers take at least this many bytes.
     @exclusivity(unchecked) private var headerBytes = 0
@@ -63,8 +63,6 @@ final class Draft {
     init(limit: Int, context: AnyObject?) {
         self.limit = limit
         self.context = context
-        bytes.reserveCapacity(128)
-        parts.reserveCapacity(12)
         parts.append(Part(kind: .single, depth: 0, parent: 0, start: 0))
     }
 
@@ -149,7 +147,7 @@ final class Draft {
         try beginScalar(size: 2 + value.count, parent, name)
         bytes.append(Tag.bytes)
         Self.writeLength(value.count) { bytes.append($0) }
-        bytes.append(contentsOf: value)
+        value.withUnsafeBufferPointer { bytes.append(contentsOf: $0) }
     }
 
     // MARK: Containers
@@ -211,6 +209,7 @@ final class Draft {
         parts.append(Part(kind: kind, depth: depth, parent: Int32(parent), start: start, ordinal: owner.count))
     }
 
+    @inline(__always)
     private func countChild(of parent: Int) {
         parts[parent].count += 1
         if parts[parent].kind == .bytes { parts[parent].kind = .list }
@@ -237,6 +236,7 @@ final class Draft {
     // MARK: Errors
 
     /// Checks a lower bound of the size, before memory is taken. `finish` checks the exact size.
+    @inline(__always)
     private func hasRoom(for size: Int) -> Bool {
         if bytes.count + headerBytes + size > limit { stop(.tooLarge) }
         return halt == nil
@@ -272,8 +272,8 @@ final class Draft {
         return path.reversed()
     }
 
-    private func name(of part: Int) -> ArraySlice<UInt8> {
+    private func name(of part: Int) -> Slice<UnsafeMutableBufferPointer<UInt8>> {
         let end = part + 1 < parts.count ? Int(parts[part + 1].start) : bytes.count
-        return bytes[Int(parts[part].start)..<end].drop { $0 >= 0x80 }.dropFirst()
+        return bytes.elements[Int(parts[part].start)..<end].drop { $0 >= 0x80 }.dropFirst()
     }
 }

@@ -24,7 +24,7 @@ final class Reading {
     /// The work that coding paths may still cost. A path is found by a search from the start of the input. Without a
     /// limit, a type that catches an error for each element would take quadratic time. Later paths are incomplete.
     @exclusivity(unchecked) private var pathSteps: Int
-    /// The first field, if the type knew no name of the record whose keys it asked for last.
+    /// The only field of a record, if the type asked for the keys and did not know its name.
     @exclusivity(unchecked) var unknownCase: WireBytes.Field?
 
     init(_ input: WireBytes, context: AnyObject?, logsReads: Bool) {
@@ -80,7 +80,10 @@ final class Reading {
         if tag(at: place) == Tag.bytes {
             let content = input[input.content(at: place.offset)]
             if T.self == [UInt8].self { return cast([UInt8](content)) }
-            if let data = Self.data(type, content) { return cast(data) }
+            if let data = Self.foundationData, T.self == data {
+                noteRead(at: place.offset)
+                return Self.copy(content, into: data)
+            }
         }
         return try composite(type, place)
     }
@@ -127,12 +130,19 @@ final class Reading {
         }
     }
 
-    /// Copies `content` whole if `type` is Foundation's `Data`, which would read byte by byte. Other collections may
-    /// check what they read, so they run their own code.
-    private static func data<T>(_ type: T.Type, _ content: UnsafeRawBufferPointer) -> T? {
-        guard let collection = type as? any RangeReplaceableCollection<UInt8>.Type else { return nil }
-        let name = String(reflecting: type)
-        return name == "FoundationEssentials.Data" || name == "Foundation.Data" ? collection.init(content) as? T : nil
+    /// Foundation's `Data`, if the program has it. Its own `init(from:)` would read byte by byte.
+    /// SAFETY: a type is immutable.
+    nonisolated(unsafe) static let foundationData =
+        (_typeByName("20FoundationEssentials4DataV") ?? _typeByName("10Foundation4DataV"))
+        as? any RangeReplaceableCollection<UInt8>.Type
+
+    /// SAFETY: `T` is `type`.
+    @inline(never)
+    private static func copy<T, Bytes: RangeReplaceableCollection<UInt8>>(
+        _ content: UnsafeRawBufferPointer,
+        into type: Bytes.Type
+    ) -> T {
+        unsafeBitCast(Bytes(content), to: T.self)
     }
 
     private func integer<T: FixedWidthInteger>(_ type: T.Type, _ place: Place) throws -> T {
@@ -170,6 +180,7 @@ final class Reading {
     private func string(_ place: Place) throws -> String {
         guard tag(at: place) == Tag.string else { throw mismatch(String.self, "a string", place) }
         let content = input[input.content(at: place.offset)]
+        if WireBytes.isASCII(content) { return String(decoding: content, as: UTF8.self) }
         let text = content.withMemoryRebound(to: UInt8.self) { String(validating: $0, as: UTF8.self) }
         guard let text else { throw corrupted("a string is not UTF-8", place) }
         return text

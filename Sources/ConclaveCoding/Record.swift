@@ -34,6 +34,13 @@ struct Record {
         return nil
     }
 
+    /// The field of a record that has exactly one, as that of an enum has.
+    func onlyField(in input: WireBytes) -> WireBytes.Field? {
+        guard !content.isEmpty else { return nil }
+        let field = input.field(at: content.lowerBound)
+        return input.end(at: Int(field.value)) == content.upperBound ? field : nil
+    }
+
     /// Calls `body` for the fields that count, in the order of the input.
     @inline(__always)
     func forEachField(in input: WireBytes, _ body: (WireBytes.Field) -> Void) {

@@ -23,7 +23,7 @@ struct UnreadValues {
         // Bytes are read at once, or one by one up to the last.
         guard wasRead(offset) || (input[offset] == Tag.bytes && wasRead(input.end(at: offset) - 1)) else {
             var steps = Int.max
-            return paths.append(CodingFailure.describe(input.path(to: offset, steps: &steps)))
+            return paths.append(offset == 0 ? "self" : CodingFailure.describe(input.path(to: offset, steps: &steps)))
         }
         if input[offset] == Tag.record {
             Record(at: offset, in: input).forEachField(in: input) { visit(Int($0.value)) }

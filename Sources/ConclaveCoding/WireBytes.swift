@@ -120,9 +120,16 @@ struct WireBytes {
         return span
     }
 
+    @inline(__always)
+    static func isASCII(_ text: UnsafeRawBufferPointer) -> Bool {
+        var all: UInt8 = 0
+        for index in 0..<text.count { all |= text[index] }
+        return all < 0x80
+    }
+
+    @inline(__always)
     private static func isUTF8(_ text: UnsafeRawBufferPointer) -> Bool {
-        if text.allSatisfy({ $0 < 0x80 }) { return true }
-        return !transcode(text.makeIterator(), from: UTF8.self, to: UTF32.self, stoppingOnError: true) { _ in }
+        isASCII(text) || !transcode(text.makeIterator(), from: UTF8.self, to: UTF32.self, stoppingOnError: true) { _ in }
     }
 
     private func malformed(_ reason: String, at offset: Int) -> CodingFailure {

@@ -29,14 +29,23 @@ private struct RecordDecoder<Key: CodingKey>: KeyedDecodingContainerProtocol {
 
     var allKeys: [Key] {
         guard !reading.isHalted else { return [] }
-        var keys: [Key] = []
-        var first: WireBytes.Field?
-        record.forEachField(in: reading.input) { field in
-            if first == nil { first = field }
-            if let key = Key(stringValue: reading.input.name(of: field)) { keys.append(key) }
+        guard let field = record.onlyField(in: reading.input) else {
+            reading.unknownCase = nil
+            return Self.keys(of: record, in: reading.input)
         }
-        reading.unknownCase = keys.isEmpty ? first : nil
-        return keys
+        guard let key = Key(stringValue: reading.input.name(of: field)) else {
+            reading.unknownCase = field
+            return []
+        }
+        return [key]
+    }
+
+    /// Not inlined, so that an enum does not pay for the type metadata that this needs.
+    @inline(never)
+    private static func keys(of record: Record, in input: WireBytes) -> [Key] {
+        var names: [String] = []
+        record.forEachField(in: input) { names.append(input.name(of: $0)) }
+        return names.compactMap { Key(stringValue: $0) }
     }
 
     func contains(_ key: Key) -> Bool { reading.find(key.stringValue, in: record) != nil }
