@@ -201,6 +201,7 @@ let package = Package(
                 "ConclaveRaft", "ConclaveSimulation", "PlantedBugs", "RaftCore", "RaftLog", "TestSupport",
             ]
         ),
+        .testTarget(name: "ConclaveClusterTests", dependencies: ["ConclaveCoding", "TestSupport"]),
         .testTarget(name: "KeyValueTests", dependencies: ["KeyValue", "TestSupport"]),
         .testTarget(
             name: "CommandTests",

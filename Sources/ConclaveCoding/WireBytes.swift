@@ -129,7 +129,8 @@ struct WireBytes {
 
     @inline(__always)
     private static func isUTF8(_ text: UnsafeRawBufferPointer) -> Bool {
-        isASCII(text) || !transcode(text.makeIterator(), from: UTF8.self, to: UTF32.self, stoppingOnError: true) { _ in }
+        isASCII(text)
+            || !transcode(text.makeIterator(), from: UTF8.self, to: UTF32.self, stoppingOnError: true) { _ in }
     }
 
     private func malformed(_ reason: String, at offset: Int) -> CodingFailure {

@@ -34,8 +34,8 @@ package enum WireFormat {
     package static var maximumSizeBytes: Int { 1 << 30 }
 
     /// How many calls of `encode(to:)` or `init(from:)` may be active. This stops a type that recurses through single
-    /// values, which add no level.
-    static var maximumCalls: Int { 4 * maximumDepth }
+    /// values, which add no level. A call takes about 2 KiB of stack in a debug build, and threads on macOS have 512.
+    static var maximumCalls: Int { 160 }
 
     /// Appends `value` to `output`, in at most `limit` bytes. `wireContext(of:)` returns `context` meanwhile.
     ///
