@@ -52,18 +52,44 @@ final class Draft {
     let limit: Int
     // SAFETY: no access to these properties spans a call of a user's code, so accesses cannot overlap.
     @exclusivity(unchecked) var halt: Halt?
-    @exclusivity(unchecked) var bytes = Scratch<UInt8>(capacity: 256)
-    @exclusivity(unchecked) var parts = Scratch<Part>(capacity: 16)
+    @exclusivity(unchecked) var bytes: Scratch<UInt8>
+    @exclusivity(unchecked) var parts: Scratch<Part>
     @exclusivity(unchecked) private var calls = 0
     /// The tags and lengths of containers take at least this many bytes.
     @exclusivity(unchecked) private var headerBytes = 0
     /// The nested containers of each record, except its first.
     private var nested: [NestedName: Int]?
 
-    init(limit: Int, context: AnyObject?) {
+    /// Calls `body` with an empty draft.
+    @inline(__always)
+    static func with(limit: Int, context: AnyObject?, _ body: (Draft) throws -> Void) throws {
+        try withUnsafeTemporaryAllocation(of: UInt8.self, capacity: 256) { bytes in
+            try withUnsafeTemporaryAllocation(of: Part.self, capacity: 16) { parts in
+                var draft = Draft(limit, context, Scratch(borrowing: bytes), Scratch(borrowing: parts))
+                defer {
+                    draft.halt = .finished
+                    // SAFETY: if a type has kept its encoder, the draft must leave the stack.
+                    if !isKnownUniquelyReferenced(&draft) {
+                        draft.bytes.moveToHeap()
+                        draft.parts.moveToHeap()
+                    }
+                }
+                try body(draft)
+            }
+        }
+    }
+
+    private init(
+        _ limit: Int,
+        _ context: AnyObject?,
+        _ bytes: consuming Scratch<UInt8>,
+        _ parts: consuming Scratch<Part>
+    ) {
         self.limit = limit
         self.context = context
-        parts.append(Part(kind: .single, depth: 0, parent: 0, start: 0))
+        self.bytes = bytes
+        self.parts = parts
+        self.parts.append(Part(kind: .single, depth: 0, parent: 0, start: 0))
     }
 
     // MARK: Values

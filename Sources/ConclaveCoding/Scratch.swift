@@ -1,18 +1,24 @@
-/// A growing array of plain values. Unlike `Array`, it has no reference count and no uniqueness check.
+/// A growing array of plain values that starts in borrowed memory, so that a small message needs no allocation for it.
 ///
-/// SAFETY: it owns `start`, whose first `count` elements are initialized. Only debug builds check indexes: `Draft`
-/// makes them all, and never removes an element.
+/// SAFETY: the first `count` elements at `start` are initialized. Only debug builds check indexes: `Draft` makes them
+/// all, and never removes an element.
 struct Scratch<Element: BitwiseCopyable>: ~Copyable {
     private var start: UnsafeMutablePointer<Element>
     private var capacity: Int
+    private var isOnHeap = false
     private(set) var count = 0
 
-    init(capacity: Int) {
-        start = .allocate(capacity: capacity)
-        self.capacity = capacity
+    /// The caller must call `moveToHeap` if this value is used after `memory` ends.
+    init(borrowing memory: UnsafeMutableBufferPointer<Element>) {
+        start = memory.baseAddress!
+        capacity = memory.count
     }
 
-    deinit { start.deallocate() }
+    deinit { if isOnHeap { start.deallocate() } }
+
+    mutating func moveToHeap() {
+        if !isOnHeap { grow(by: 0) }
+    }
 
     /// Valid until the next append.
     var elements: UnsafeMutableBufferPointer<Element> { UnsafeMutableBufferPointer(start: start, count: count) }
@@ -42,7 +48,7 @@ struct Scratch<Element: BitwiseCopyable>: ~Copyable {
         capacity = 2 * capacity + extra
         let larger = UnsafeMutablePointer<Element>.allocate(capacity: capacity)
         larger.moveInitialize(from: start, count: count)
-        start.deallocate()
-        start = larger
+        if isOnHeap { start.deallocate() }
+        (start, isOnHeap) = (larger, true)
     }
 }

@@ -46,13 +46,13 @@ package enum WireFormat {
         limit: Int,
         context: AnyObject?
     ) throws {
-        let draft = Draft(limit: min(limit, maximumSizeBytes), context: context)
-        defer { draft.halt = .finished }
-        do {
-            try draft.put(value, in: Draft.root, name: nil)
-            try draft.finish(into: &output)
-        } catch {
-            throw draft.explain(error)
+        try Draft.with(limit: min(limit, maximumSizeBytes), context: context) { draft in
+            do {
+                try draft.put(value, in: Draft.root, name: nil)
+                try draft.finish(into: &output)
+            } catch {
+                throw draft.explain(error)
+            }
         }
     }
 

@@ -172,7 +172,9 @@ struct CodingContainerTests {
     @Test("a coder that is kept beyond its value throws and reads no memory")
     func keptCoders() throws {
         var encoder: (any Encoder)?
-        _ = try write { encoder = $0 }
+        _ = try Coding.encode(["kept": Coding.Writing { encoder = $0 }])
+        _ = try Coding.encode(["next": Coding.Writing { _ in }])
+        #expect(encoder?.codingPath.map(\.stringValue) == ["kept"])
         #expect(throws: CodingFailure.self) { try 1.encode(to: encoder!) }
         var record: KeyedDecodingContainer<Key>?
         try Coding.read(Coding.encode(["a": 1])) { record = try $0.container(keyedBy: Key.self) }
