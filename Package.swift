@@ -8,6 +8,7 @@ let package = Package(
         .library(name: "Conclave", targets: ["Conclave"]),
         .library(name: "ConclaveNet", targets: ["ConclaveNet"]),
         .library(name: "ConclaveRaft", targets: ["ConclaveRaft", "RaftCore"]),
+        .library(name: "ConclaveCluster", targets: ["ConclaveCluster"]),
         .library(name: "ConclaveActorSimulation", targets: ["ConclaveActorSimulation"]),
         .library(name: "ConclaveSimulation", targets: ["ConclaveSimulation"]),
         .executable(name: "conclave", targets: ["ConclaveMain"]),
@@ -41,6 +42,13 @@ let package = Package(
         .target(name: "RaftLog", dependencies: ["ConclavePlatform", "RaftCore"]),
         .target(name: "ConclaveRaft", dependencies: ["Conclave", "ConclaveNet", "RaftCore", "RaftLog"]),
         .target(name: "ConclaveRemote", dependencies: ["Conclave", "ConclaveNet", "ConclaveRaft", "RaftCore"]),
+        .target(
+            name: "ConclaveCluster",
+            dependencies: [
+                "Conclave", "ConclaveCoding", "ConclaveNet", "ConclaveRaft", "ConclaveRemote", "ConclaveText",
+                "RaftCore", "RaftLog",
+            ]
+        ),
         // C helpers that print a notice if the process crashes, and detect tasks that escape a simulation.
         .target(name: "SimulationPlatform"),
         .target(name: "ConclaveActorSimulation", dependencies: ["Conclave", "SeededRandom", "SimulationPlatform"]),

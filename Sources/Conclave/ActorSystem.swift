@@ -27,6 +27,8 @@ public final class ActorSystem: @unchecked Sendable {
     let instrument: UnsafePointer<any Instrument>?
     let carriedValues: [CarriedValue]
     let inquiries = Inquiries()
+    /// See `describeInSnapshots`.
+    let snapshotAddition = Guarded<@Sendable () -> (any Sendable & CustomStringConvertible)?>({ nil })
     private let rootLock = SpinLock()
     /// Nil once the root has ended. Actors refer to their system, so this reference keeps an idle system alive.
     private var liveRoot: ActorCell?

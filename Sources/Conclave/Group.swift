@@ -49,6 +49,12 @@ public final class Group<Message>: @unchecked Sendable {
         return entries.count
     }
 
+    package func contains(_ actor: ActorRef<Message>) -> Bool {
+        lock.lock()
+        defer { lock.unlock() }
+        return entries[ObjectIdentifier(actor.cell)] != nil
+    }
+
     /// Sends `message` to all current members, in the order they joined.
     public func broadcast(_ message: Message) where Message: Sendable {
         for member in all { member.actor.send(message) }

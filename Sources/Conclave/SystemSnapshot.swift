@@ -13,6 +13,8 @@ public struct SystemSnapshot: Sendable {
     public let lateReplyCount: Int
     /// Whether actors at the deepest levels were omitted to stay within `maximumActors`.
     public let isTruncated: Bool
+    /// See `ActorSystem.describeInSnapshots`.
+    package var addition: (any Sendable & CustomStringConvertible)?
 
     /// All actors, parents before children and older children first.
     public var actors: [ActorSnapshot] {

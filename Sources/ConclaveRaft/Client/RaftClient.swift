@@ -24,6 +24,11 @@ public final class RaftClient<Machine: StateMachine>: Sendable {
         actor = try system.spawn { ClientActor(servers) }
     }
 
+    package init(_ server: RaftServer<Machine>, in system: ActorSystem) throws {
+        usesAddresses = server.usesAddresses
+        actor = try system.spawn { ClientActor([server]) }
+    }
+
     /// Applies a command exactly once and returns its response.
     ///
     /// - Parameters:

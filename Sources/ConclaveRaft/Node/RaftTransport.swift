@@ -52,9 +52,9 @@ public struct RaftTransport: Sendable {
 /// A port where a node listens for other nodes. It is opened immediately, so that its number can be passed to the other
 /// nodes before any node starts. The port is free again when the node has stopped and this value is released.
 public struct RaftPort: Sendable {
-    let socket: Socket
+    package let socket: Socket
     /// Has the port that the kernel chose.
-    let address: SocketAddress
+    package let address: SocketAddress
 
     /// Listens on 127.0.0.1.
     ///

@@ -134,6 +134,7 @@ struct Consensus: Behavior {
         case .olderBuild(let peer): linkedToOlderBuild(peer)
         case .read(let completion): read(completion)
         case .reportProgress(let completion): reportProgress(to: completion)
+        case .reportSilence(let reply): if let silence { reply(silence) }
         case .persisted(let ticket, let writes):
             openWrites -= writes
             if let ticket { core.persisted(ticket) }
@@ -543,6 +544,13 @@ struct Consensus: Behavior {
         inspection.trace = trace
         trace?.steps = []
         return inspection
+    }
+
+    /// For how many nanoseconds each other member has not answered. Nil unless this server leads.
+    private var silence: [NodeID: UInt64]? {
+        guard core.role == .leader else { return nil }
+        let tick = options.tick.nanoseconds
+        return Dictionary(uniqueKeysWithValues: core.peerStatus.map { ($0.id, UInt64($0.silentTicks) * tick) })
     }
 
     private mutating func publishStatus() {

@@ -14,6 +14,7 @@ enum ConsensusMessage: Sendable {
     case olderBuild(NodeID)
     case read(Completion)
     case reportProgress(ProgressCompletion)
+    case reportSilence(@Sendable ([NodeID: UInt64]) -> Void)
     /// Writes are durable, up to the ticket if there is one.
     case persisted(PersistTicket?, writes: Int)
     /// The hard state of this term is durable, but earlier entries still wait for disk space.

@@ -64,7 +64,8 @@ package struct UnconfirmedFounder: Error, Hashable, CustomStringConvertible {
 /// forgotten its vote must not continue.
 package final class RaftServer<Machine: StateMachine>: Sendable {
     private let consensus: ActorRef<ConsensusMessage>
-    private let node: ActorRef<Never>
+    /// The supervisor of the server's actors. Stop it to stop the server.
+    package let node: ActorRef<Never>
     private let writer: ActorRef<LogWriterMessage>
     private let applier: ActorRef<ApplierMessage>
     let snapshots: ActorRef<SnapshotMessage>
@@ -281,6 +282,12 @@ package final class RaftServer<Machine: StateMachine>: Sendable {
 
     /// Asks the leader how far its log is replicated.
     package func reportProgress(_ completion: ProgressCompletion) { consensus.send(.reportProgress(completion)) }
+
+    /// Reports for how many nanoseconds each other member has not answered, if this server leads.
+    /// - Parameter reply: called at most once, on the consensus actor. Must return quickly and never block.
+    package func reportSilence(_ reply: @escaping @Sendable ([NodeID: UInt64]) -> Void) {
+        consensus.send(.reportSilence(reply))
+    }
 
     package func read(_ completion: QueryCompletion<Machine>) { consensus.send(.read(completion)) }
 

@@ -40,8 +40,14 @@ extension ActorSystem {
             root: root ?? .nothing,
             deadLetterCount: deadLetterCount,
             lateReplyCount: lateReplyCount,
-            isTruncated: isTruncated
+            isTruncated: isTruncated,
+            addition: snapshotAddition.withLock { $0 }()
         )
+    }
+
+    /// Lets a cluster add its state to all later snapshots. Replaces the previous closure.
+    package func describeInSnapshots(_ describe: @escaping @Sendable () -> (any Sendable & CustomStringConvertible)?) {
+        snapshotAddition.withLock { $0 = describe }
     }
 
     /// All actors, level by level, with the index of each one's parent.

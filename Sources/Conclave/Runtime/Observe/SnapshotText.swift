@@ -24,6 +24,7 @@ extension SystemSnapshot: CustomStringConvertible {
                 next.append((child, below, position == actor.children.count - 1 ? "└─ " : "├─ "))
             }
         }
+        if let addition { lines.append(addition.description) }
         return lines.joined(separator: "\n")
     }
 }

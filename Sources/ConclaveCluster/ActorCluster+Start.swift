@@ -1,0 +1,80 @@
+public import Conclave
+import ConclaveNet
+import ConclaveRaft
+import Dispatch
+import RaftCore
+import RaftLog
+
+extension ActorCluster {
+    /// Starts a server from its storage, or initializes empty storage.
+    ///
+    /// Does not wait for the other servers. Calls that need a majority wait for it until their timeout.
+    ///
+    /// - Throws: `ClusterError` for invalid options; `RaftPortTaken`; `RaftNodeError` if the storage or the addresses
+    ///   cannot be used, or a secret is missing.
+    public convenience init(_ options: ActorClusterOptions, in system: ActorSystem) async throws {
+        let machine = ClusterMachine()
+        // Looking up the own name and reading the log block the thread.
+        let opened: OpenedServer = try await withCheckedThrowingContinuation { continuation in
+            DispatchQueue(label: "conclave.cluster").async {
+                continuation.resume(with: Result { try OpenedServer(options, machine, in: system) })
+            }
+        }
+        do {
+            try self.init(
+                options,
+                address: opened.address.description,
+                server: opened.node.server,
+                board: machine.board,
+                transport: opened.transport,
+                process: .random(in: .min ... .max),
+                in: system
+            )
+        } catch {
+            opened.node.server.node.stop()
+            throw error
+        }
+    }
+}
+
+/// A running Raft node, and a second transport, so that messages never queue before Raft's heartbeats.
+private struct OpenedServer: Sendable {
+    let address: HostAddress
+    let node: RaftNode<ClusterMachine>
+    let transport: TCPTransport
+
+    init(_ options: ActorClusterOptions, _ machine: ClusterMachine, in system: ActorSystem) throws {
+        var raft = try options.raftOptions()
+        var addresses = try options.peers.mapValues(HostAddress.init(ofServer:))
+        guard let own = addresses[options.id] else { preconditionFailure("the options were not checked") }
+        let port = try options.port ?? RaftPort(on: own)
+        address = own.port == 0 ? own.with(port: port.number) : own
+        addresses[options.id] = address
+
+        let takesFreePort = own.isLoopback || own.port == 0
+        let actorPort = try RaftPort(
+            on: HostAddress(port.address.with(port: options.actorPort ?? (takesFreePort ? 0 : port.number &+ 1)))
+        )
+        raft.internals.clientAddress = address.with(port: actorPort.number)
+        let events = try system.socketEvents()
+        node = try RaftNode(
+            raft,
+            machine: machine,
+            storage: options.storage,
+            transport: .tcp(port, addresses: addresses, secret: options.secret, oldSecret: options.oldSecret),
+            in: system
+        )
+
+        // The inverted number makes Raft's links and the actors' links refuse each other.
+        let identity = node.identity
+        let handshake = Handshake(
+            cluster: ~identity.cluster.number,
+            node: options.id,
+            incarnation: identity.incarnation
+        )
+        var links = TCPTransport.Configuration(handshake: handshake, peers: [:])
+        links.acceptsStrangers = true
+        (links.secret, links.oldSecret) = (options.secret, options.oldSecret)
+        transport = TCPTransport(listeningOn: actorPort.socket, links, events: events)
+    }
+}

@@ -1,0 +1,158 @@
+public import Conclave
+import ConclaveRaft
+package import ConclaveRemote
+public import RaftCore
+import Synchronization
+
+/// One server of a cluster whose actors talk to each other, and whose names and singletons are unique by consensus.
+///
+///     let cluster = try await ActorCluster(options, in: system)
+///     try await cluster.register(cart, as: "carts/42")
+///     let found = try await cluster.find("carts/42", of: Cart.Message.self)
+///     let billing = try cluster.singleton("billing") { token in Billing(token: token) }
+///
+/// A server owns names and singletons under a lease, which it renews with a majority. If the lease ends, the server
+/// kills its singletons and its named actors, and then rejoins. Only after that do other servers take them over. A
+/// paused process can still act after its lease, so outside systems must check the fencing token.
+///
+/// Without a majority, references and groups still work between the servers that reach each other.
+///
+/// A name has 1 to 255 bytes of UTF-8, and is compared by its bytes. Actors, singletons and groups have separate names.
+/// The server runs until `stop` or until its system shuts down. That system can have no other cluster or `RaftNode`.
+public final class ActorCluster: Sendable {
+    /// This server's id.
+    public var id: NodeID { parts.id }
+    /// The system whose actors this server connects.
+    public var system: ActorSystem { parts.system }
+    /// Where the other servers reach this one, for `add`.
+    public let address: String
+    package var remote: RemoteNode { parts.remote }
+
+    let parts: ClusterParts
+    let actors: ClusterActors
+    let client: RaftClient<ClusterMachine>
+    let lastRequest = Atomic<NameClaims.Request>(0)
+    let routers = Mutex<[ClusterName: any AnyRoute]>([:])
+    let offered = Mutex<Set<ClusterName>>([])
+    let groups = Mutex<[ClusterName: any AnyGroup]>([:])
+
+    /// Starts the cluster's actors on a running Raft server.
+    ///
+    /// - Parameters:
+    ///   - options: only those that do not concern Raft, storage or sockets are used.
+    ///   - address: the value of `address`.
+    ///   - server: its members' `clientAddress` is where `transport` reaches them.
+    ///   - board: of the machine that `server` was started with.
+    ///   - transport: carries the actors' messages. Not started yet.
+    ///   - process: a random number for this start.
+    ///   - system: the system of `server`.
+    /// - Throws: the errors of `spawn`.
+    package init(
+        _ options: ActorClusterOptions,
+        address: String,
+        server: RaftServer<ClusterMachine>,
+        board: ClusterBoard,
+        transport: any Transport,
+        process: UInt64,
+        in system: ActorSystem
+    ) throws {
+        self.address = address
+        client = try RaftClient(server, in: system)
+        parts = try ClusterParts(options, server, board, transport, process: process, in: system)
+        actors = try ClusterActors(parts)
+        system.describeInSnapshots { [weak parts] in parts?.status }
+    }
+
+    /// What this server knows about the cluster. Also part of `ActorSystem.snapshot`.
+    public var status: ClusterStatus { parts.status }
+
+    // MARK: Joining and leaving
+
+    /// Adds a server to the running cluster. Start it first, with `ActorClusterOptions(joiningAs:)`.
+    ///
+    /// A cluster has at most nine servers. Up to five vote: the leader promotes and demotes servers by itself. No name
+    /// and no singleton moves when a server joins.
+    ///
+    /// - Parameters:
+    ///   - server: an id that is not in use.
+    ///   - address: that server's `address`.
+    ///   - timeout: the total time for all attempts.
+    /// - Throws: `ClusterError`; `ChangeRefused`; `NotDone` if no leader was found in time; `OutcomeUnknown`, after
+    ///   which it is safe to retry.
+    public func add(_ server: NodeID, at address: String, timeout: Duration = .seconds(10)) async throws {
+        let address = try HostAddress(ofServer: address)
+        // The query brings this server's list of members up to date.
+        _ = try await query(.tenure(server), timeout: timeout)
+        let members = parts.server.status.current.configuration.members
+        guard members.count < ClusterState.serverLimit || members.contains(server) else {
+            throw ClusterError(.limit, "a cluster has at most \(ClusterState.serverLimit) servers. Remove one first")
+        }
+        try await client.add(server, at: address, as: .learner, timeout: timeout)
+    }
+
+    /// Removes a server for good. Its id can be used again with empty storage.
+    ///
+    /// If that is this server, it first hands its singletons over, and stops afterwards even if the call fails. Any
+    /// other server loses its names and singletons as if it had crashed.
+    ///
+    /// - Throws: the same errors as `add`.
+    public func remove(_ server: NodeID, timeout: Duration = .seconds(10)) async throws {
+        guard server == id else { return try await client.remove(server, timeout: timeout) }
+        guard parts.server.status.current.configuration.members != [id] else {
+            throw ClusterError(.invalid, "the only server of a cluster cannot be removed. Stop it instead")
+        }
+        await stopActors()
+        do {
+            try await client.remove(id, timeout: timeout)
+        } catch {
+            await stop()
+            throw error
+        }
+        await stop()
+    }
+
+    /// Hands this server's singletons over at once, stops its named actors, and stops the server. A shutdown of the
+    /// system does the same.
+    ///
+    /// The server stays a member, and rejoins when it is started again. Its ports are free when this value is released.
+    /// Do not await this in a handler of a singleton, which would wait for itself until its shutdown timeout.
+    public func stop() async {
+        await stopActors()
+        await remote.stopped()
+        await client.stop()
+        parts.server.node.stop()
+        _ = await parts.server.terminated()
+    }
+
+    /// Waits until this server has stopped.
+    ///
+    /// - Returns: `shutdown` after a stop. After `failed`, for example because of a disk error, restart the program.
+    /// - Throws: `CancellationError` as soon as the calling task is cancelled. The server is not affected.
+    public func terminated() async throws(CancellationError) -> ExitReason {
+        let reason = try await actors.supervisor.terminated()
+        if let failure = parts.shared.withLock({ $0.failure }) { return failure }
+        return if case .noProcess = reason { .shutdown } else { reason }
+    }
+
+    private func stopActors() async {
+        actors.supervisor.stop()
+        _ = await actors.supervisor.terminatedRegardless()
+    }
+
+    func query(_ query: ClusterQuery, timeout: Duration) async throws -> ClusterAnswer {
+        guard !parts.isStopped else { throw ClusterError.stopped }
+        do {
+            return try await client.query(query, timeout: timeout)
+        } catch {
+            throw callError(timedOut: (error as? NotDone)?.reason != .cancelled)
+        }
+    }
+
+    /// The error of a call that got no answer.
+    func callError(timedOut: Bool) -> any Error {
+        if Task.isCancelled { return CancellationError() }
+        guard timedOut, !parts.isStopped else { return ClusterError.stopped }
+        return parts.hasMajority
+            ? ClusterError(.timeout, "the cluster did not answer in time. Try again") : ClusterError.noMajority
+    }
+}

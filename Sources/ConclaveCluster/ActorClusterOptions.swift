@@ -1,0 +1,103 @@
+public import ConclaveNet
+public import ConclaveRaft
+package import ConclaveRemote
+public import RaftCore
+
+/// The settings of one server of an `ActorCluster`.
+///
+/// An address is a host and a port, such as `shop-1.example.org:7101`. Port 0 selects a free port, which
+/// `ActorCluster.address` then reports. Restart a server with the options of its first start.
+public struct ActorClusterOptions: Sendable {
+    /// The cluster's name, which must match on all servers and in their stored data; "actors" by default.
+    public var name = "actors"
+    /// This server's id, which no other current member may share.
+    public var id: NodeID
+    /// The addresses of all founders, including this server. A server that joins has only its own.
+    public var peers: [NodeID: String]
+    /// At least 16 random bytes, the same on all servers. Required unless all addresses are loopback addresses.
+    ///
+    /// Servers prove to each other that they know it. Their traffic is not encrypted.
+    public var secret: Secret?
+    /// A second secret that this server accepts. To change the secret without an outage, restart one server after the
+    /// other with both, and then again with only the new one.
+    public var oldSecret: Secret?
+    /// Where this server keeps its log. Tests may use `RaftStorage.memory()`.
+    public var storage: RaftStorage
+    /// Whether a majority of the founders may found the cluster without the others. A sole founder needs this.
+    ///
+    /// Clear it after the first start, at the latest when you add a server. Otherwise a founder that loses its storage
+    /// starts a second cluster, with its own singletons and with tokens that begin again.
+    public var isNewCluster = false
+    /// An open port to use instead of listening at this server's address; nil by default.
+    ///
+    /// Use it to listen on all interfaces, or to learn the free ports of several founders before any of them starts.
+    public var port: RaftPort?
+    /// The second port, which carries the actors' messages. The other servers learn it from this one.
+    ///
+    /// By default it is the first port plus one. On a loopback address or with port 0, the default is a free port.
+    public var actorPort: UInt16?
+    /// How long this server keeps its names and singletons without a majority: 0.5 to 120 s, and 2 s by default.
+    ///
+    /// A failed server's singletons move within two leases. Raft's heartbeat is a twentieth of the lease, and a round
+    /// trip must take less than two heartbeats. Use the same value on all servers.
+    public var lease = Duration.seconds(2)
+    /// The largest encoded message or reply, from 64 KiB to 256 MiB; 16 MiB by default. Use the same on all servers.
+    public var messageLimitBytes: Int {
+        get { remote.messageLimitBytes }
+        set { remote.messageLimitBytes = newValue }
+    }
+
+    package var remote = RemoteOptions()
+    /// Plants a bug: the leader evicts a suspended server without waiting for its lease.
+    package var evictsEarly = false
+    private var isFounder = true
+
+    /// Settings for a founder. The cluster is founded when all `peers` run for the first time.
+    public init(id: NodeID, peers: [NodeID: String], secret: Secret? = nil, directory: String) {
+        self.id = id
+        self.peers = peers
+        self.secret = secret
+        storage = .directory(directory)
+    }
+
+    /// Settings for a cluster that starts as one server, with the id 1. Sets `isNewCluster`.
+    public init(address: String = "127.0.0.1:0", secret: Secret? = nil, directory: String) {
+        self.init(id: NodeID(1), peers: [NodeID(1): address], secret: secret, directory: directory)
+        isNewCluster = true
+    }
+
+    /// Settings for a server that waits until `ActorCluster.add` adds it to a running cluster.
+    public init(joiningAs id: NodeID, address: String = "127.0.0.1:0", secret: Secret? = nil, directory: String) {
+        self.init(id: id, peers: [id: address], secret: secret, directory: directory)
+        isFounder = false
+    }
+
+    var times: LeaseTimes { LeaseTimes(lease: lease.nanoseconds) }
+
+    /// Checks the options, and returns those for Raft.
+    package func raftOptions() throws(ClusterError) -> RaftNodeOptions {
+        func require(_ condition: Bool, _ text: @autoclosure () -> String) throws(ClusterError) {
+            if !condition { throw ClusterError(.invalid, text()) }
+        }
+        try require(peers[id] != nil, "\(id) is not among the peers. Add its own address")
+        try require(peers.count <= ClusterState.serverLimit, "a cluster has at most 9 servers, not \(peers.count)")
+        try require(LeaseTimes.allowedNanoseconds.contains(times.lease), "a lease lasts 0.5 to 120 s, not \(lease)")
+        try require(
+            ((64 << 10)...RemoteOptions.highestMessageLimitBytes).contains(messageLimitBytes),
+            "the limit of a message is 64 KiB to 256 MiB, not \(messageLimitBytes) bytes"
+        )
+        var raft = RaftNodeOptions(joining: name, id: id)
+        if isFounder { raft.members = Set(peers.keys) }
+        raft.isNewCluster = isNewCluster && isFounder
+        raft.heartbeat = .nanoseconds(times.tick)
+        raft.requestTimeout = lease
+        raft.snapshotAfterEntries = 100_000
+        return raft
+    }
+}
+
+extension HostAddress {
+    init(ofServer text: String) throws(ClusterError) {
+        do { try self.init(text) } catch { throw ClusterError(.invalid, "\(error)") }
+    }
+}

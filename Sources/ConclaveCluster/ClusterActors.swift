@@ -1,0 +1,69 @@
+import Conclave
+import ConclaveRemote
+import RaftCore
+
+/// The actors of one server, below a supervisor named `cluster`. None is restarted: if one fails, all stop.
+struct ClusterActors: Sendable {
+    let supervisor: ActorRef<Never>
+    let names: ActorRef<NameKeeper.Message>
+    let groups: ActorRef<GroupKeeper.Message>
+    let steward: ActorRef<Steward.Message>
+
+    init(_ parts: ClusterParts) throws {
+        let (supervisor, children) = try parts.system.spawnSupervisor("cluster") { context in
+            let names = try context.spawn("names") { NameKeeper(parts) }
+            let groups = try context.spawn("groups") { GroupKeeper(parts) }
+            let steward = try context.spawn("steward") { Steward(parts, names: names) }
+            let inbox = try context.spawn("inbox") { PeerInbox(groups: groups, steward: steward) }
+            // Children stop in reverse order, so the others still run while this one stops.
+            try context.spawn("handover", options: SpawnOptions(shutdown: .infinite)) { Farewell(steward: steward) }
+            context.link(names)
+            context.link(groups)
+            context.link(steward)
+            parts.remote.serve(inbox, as: PeerMessage.service)
+            steward.send(.begin)
+            return (names, groups, steward)
+        }
+        self.supervisor = supervisor
+        (names, groups, steward) = children
+    }
+}
+
+/// What the servers tell each other outside the log.
+enum PeerMessage: Codable, Sendable {
+    static let service: UInt8 = 0
+
+    case groups(server: UInt64, [GroupUpdate])
+    /// The routers of `server` have sent their last message to the singletons of this retiring epoch.
+    case drained(server: UInt64, epoch: UInt64)
+}
+
+extension RemoteNode {
+    func inbox(at server: NodeID) -> ActorRef<PeerMessage> {
+        service(PeerMessage.service, at: server, of: PeerMessage.self)
+    }
+}
+
+private struct PeerInbox: Behavior {
+    let groups: ActorRef<GroupKeeper.Message>
+    let steward: ActorRef<Steward.Message>
+
+    func receive(_ message: consuming PeerMessage, _ context: borrowing Context<PeerMessage>) {
+        switch consume message {
+        case .groups(let server, let updates): groups.send(.announced(NodeID(server), updates))
+        case .drained(let server, let epoch): steward.send(.drained(NodeID(server), epoch: epoch))
+        }
+    }
+}
+
+/// Delays the end of the other actors until the steward has handed everything over.
+private struct Farewell: AsyncBehavior {
+    let steward: ActorRef<Steward.Message>
+
+    func receive(_ message: consuming Never, _ context: borrowing Context<Never>) async {}
+
+    func stopping(_ reason: ExitReason, _ context: borrowing Context<Never>) async throws {
+        // `GracefulStop` has its own deadlines. The ask fails at once if the steward has failed.
+        try? await steward.ask(timeout: .seconds(86_400)) { .handOver($0) }
+    }
+}

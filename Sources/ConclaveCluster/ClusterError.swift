@@ -1,0 +1,41 @@
+/// Why a call to an `ActorCluster` failed.
+public struct ClusterError: Error, Hashable, Sendable, CustomStringConvertible {
+    /// The kind of failure. Later versions may add kinds.
+    public struct Reason: Hashable, Sendable, CustomStringConvertible {
+        /// The name of the kind.
+        public let description: String
+
+        /// Another actor has the name, or this server already uses it for another type or singleton.
+        public static let nameTaken = Reason(description: "nameTaken")
+        /// No actor has the name.
+        public static let notFound = Reason(description: "notFound")
+        /// This server did not reach a majority before the timeout. Retrying is safe.
+        public static let noMajority = Reason(description: "noMajority")
+        /// The call timed out although this server reaches a majority. Retrying is safe.
+        public static let timeout = Reason(description: "timeout")
+        /// The name's actor is on a server that this one did not reach before the timeout.
+        public static let unreachable = Reason(description: "unreachable")
+        /// The cluster has its maximum of servers, names, singletons or groups, or its disks are full.
+        public static let limit = Reason(description: "limit")
+        /// An option or an argument cannot be used.
+        public static let invalid = Reason(description: "invalid")
+        /// This server has stopped.
+        public static let stopped = Reason(description: "stopped")
+    }
+
+    /// The kind of failure.
+    public let reason: Reason
+    /// A message that says what happened and what to do.
+    public let description: String
+
+    package init(_ reason: Reason, _ description: String) {
+        self.reason = reason
+        self.description = description
+    }
+
+    static let stopped = ClusterError(.stopped, "this server of the cluster has stopped")
+    static let noMajority = ClusterError(
+        .noMajority,
+        "this server does not reach a majority of the cluster. Check that the others run and are reachable"
+    )
+}

@@ -1,0 +1,89 @@
+import Conclave
+import ConclaveCoding
+import ConclaveRaft
+import ConclaveRemote
+import RaftCore
+import Synchronization
+
+/// What the actors of one server share.
+final class ClusterParts: Sendable {
+    struct Shared {
+        var lease: Lease
+        /// When the last query began that a majority confirmed.
+        var confirmedAt: UInt64?
+        /// The process of each associated peer.
+        var peers: [NodeID: UInt64] = [:]
+        var isStopped = false
+        /// Why Raft stopped.
+        var failure: ExitReason?
+    }
+
+    let id: NodeID
+    let process: UInt64
+    let times: LeaseTimes
+    let evictsEarly: Bool
+    let system: ActorSystem
+    let server: RaftServer<ClusterMachine>
+    let board: ClusterBoard
+    let remote: RemoteNode
+    /// Subscribe before the first `setPeers`.
+    let remoteEvents = Topic<RemoteEvent>()
+    let shared: Mutex<Shared>
+
+    init(
+        _ options: ActorClusterOptions,
+        _ server: RaftServer<ClusterMachine>,
+        _ board: ClusterBoard,
+        _ transport: any Transport,
+        process: UInt64,
+        in system: ActorSystem
+    ) throws {
+        (id, times, evictsEarly) = (options.id, options.times, options.evictsEarly)
+        (self.process, self.system, self.server, self.board) = (process, system, server, board)
+        shared = Mutex(Shared(lease: Lease(process: process)))
+        remote = try RemoteNode(id: id, process: process, options: options.remote, transport: transport, in: system) {
+            [remoteEvents] in remoteEvents.publish($0)
+        }
+    }
+
+    var now: UInt64 { system.clock.now.nanoseconds }
+
+    /// The epoch of the running lease. The first caller that finds the lease expired ends it for all.
+    var epoch: UInt64? { shared.withLock { [now] in $0.lease.epoch(at: now) } }
+
+    var isStopped: Bool { shared.withLock { $0.isStopped } }
+
+    var hasMajority: Bool {
+        let (confirmedAt, isStopped) = shared.withLock { ($0.confirmedAt, $0.isStopped) }
+        return !isStopped && confirmedAt.map { now < $0 + times.lease } ?? false
+    }
+
+    /// Whether `remote` can resolve an address of this process to a live reference.
+    func reaches(_ server: NodeID, process: UInt64) -> Bool {
+        process == (server == id ? self.process : shared.withLock { $0.peers[server] })
+    }
+
+    func log(_ level: LogLine.Level, _ text: String, _ fields: [String: String] = [:]) {
+        var fields = fields
+        fields["node"] = "\(id)"
+        system.logLines.publish(LogLine(level, "\(id): \(text)", event: "cluster", fields))
+    }
+}
+
+extension RemoteAddress {
+    func stored() throws(ClusterError) -> StoredAddress {
+        var bytes = StoredAddress()
+        do {
+            try WireFormat.encode(self, into: &bytes, limit: FieldWriter.addressLimitBytes, context: nil)
+        } catch {
+            throw ClusterError(.invalid, "the actor's path is too long for the cluster. Use shorter names for actors")
+        }
+        return bytes
+    }
+
+    init?(stored: StoredAddress) {
+        let decoded = try? stored.withUnsafeBytes { try WireFormat.decode(Self.self, from: $0, context: nil) }
+        guard let decoded else { return nil }
+        self = decoded
+    }
+}

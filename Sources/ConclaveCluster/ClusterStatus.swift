@@ -1,0 +1,123 @@
+import ConclaveRaft
+import ConclaveRemote
+import ConclaveText
+public import Conclave
+public import RaftCore
+
+/// What one server knows about its cluster. Without a majority, that may be out of date.
+public struct ClusterStatus: Hashable, Sendable {
+    /// A server of the cluster, and this server's traffic with it since the start.
+    public struct Member: Hashable, Sendable {
+        /// The server's id.
+        public let id: NodeID
+        /// Whether it counts toward a majority.
+        public let isVoter: Bool
+        /// Whether it may take names and singletons. False while it joins, stops, or is taken for failed.
+        public let isActive: Bool
+        /// Whether this server's actors reach its actors. True for this server itself.
+        public let isConnected: Bool
+        /// Messages and replies sent to it.
+        public let messagesSent: Int
+        /// Messages and replies received from it.
+        public let messagesReceived: Int
+        /// Bytes sent to it, without Raft's.
+        public let bytesSent: Int
+        /// Bytes received from it, without Raft's.
+        public let bytesReceived: Int
+        /// Bytes that wait to be sent to it.
+        public let queuedBytes: Int
+    }
+
+    /// A name or a singleton, and its place.
+    public struct Name: Hashable, Sendable {
+        /// The name.
+        public let name: String
+        /// The server that owns it. Nil for a singleton that no active server can run.
+        public let server: NodeID?
+        /// The fencing token of the latest owner.
+        public let token: UInt64
+    }
+
+    /// The server that reports.
+    public let id: NodeID
+    /// Whether a majority has answered this server within the last lease. If not, names and singletons do not work.
+    public let hasMajority: Bool
+    /// Raft's leader, if this server knows one.
+    public let leader: NodeID?
+    /// The members, sorted by id. Empty on a server that has not been added yet.
+    public let members: [Member]
+    /// The singletons, sorted by name.
+    public let singletons: [Name]
+    /// The number of registered names in the whole cluster.
+    public let nameCount: Int
+    /// The registered names, sorted. If there are more than 100, any 100 of them.
+    public let names: [Name]
+}
+
+extension ClusterStatus: CustomStringConvertible {
+    /// One line for the cluster, and one for each member, singleton and listed name.
+    public var description: String {
+        let majority = hasMajority ? "has a majority" : "has NO majority"
+        var lines = ["cluster: \(id) \(majority), leader \(leader?.description ?? "unknown"), names: \(nameCount)"]
+        for member in members {
+            var facts = [member.isVoter ? "voter" : "learner", member.isActive ? "active" : "not active"]
+            if member.id != id { facts += [member.isConnected ? "connected" : "not connected", member.traffic] }
+            lines.append("  member \(member.id)  \(facts.joined(separator: ", "))")
+        }
+        for (kind, entry) in singletons.map({ ("singleton", $0) }) + names.map({ ("name", $0) }) {
+            let place = entry.server?.description ?? "no server"
+            lines.append("  \(kind) \(entry.name.jsonQuoted)  on \(place), token \(entry.token)")
+        }
+        return lines.joined(separator: "\n")
+    }
+}
+
+extension ClusterStatus.Member {
+    var traffic: String {
+        "sent \(messagesSent) (\(bytesSent) bytes), received \(messagesReceived) (\(bytesReceived) bytes), "
+            + "\(queuedBytes) bytes queued"
+    }
+}
+
+extension SystemSnapshot {
+    /// The members, names and traffic of the system's `ActorCluster`; nil if it has none.
+    public var cluster: ClusterStatus? { addition as? ClusterStatus }
+}
+
+extension ClusterParts {
+    var members: [ClusterStatus.Member] {
+        let (configuration, ownership) = (server.status.current.configuration, board.content.ownership)
+        let allTraffic = remote.traffic
+        return configuration.members.map { member in
+            let traffic = allTraffic.first { $0.server == member } ?? RemoteTraffic(server: member)
+            return ClusterStatus.Member(
+                id: member,
+                isVoter: configuration.isVoter(member),
+                isActive: ownership.tenure(of: member)?.phase == .active && (member != id || epoch != nil),
+                isConnected: member == id || traffic.process != nil,
+                messagesSent: traffic.messagesSent,
+                messagesReceived: traffic.messagesReceived,
+                bytesSent: traffic.bytesSent,
+                bytesReceived: traffic.bytesReceived,
+                queuedBytes: traffic.queuedBytes
+            )
+        }
+    }
+
+    var status: ClusterStatus {
+        let content = board.content
+        func entry(_ name: ClusterName, _ epoch: UInt64?, _ token: UInt64) -> ClusterStatus.Name {
+            ClusterStatus.Name(name: name.text, server: content.ownership.tenure(epoch: epoch)?.server, token: token)
+        }
+        let singletons = content.ownership.singletons.sorted { $0.key < $1.key }
+        return ClusterStatus(
+            id: id,
+            hasMajority: hasMajority,
+            leader: server.status.current.leader,
+            members: members,
+            singletons: singletons.map { entry($0.key, $0.value.owner, $0.value.token) },
+            nameCount: content.nameCount,
+            names: content.someNames.sorted { $0.key < $1.key }.map { entry($0.key, $0.value.epoch, $0.value.token) }
+        )
+    }
+}

@@ -1,0 +1,98 @@
+import Conclave
+import ConclaveRaft
+import ConclaveRemote
+import RaftCore
+
+/// Writes the steward's observations to `ActorSystem.onLog`.
+struct ClusterLog {
+    private static let trafficIntervalNanoseconds: UInt64 = 60_000_000_000
+
+    private let parts: ClusterParts
+    private let startedAt: UInt64
+    private var ownership = Ownership()
+    private var members: [NodeID] = []
+    /// Nil until the first line about it.
+    private var hasMajority: Bool?
+    private var trafficDueAt: UInt64
+    private var reportedMessages: [NodeID: Int] = [:]
+    private var reportedNames = 0
+
+    init(_ parts: ClusterParts) {
+        self.parts = parts
+        startedAt = parts.now
+        trafficDueAt = startedAt + Self.trafficIntervalNanoseconds
+    }
+
+    mutating func tick(_ raft: RaftStatus, at now: UInt64) {
+        let current = raft.configuration.members
+        if exchange(&members, with: current) != current {
+            parts.log(.info, "the members are \(current.map(\.description).joined(separator: ", "))")
+        }
+        if hasMajority != false, now >= startedAt + parts.times.lease, !parts.hasMajority {
+            hasMajority = false
+            parts.log(.warning, "no majority answers. References and groups still work; names and singletons do not")
+        }
+        guard now >= trafficDueAt else { return }
+        trafficDueAt = now + Self.trafficIntervalNanoseconds
+        for member in parts.members {
+            let count = member.messagesSent + member.messagesReceived
+            guard reportedMessages.updateValue(count, forKey: member.id) ?? 0 != count else { continue }
+            parts.log(.info, "traffic with \(member.id): \(member.traffic)", ["peer": "\(member.id)"])
+        }
+        let names = parts.board.content.nameCount
+        if exchange(&reportedNames, with: names) != names {
+            parts.log(.info, "registered names in the cluster: \(names)", ["count": "\(names)"])
+        }
+    }
+
+    /// Logs what has changed. Stays silent while the replica may be replaying old entries.
+    mutating func follow(_ new: Ownership, at now: UInt64) {
+        guard parts.hasMajority else { return }
+        if exchange(&hasMajority, with: true) != true { parts.log(.info, "a majority answers") }
+        let old = exchange(&ownership, with: new)
+        for tenure in old.tenures where new.tenure(epoch: tenure.epoch) == nil {
+            let text = "\(tenure.server) has left or was evicted. Its names are free, and its singletons move"
+            parts.log(.info, text, ["peer": "\(tenure.server)"])
+        }
+        for tenure in new.tenures where old.tenure(epoch: tenure.epoch)?.phase != tenure.phase {
+            let (level, text): (LogLine.Level, String) =
+                switch tenure.phase {
+                case .active: (.info, "has joined")
+                case .retiring: (.info, "is stopping")
+                case .suspended: (.warning, "is suspended, because it was silent or has restarted")
+                }
+            parts.log(level, "\(tenure.server) \(text)", ["peer": "\(tenure.server)"])
+        }
+        guard old.singletons != new.singletons else { return }
+        for (name, placement) in new.singletons.sorted(by: { $0.key < $1.key }) {
+            guard old.singletons[name]?.token != placement.token, let owner = new.tenure(epoch: placement.owner) else {
+                continue
+            }
+            let fields = ["name": name.text, "peer": "\(owner.server)", "token": "\(placement.token)"]
+            parts.log(.info, "the singleton \(name) is on \(owner.server), with token \(placement.token)", fields)
+        }
+    }
+
+    func leaseEnded() {
+        parts.log(.warning, "the lease has ended, so this server's singletons and named actors are killed")
+    }
+
+    func limitReached(_ command: ClusterCommand) {
+        if case .offer(let name, _) = command {
+            parts.log(.error, "\(name) does not run: a cluster has at most 1,000 singletons", ["name": name.text])
+        } else {
+            parts.log(.error, "this server cannot join: a cluster has at most nine servers. Remove one")
+        }
+    }
+
+    func note(_ event: RemoteEvent) {
+        switch event {
+        case .associated(let server, _): parts.log(.info, "actors reach \(server)", ["peer": "\(server)"])
+        case .lost(let server, let reason):
+            let isExpected = reason == .stopped || parts.board.content.ownership.tenure(of: server)?.phase != .active
+            let traffic = parts.members.first { $0.id == server }.map { ". Traffic: \($0.traffic)" } ?? ""
+            let text = "actors no longer reach \(server): \(reason)\(traffic)"
+            parts.log(isExpected ? .info : .warning, text, ["peer": "\(server)"])
+        }
+    }
+}

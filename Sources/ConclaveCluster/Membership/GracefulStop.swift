@@ -1,0 +1,66 @@
+/// The steps of a graceful stop. A pure value.
+///
+///     draining → stoppingSingletons → leaving → passingLeadership → done
+///
+/// Each step ends after `LeaseTimes.patience`, except that the singletons have their own shutdown timeouts. If a server
+/// crashes at any step, its tenure is suspended and evicted as usual.
+struct GracefulStop {
+    enum Step {
+        /// `retire` is proposed. All routers pause, and report when their last message has left.
+        case draining
+        /// The instances receive their mail and stop. The lease is still renewed.
+        case stoppingSingletons
+        /// The lease is surrendered, and `leave` is proposed.
+        case leaving
+        case passingLeadership
+        case done
+    }
+
+    /// What the server knows at the moment.
+    struct Facts {
+        var hasLease = true
+        /// Nil if the replica has no tenure of this process.
+        var phase: Tenure.Phase?
+        var isDrained = false
+        var runsSingletons = false
+        /// Whether this server leads, and another voter could.
+        var shouldPassLeadership = false
+    }
+
+    private(set) var step = Step.draining
+    private let patience: UInt64
+    private var deadline: UInt64
+    /// `retire` was not committed in time, so `leave` would not be either.
+    private var isCutOff = false
+
+    init(times: LeaseTimes, at now: UInt64) {
+        patience = times.patience
+        deadline = now + patience
+    }
+
+    /// Returns the next step if the current one is over.
+    mutating func advance(_ facts: Facts, at now: UInt64) -> Step? {
+        let isLate = now >= deadline
+        switch step {
+        case .draining:
+            let isRetiring = facts.phase == .retiring
+            guard isLate || !facts.hasLease || isRetiring && (facts.isDrained || !facts.runsSingletons) else {
+                return nil
+            }
+            isCutOff = !isRetiring
+            step = .stoppingSingletons
+        case .stoppingSingletons:
+            guard !facts.runsSingletons else { return nil }
+            step = .leaving
+        case .leaving:
+            guard isLate || isCutOff || facts.phase == nil else { return nil }
+            step = facts.shouldPassLeadership ? .passingLeadership : .done
+        case .passingLeadership:
+            guard isLate || !facts.shouldPassLeadership else { return nil }
+            step = .done
+        case .done: return nil
+        }
+        deadline = now + patience
+        return step
+    }
+}

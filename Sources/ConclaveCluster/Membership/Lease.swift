@@ -1,0 +1,61 @@
+/// The times that follow from the length of a lease, in nanoseconds. The comments give them for 2 s.
+struct LeaseTimes: Sendable {
+    static let allowedNanoseconds: ClosedRange<UInt64> = 500_000_000...120_000_000_000
+
+    let lease: UInt64
+
+    /// Raft's heartbeat, and the interval of retries: 100 ms.
+    var tick: UInt64 { lease / 20 }
+    /// The interval of renewals: 200 ms.
+    var renewal: UInt64 { lease / 10 }
+    /// For the drift of clocks, and for killed actors to end: 200 ms.
+    var margin: UInt64 { lease / 10 }
+    /// The silence before a suspension, and the time limit for each step of a graceful stop: 1 s.
+    var patience: UInt64 { lease / 2 }
+}
+
+/// This process's right to run named actors and singletons. A pure value; times are nanoseconds of the system's clock.
+///
+/// A renewal is a linearizable query that finds the tenure unsuspended. So it began before any suspension was
+/// committed, and the lease ends at most one length after that commit. `LeaderWatch` waits longer before it evicts.
+struct Lease: Sendable {
+    private let process: UInt64
+    private var held: (epoch: UInt64, until: UInt64)?
+    /// Epochs up to this one are over for this process, even if the cluster has not noticed.
+    private(set) var lastEnded: UInt64 = 0
+    /// The server stops gracefully, and takes no lease again.
+    private(set) var isSurrendered = false
+
+    init(process: UInt64) { self.process = process }
+
+    /// When the lease ends without a renewal.
+    var deadline: UInt64? { held?.until }
+
+    /// The epoch of the running lease. Once this has returned nil, that epoch never returns.
+    mutating func epoch(at now: UInt64) -> UInt64? {
+        if let held, now >= held.until { end(through: held.epoch) }
+        return held?.epoch
+    }
+
+    /// Takes the answer to a query that began at `askedAt`.
+    mutating func renew(_ tenure: Tenure, askedAt: UInt64, now: UInt64) {
+        let current = epoch(at: now)
+        // Replayed and restored tenures of earlier starts name another process.
+        guard tenure.process == process, tenure.epoch > lastEnded, !isSurrendered else { return }
+        guard tenure.phase != .suspended else { return end(through: tenure.epoch) }
+        let until = askedAt + tenure.leaseNanoseconds
+        guard until > now else { return }
+        if current != tenure.epoch { end(through: tenure.epoch - 1) }
+        held = (tenure.epoch, max(until, held?.until ?? 0))
+    }
+
+    mutating func end(through epoch: UInt64) {
+        lastEnded = max(lastEnded, epoch)
+        if let held, held.epoch <= lastEnded { self.held = nil }
+    }
+
+    mutating func surrender() {
+        isSurrendered = true
+        end(through: .max)
+    }
+}

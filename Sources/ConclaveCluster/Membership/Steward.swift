@@ -1,0 +1,305 @@
+import Conclave
+import ConclaveNet
+import ConclaveRaft
+import ConclaveRemote
+import RaftCore
+import Synchronization
+
+/// Keeps this server's lease, runs its singletons, and on the leader removes failed servers.
+///
+/// Messages only record facts. After each batch, the steward compares them with the replica and proposes what is
+/// missing. So a lost command, a new leader and a replayed log need no special handling.
+struct Steward: Behavior {
+    enum Message: Sendable {
+        /// Peers may connect from now on.
+        case begin
+        case tick
+        /// The replica has changed, or a deadline has passed.
+        case check
+        case renewed(ClusterAnswer, askedAt: UInt64)
+        case silence([NodeID: UInt64])
+        case refused(ClusterCommand)
+        case votersChanged
+        case remote(RemoteEvent)
+        case namesEnded(through: UInt64)
+        case raftEnded(ExitReason)
+        case singleton(ClusterName, any AnyRoute, SingletonOffer?)
+        case instanceStarted(ClusterName, StoredAddress)
+        case hostEnded(ClusterName)
+        case targetEnded(ClusterName)
+        case handOver(Reply<Void>)
+        case drained(NodeID, epoch: UInt64)
+    }
+
+    private let parts: ClusterParts
+    private let names: ActorRef<NameKeeper.Message>
+    private var singletons: Singletons
+    private var watch: LeaderWatch
+    private var log: ClusterLog
+    /// As of the last tick.
+    private var raft: RaftStatus
+    /// The members that `remote` knows.
+    private var followed: Configuration?
+    /// The lease as the steward last saw it.
+    private var lease = (epoch: UInt64?.none, lastEnded: UInt64(0))
+    /// The named actors of epochs up to this one have had time to end, from `at` on.
+    private var namesEnded = (through: UInt64(0), at: UInt64(0))
+    private var renewsAt: UInt64 = 0
+    /// The last epoch whose first renewal did not wait for `renewsAt`.
+    private var hurriedEpoch: UInt64 = 0
+    /// When each recent command may be proposed again.
+    private var proposed: [ClusterCommand: UInt64] = [:]
+    private var isChangingVoters = false
+    private var checksAt: UInt64 = 0
+    private var stop: (steps: GracefulStop, reply: Reply<Void>)?
+    /// The last retiring epoch of this server that each server has drained.
+    private var drainedBy: [NodeID: UInt64] = [:]
+    /// The last retiring epoch of each server that this one has drained.
+    private var drainedFor: [NodeID: UInt64] = [:]
+
+    init(_ parts: ClusterParts, names: ActorRef<NameKeeper.Message>) {
+        self.parts = parts
+        self.names = names
+        singletons = Singletons(parts)
+        watch = LeaderWatch(id: parts.id, times: parts.times, evictsEarly: parts.evictsEarly)
+        log = ClusterLog(parts)
+        raft = parts.server.status.current
+    }
+
+    func started(_ context: borrowing Context<Message>) {
+        parts.board.changes.subscribe(context.myself) { .check }
+        parts.remoteEvents.subscribe(context.myself) { .remote($0) }
+        context.monitor(parts.server.node) { .raftEnded($0) }
+    }
+
+    mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) throws {
+        let now = context.now.nanoseconds
+        switch consume message {
+        case .begin:
+            context.every(.nanoseconds(parts.times.tick)) { .tick }
+            tick(at: now, context)
+        case .tick: tick(at: now, context)
+        case .check: break
+        case .renewed(let answer, let askedAt): renewed(answer, askedAt: askedAt, now: now)
+        case .silence(let silence):
+            let suspects = watch.suspects(in: parts.board.content.ownership.tenures, silence: silence, at: now)
+            for epoch in suspects { propose(.suspend(epoch: epoch), at: now, context) }
+        case .refused(let command):
+            proposed[command] = now + 30 * parts.times.lease
+            log.limitReached(command)
+        case .votersChanged: isChangingVoters = false
+        case .remote(let event): follow(event, context)
+        case .namesEnded(let epoch):
+            guard epoch > namesEnded.through else { break }
+            namesEnded = (epoch, now + (epoch == .max ? 0 : parts.times.margin))
+        case .raftEnded(let reason): try fail(reason)
+        case .singleton(let name, let route, let offer): singletons.add(name, route, offer: offer)
+        case .instanceStarted(let name, let address): singletons.started(name, at: address)
+        case .hostEnded(let name): singletons.hostEnded(name, at: now)
+        case .targetEnded(let name): singletons.targetEnded(name)
+        case .handOver(let reply): stop = (GracefulStop(times: parts.times, at: now), reply)
+        case .drained(let server, let epoch):
+            if raft.configuration.members.contains(server) { drainedBy[server] = epoch }
+        }
+    }
+
+    mutating func batchEnded(_ context: borrowing Context<Message>) throws {
+        let (ownership, now) = (parts.board.content.ownership, context.now.nanoseconds)
+        let own = ownership.tenure(of: parts.id)
+        followLease(own, at: now, context)
+        singletons.route(ownership, hasLease: lease.epoch != nil, context)
+        reportDrained(ownership)
+        if stop != nil { continueStopping(ownership, at: now, context) }
+
+        var commands = tenureCommand(own, at: now).map { [$0] } ?? []
+        if let epoch = lease.epoch, stop == nil {
+            commands += try singletons.run(ownership, epoch: epoch, at: now, context)
+        }
+        let evictions = watch.evictions(in: ownership.tenures, at: now)
+        if raft.role == .leader { commands += evictions.due.map { .evict(epoch: $0) } }
+        for command in commands { propose(command, at: now, context) }
+        if let next = evictions.next { check(at: next, now: now, context) }
+        log.follow(ownership, at: now)
+    }
+
+    func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) {
+        parts.shared.withLock {
+            $0.isStopped = true
+            $0.lease.end(through: .max)
+        }
+        singletons.closeRoutes()
+        parts.remote.stop()
+    }
+
+    private func fail(_ reason: ExitReason) throws {
+        let error = ClusterError(.stopped, "Raft has stopped (\(reason)). Restart the program")
+        parts.shared.withLock { $0.failure = .failed(error) }
+        singletons.killInstances()
+        throw error
+    }
+
+    // MARK: Time
+
+    private mutating func tick(at now: UInt64, _ context: borrowing Context<Message>) {
+        let myself = context.myself
+        raft = parts.server.status.current
+        followPeers()
+        if !proposed.isEmpty { proposed = proposed.filter { $0.value > now } }
+        if now >= renewsAt || lease.epoch == nil { renew(at: now, context) }
+        log.tick(raft, at: now)
+        guard raft.role == .leader else { return }
+        parts.server.reportSilence { myself.send(.silence($0)) }
+        guard !isChangingVoters, stop == nil,
+            let step = raft.configuration.voterChange(leader: parts.id, parts.board.content.ownership)
+        else { return }
+        isChangingVoters = true
+        parts.server.administrate(.change([step]), AdminCompletion { _ in myself.send(.votersChanged) })
+    }
+
+    /// Sets a timer for a deadline that would pass before the next tick.
+    private mutating func check(at time: UInt64, now: UInt64, _ context: borrowing Context<Message>) {
+        guard time > now, time - now < parts.times.tick, checksAt <= now || time < checksAt else { return }
+        checksAt = time
+        context.after(.nanoseconds(time - now), send: .check)
+    }
+
+    private mutating func propose(_ command: ClusterCommand, at now: UInt64, _ context: borrowing Context<Message>) {
+        guard proposed[command] == nil, parts.server.status.current.leader != nil else { return }
+        proposed[command] = now + 3 * parts.times.tick
+        let myself = context.myself
+        parts.server.propose(
+            command.encoded,
+            EntryCompletion { if $0 == .success(.full) { myself.send(.refused(command)) } }
+        )
+    }
+
+    // MARK: The lease
+
+    /// Does not wait for earlier queries, which may hang on a failed leader.
+    private mutating func renew(at now: UInt64, _ context: borrowing Context<Message>) {
+        let myself = context.myself
+        // Half a tick early, so that a tick that comes early does not skip the renewal.
+        renewsAt = now + parts.times.renewal - parts.times.tick / 2
+        parts.server.read(
+            QueryCompletion<ClusterMachine>(.tenure(parts.id)) {
+                if case .success(let answer) = $0 { myself.send(.renewed(answer, askedAt: now)) }
+            }
+        )
+    }
+
+    private mutating func renewed(_ answer: ClusterAnswer, askedAt: UInt64, now: UInt64) {
+        if let leader = raft.leader { watch.heard(from: leader, at: now) }
+        parts.shared.withLock {
+            $0.confirmedAt = max($0.confirmedAt ?? 0, askedAt)
+            if case .tenure(let tenure) = answer { $0.lease.renew(tenure, askedAt: askedAt, now: now) }
+        }
+    }
+
+    private mutating func followLease(_ own: Tenure?, at now: UInt64, _ context: borrowing Context<Message>) {
+        let own = own?.process == parts.process ? own : nil
+        let (epoch, current) = parts.shared.withLock { shared in
+            if let own, own.phase == .suspended { shared.lease.end(through: own.epoch) }
+            return (shared.lease.epoch(at: now), shared.lease)
+        }
+        if let deadline = current.deadline { check(at: deadline, now: now, context) }
+        if epoch == nil, let own, own.epoch > max(current.lastEnded, hurriedEpoch) {
+            hurriedEpoch = own.epoch
+            renew(at: now, context)
+        }
+        guard lease != (epoch, current.lastEnded) else { return }
+        if lease.epoch != nil, epoch != lease.epoch {
+            singletons.killInstances()
+            if !current.isSurrendered { log.leaseEnded() }
+        }
+        lease = (epoch, current.lastEnded)
+        names.send(.leaseChanged(lastEnded: current.lastEnded, context.myself))
+    }
+
+    /// What brings this server's tenure closer to the one that it wants.
+    private func tenureCommand(_ own: Tenure?, at now: UInt64) -> ClusterCommand? {
+        guard let own else {
+            let mayJoin = stop == nil && (raft.standing == .voter || raft.standing == .learner)
+            return mayJoin ? .join(parts.id, process: parts.process, leaseNanoseconds: parts.times.lease) : nil
+        }
+        // An earlier process may still run, for example on a machine whose id was given to this one.
+        guard own.process == parts.process else { return own.phase == .suspended ? nil : .suspend(epoch: own.epoch) }
+        if own.epoch <= namesEnded.through, now >= namesEnded.at, !singletons.isRunningAny {
+            return .leave(epoch: own.epoch)
+        }
+        return stop != nil && own.phase == .active ? .retire(epoch: own.epoch) : nil
+    }
+
+    // MARK: Peers
+
+    private mutating func followPeers() {
+        guard followed != raft.configuration else { return }
+        followed = raft.configuration
+        var peers: [NodeID: HostAddress] = [:]
+        for record in raft.configuration.records {
+            peers[record.id] = try? HostAddress(record.clientAddress)
+        }
+        parts.remote.setPeers(peers)
+    }
+
+    private mutating func follow(_ event: RemoteEvent, _ context: borrowing Context<Message>) {
+        let (server, process): (NodeID, UInt64?) =
+            switch event {
+            case .associated(let server, let process): (server, process)
+            case .lost(let server, _): (server, nil)
+            }
+        parts.shared.withLock { $0.peers[server] = process }
+        singletons.associationChanged(with: server, context)
+        drainedFor[server] = nil
+        log.note(event)
+    }
+
+    // MARK: Graceful stops
+
+    /// Tells retiring servers that this one's routers are paused. The report follows their messages on the wire.
+    private mutating func reportDrained(_ ownership: Ownership) {
+        for tenure in ownership.tenures where tenure.phase == .retiring && drainedFor[tenure.server] != tenure.epoch {
+            guard !singletons.isDraining, parts.reaches(tenure.server, process: tenure.process) else { continue }
+            let report = PeerMessage.drained(server: parts.id.rawValue, epoch: tenure.epoch)
+            if tenure.server == parts.id {
+                drainedBy[parts.id] = tenure.epoch
+            } else if parts.remote.inbox(at: tenure.server).offer(report) != nil {
+                continue
+            }
+            drainedFor[tenure.server] = tenure.epoch
+        }
+    }
+
+    private mutating func continueStopping(
+        _ ownership: Ownership,
+        at now: UInt64,
+        _ context: borrowing Context<Message>
+    ) {
+        let own = ownership.tenures.first { $0.server == parts.id && $0.process == parts.process }
+        let senders = ownership.tenures.filter {
+            $0.phase != .suspended && parts.reaches($0.server, process: $0.process)
+        }
+        let hasSuccessor = ownership.tenures.contains {
+            $0.server != parts.id && $0.phase == .active && raft.voters.contains($0.server)
+        }
+        let facts = GracefulStop.Facts(
+            hasLease: lease.epoch != nil,
+            phase: own?.phase,
+            isDrained: senders.allSatisfy { drainedBy[$0.server] == own?.epoch },
+            runsSingletons: singletons.isRunningAny,
+            shouldPassLeadership: hasSuccessor && parts.server.status.current.role == .leader
+        )
+        while let step = stop?.steps.advance(facts, at: now) {
+            switch step {
+            case .draining: break
+            case .stoppingSingletons: singletons.stopInstances()
+            case .leaving:
+                parts.shared.withLock { $0.lease.surrender() }
+                followLease(own, at: now, context)
+            case .passingLeadership:
+                let myself = context.myself
+                parts.server.administrate(.transferLeadership(to: nil), AdminCompletion { _ in myself.send(.check) })
+            case .done: stop?.reply()
+            }
+        }
+    }
+}

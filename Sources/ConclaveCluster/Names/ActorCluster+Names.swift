@@ -1,0 +1,89 @@
+public import Conclave
+import ConclaveRemote
+import RaftCore
+import Synchronization
+
+extension ActorCluster {
+    /// Gives an actor of this process a name that no other actor of the cluster has.
+    ///
+    /// Returns when a majority has the name on disk. The actor keeps it across its restarts, until it ends or is
+    /// unregistered. If this server's lease ends, the actor is killed and loses the name. Registering the same actor
+    /// again changes nothing. A cluster holds at most 1,000,000 names.
+    ///
+    /// - Parameters:
+    ///   - actor: may have several names.
+    ///   - name: 1 to 255 bytes.
+    ///   - timeout: includes the wait for a majority and for this server's lease.
+    /// - Returns: a fencing token, which is higher than that of every earlier holder of the name.
+    /// - Throws: `ClusterError`; `CancellationError`. The actor then does not keep the name: a registration that is
+    ///   committed late is undone.
+    @discardableResult
+    public func register<Message: Codable & Sendable>(
+        _ actor: ActorRef<Message>,
+        as name: String,
+        timeout: Duration = .seconds(10)
+    ) async throws -> UInt64 {
+        let (name, address) = (try ClusterName(name), remote.export(actor))
+        guard address.server == id, address.process == parts.process else {
+            throw ClusterError(.invalid, "the actor for \(name) lives in another process. Register it there")
+        }
+        let stored = try address.stored()
+        return try await change(name, timeout) { .register($0, name, stored, actor, $1) }
+    }
+
+    /// Frees a name that an actor of this server has, without affecting the actor. Does nothing for other names.
+    ///
+    /// - Throws: `ClusterError` or `CancellationError`. The name may then still be freed.
+    public func unregister(_ name: String, timeout: Duration = .seconds(10)) async throws {
+        let name = try ClusterName(name)
+        _ = try await change(name, timeout) { .unregister($0, name, $1) }
+    }
+
+    /// Returns the actor with this name. Sees every registration that returned before the call, on any server.
+    ///
+    /// The reference belongs to that actor, and does not follow the name. If it ends with `noConnection`, find the name
+    /// again. Messages of another type than the actor's become dead letters.
+    ///
+    /// - Parameters:
+    ///   - name: 1 to 255 bytes.
+    ///   - type: the actor's messages.
+    ///   - timeout: includes the wait for a majority and for a connection to the actor's server.
+    /// - Throws: `ClusterError`, with `notFound` if no actor has the name; `CancellationError`.
+    public func find<Message: Codable & Sendable>(
+        _ name: String,
+        of type: Message.Type,
+        timeout: Duration = .seconds(10)
+    ) async throws -> ActorRef<Message> {
+        let (name, start, pause) = (try ClusterName(name), system.clock.now, Duration.nanoseconds(parts.times.tick))
+        var remaining: Duration { timeout - start.duration(to: system.clock.now) }
+        while true {
+            guard case .bound(let binding) = try await query(.name(name.bytes), timeout: max(remaining, .zero)),
+                let address = RemoteAddress(stored: binding.address)
+            else { throw ClusterError(.notFound, "no actor has the name \(name)") }
+            if parts.reaches(address.server, process: address.process) { return remote.resolve(address, of: type) }
+            // The connection may be about to open, or the name about to be freed.
+            guard remaining > pause * 2 else {
+                throw ClusterError(.unreachable, "the actor \(name) is on \(address.server), which is not connected")
+            }
+            do { try await system.clock.sleep(for: pause) } catch { throw callError(timedOut: false) }
+        }
+    }
+
+    private func change(
+        _ name: ClusterName,
+        _ timeout: Duration,
+        _ message: @Sendable (NameClaims.Request, Reply<UInt64>) -> NameKeeper.Message
+    ) async throws -> UInt64 {
+        // Relaxed: only the uniqueness of the number matters.
+        let request = lastRequest.add(1, ordering: .relaxed).newValue
+        do {
+            return try await actors.names.ask(timeout: timeout) { message(request, $0) }
+        } catch let refusal as ClusterError {
+            throw refusal
+        } catch {
+            actors.names.send(.abandon(request, name))
+            if case AskError.timeout = error { throw callError(timedOut: true) }
+            throw callError(timedOut: false)
+        }
+    }
+}

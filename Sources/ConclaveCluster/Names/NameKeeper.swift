@@ -1,0 +1,117 @@
+import Conclave
+import ConclaveRaft
+import RaftCore
+import Synchronization
+
+/// An actor of any message type that has a name.
+protocol NamedActor: Sendable {
+    func stop()
+    func kill()
+    func watch(_ name: ClusterName, token: UInt64, _ context: borrowing Context<NameKeeper.Message>) -> Monitor
+}
+
+extension ActorRef: NamedActor {
+    func watch(_ name: ClusterName, token: UInt64, _ context: borrowing Context<NameKeeper.Message>) -> Monitor {
+        context.monitor(self) { _ in .actorEnded(name, token: token) }
+    }
+}
+
+/// Carries out the decisions of `NameClaims`, and ends the named actors with the lease.
+///
+/// It is separate from the `Steward`, so that a flood of registrations delays no renewal.
+struct NameKeeper: Behavior {
+    enum Message: Sendable {
+        case register(NameClaims.Request, ClusterName, StoredAddress, any NamedActor, Reply<UInt64>)
+        case unregister(NameClaims.Request, ClusterName, Reply<UInt64>)
+        case abandon(NameClaims.Request, ClusterName)
+        case answered(ticket: UInt64, Result<ClusterAnswer, RaftError>)
+        case actorEnded(ClusterName, token: UInt64)
+        case retry
+        /// The steward gets `namesEnded` when all actors of the epochs up to this one have been told to end.
+        case leaseChanged(lastEnded: UInt64, ActorRef<Steward.Message>)
+    }
+
+    private let parts: ClusterParts
+    private var claims = NameClaims()
+    private var requests: [NameClaims.Request: (name: ClusterName, actor: (any NamedActor)?, reply: Reply<UInt64>)] =
+        [:]
+    private var holders: [ClusterName: (actor: any NamedActor, monitor: Monitor)] = [:]
+    private var isRetryDue = false
+
+    init(_ parts: ClusterParts) { self.parts = parts }
+
+    mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
+        // Checked for each message, so that a long mailbox does not delay the kills.
+        followLease(context)
+        switch consume message {
+        case .register(let request, let name, let address, let actor, let reply):
+            requests[request] = (name, actor, reply)
+            perform(claims.register(name, address, request), context)
+        case .unregister(let request, let name, let reply):
+            requests[request] = (name, nil, reply)
+            perform(claims.release(name, request), context)
+        case .abandon(let request, let name):
+            requests[request] = nil
+            perform(claims.abandon(request, name), context)
+        case .answered(let ticket, .failure(.notDone(.diskFull))) where claims.isFirstRegistration(ticket):
+            perform(claims.answered(ticket: ticket, .full), context)
+        case .answered(let ticket, let result): perform(claims.answered(ticket: ticket, try? result.get()), context)
+        case .actorEnded(let name, let token): perform(claims.actorEnded(name, token: token), context)
+        case .retry:
+            isRetryDue = false
+            perform(claims.retry(), context)
+        case .leaseChanged(let lastEnded, let steward): steward.send(.namesEnded(through: lastEnded))
+        }
+        if claims.needsRetry, !exchange(&isRetryDue, with: true) {
+            context.after(.nanoseconds(parts.times.tick), send: .retry)
+        }
+    }
+
+    mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) { endHolders(context) }
+
+    private mutating func followLease(_ context: borrowing Context<Message>) {
+        let epoch = parts.epoch
+        guard epoch != claims.epoch else { return }
+        endHolders(context)
+        perform(claims.setEpoch(epoch), context)
+    }
+
+    private mutating func endHolders(_ context: borrowing Context<Message>) {
+        let isGraceful = parts.shared.withLock { $0.lease.isSurrendered }
+        for (_, holder) in exchange(&holders, with: [:]).sorted(by: { $0.key < $1.key }) {
+            context.demonitor(holder.monitor)
+            if isGraceful { holder.actor.stop() } else { holder.actor.kill() }
+        }
+    }
+
+    private mutating func perform(_ steps: [NameClaims.Step], _ context: borrowing Context<Message>) {
+        let myself = context.myself
+        for step in steps {
+            switch step {
+            case .propose(let ticket, let command):
+                parts.server.propose(command.encoded, EntryCompletion { myself.send(.answered(ticket: ticket, $0)) })
+            case .grant(let request, let name, let token):
+                guard let (_, actor, reply) = requests.removeValue(forKey: request), let actor else { continue }
+                if holders[name] == nil {
+                    holders[name] = (actor, actor.watch(name, token: token, context))
+                    parts.log(.debug, "registered \(name)", ["name": name.text, "token": "\(token)"])
+                }
+                reply(token)
+            case .finish(let request, let answer):
+                guard let (name, _, reply) = requests.removeValue(forKey: request) else { continue }
+                if let error = Self.error(answer, name) { reply(throwing: error) } else { reply(0) }
+            case .forget(let name):
+                if let holder = holders.removeValue(forKey: name) { context.demonitor(holder.monitor) }
+                parts.log(.debug, "freed \(name)", ["name": name.text])
+            }
+        }
+    }
+
+    private static func error(_ answer: ClusterAnswer, _ name: ClusterName) -> ClusterError? {
+        switch answer {
+        case .taken(let server): ClusterError(.nameTaken, "an actor on \(server) has the name \(name)")
+        case .full: ClusterError(.limit, "the cluster has 1,000,000 names, or a full disk. Free names or disk space")
+        default: nil
+        }
+    }
+}

@@ -1,0 +1,143 @@
+import Conclave
+import ConclaveRemote
+import RaftCore
+
+/// The steward's singletons: the instances that run here, and the routers to all of them.
+struct Singletons {
+    typealias StewardContext = Context<Steward.Message>
+
+    private struct Instance {
+        let token: UInt64
+        /// Nil once it has ended.
+        var host: ActorRef<SingletonHost.Message>?
+        var address: StoredAddress?
+        /// When to let it move, after it has ended. The pause keeps a failing singleton from filling the log.
+        var resignsAt = UInt64.max
+    }
+
+    private struct Slot {
+        let name: ClusterName
+        let route: any AnyRoute
+        /// Where the route was last opened to. It stays when that reference ends, so that it is not opened again.
+        var target: (token: UInt64, server: NodeID)?
+        var monitor: Monitor?
+        var offer: SingletonOffer?
+        var instance: Instance?
+    }
+
+    private let parts: ClusterParts
+    /// In the order of their first use.
+    private var slots: [Slot] = []
+
+    init(_ parts: ClusterParts) { self.parts = parts }
+
+    var isRunningAny: Bool { slots.contains { $0.instance?.host != nil } }
+
+    var isDraining: Bool { slots.contains { $0.route.isDraining } }
+
+    // MARK: Events
+
+    /// An offer may overtake the route of a concurrent call, so it brings the route too.
+    mutating func add(_ name: ClusterName, _ route: any AnyRoute, offer: SingletonOffer?) {
+        if index(of: name) == nil { slots.append(Slot(name: name, route: route)) }
+        if let offer, let index = index(of: name) { slots[index].offer = offer }
+    }
+
+    mutating func started(_ name: ClusterName, at address: StoredAddress) {
+        if let index = index(of: name) { slots[index].instance?.address = address }
+    }
+
+    mutating func hostEnded(_ name: ClusterName, at now: UInt64) {
+        guard let index = index(of: name) else { return }
+        slots[index].instance?.host = nil
+        slots[index].instance?.resignsAt = now + parts.times.patience
+    }
+
+    func targetEnded(_ name: ClusterName) { if let index = index(of: name) { slots[index].route.pause() } }
+
+    /// References to this server have ended, or can be made again.
+    mutating func associationChanged(with server: NodeID, _ context: borrowing StewardContext) {
+        for index in slots.indices where slots[index].target?.server == server { pauseRoute(index, context) }
+    }
+
+    // MARK: Orders
+
+    func killInstances() { for slot in slots { slot.instance?.host?.kill() } }
+
+    func stopInstances() { for slot in slots { slot.instance?.host?.stop() } }
+
+    func closeRoutes() { for slot in slots { slot.route.close() } }
+
+    /// Points each router at its instance, or pauses it.
+    mutating func route(_ ownership: Ownership, hasLease: Bool, _ context: borrowing StewardContext) {
+        for index in slots.indices {
+            let name = slots[index].name
+            guard hasLease, let placement = ownership.singletons[name], !placement.address.isEmpty,
+                let owner = ownership.tenure(epoch: placement.owner), owner.phase == .active,
+                parts.reaches(owner.server, process: owner.process)
+            else {
+                pauseRoute(index, context)
+                continue
+            }
+            guard slots[index].target?.token != placement.token, let address = RemoteAddress(stored: placement.address)
+            else { continue }
+            pauseRoute(index, context)
+            slots[index].target = (placement.token, owner.server)
+            slots[index].monitor = slots[index].route.open(to: address, parts.remote, name, context)
+        }
+    }
+
+    /// Starts the instances that belong to the running lease, and returns what the cluster has yet to learn.
+    mutating func run(
+        _ ownership: Ownership,
+        epoch: UInt64,
+        at now: UInt64,
+        _ context: borrowing StewardContext
+    ) throws -> [ClusterCommand] {
+        var commands: [ClusterCommand] = []
+        for index in slots.indices {
+            let name = slots[index].name
+            guard let offer = slots[index].offer else { continue }
+            guard let placement = ownership.singletons[name], placement.candidates.contains(epoch) else {
+                commands.append(.offer(name, epoch: epoch))
+                continue
+            }
+            guard placement.owner == epoch else { continue }
+            guard let instance = slots[index].instance, instance.token == placement.token else {
+                // The instance of an earlier lease may still be ending.
+                if slots[index].instance?.host == nil {
+                    slots[index].instance = try start(name, offer, token: placement.token, context)
+                }
+                continue
+            }
+            if now >= instance.resignsAt {
+                commands.append(.resign(name, token: instance.token))
+            } else if let address = instance.address, placement.address.isEmpty, instance.host != nil {
+                commands.append(.started(name, token: instance.token, address))
+            }
+        }
+        return commands
+    }
+
+    private func start(
+        _ name: ClusterName,
+        _ offer: SingletonOffer,
+        token: UInt64,
+        _ context: borrowing StewardContext
+    ) throws -> Instance {
+        let steward = context.myself
+        let host = try context.spawn("singleton-\(token)", options: SpawnOptions(shutdown: .infinite)) {
+            SingletonHost(offer: offer, token: token) { steward.send(.instanceStarted(name, $0)) }
+        }
+        context.monitor(host) { _ in .hostEnded(name) }
+        return Instance(token: token, host: host)
+    }
+
+    private mutating func pauseRoute(_ index: Int, _ context: borrowing StewardContext) {
+        guard slots[index].target.take() != nil else { return }
+        if let monitor = slots[index].monitor.take() { context.demonitor(monitor) }
+        slots[index].route.pause()
+    }
+
+    private func index(of name: ClusterName) -> Int? { slots.firstIndex { $0.name == name } }
+}

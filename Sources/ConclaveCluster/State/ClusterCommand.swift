@@ -1,0 +1,126 @@
+package import RaftCore
+
+/// A change of `ClusterState`. Stored in the log: see "An actor cluster's commands" in Formats.md.
+///
+/// Commands need no session. Each names an epoch, a token or a ticket, so that a late or repeated one is harmless.
+enum ClusterCommand: Hashable, Sendable {
+    /// Begins a tenure, unless the server still has one.
+    case join(NodeID, process: UInt64, leaseNanoseconds: UInt64)
+    /// From now on the lease cannot be renewed.
+    case suspend(epoch: UInt64)
+    /// Ends a suspended tenure. The proposer has waited until its lease is over.
+    case evict(epoch: UInt64)
+    /// Begins a graceful stop.
+    case retire(epoch: UInt64)
+    /// Ends a tenure. Only its own process proposes this, after it has ended its actors.
+    case leave(epoch: UInt64)
+    case register(ClusterName, epoch: UInt64, ticket: UInt64, StoredAddress)
+    case release(ClusterName, epoch: UInt64, ticket: UInt64)
+    /// The tenure can run this singleton.
+    case offer(ClusterName, epoch: UInt64)
+    case started(ClusterName, token: UInt64, StoredAddress)
+    /// The singleton's instance has ended for good.
+    case resign(ClusterName, token: UInt64)
+}
+
+extension ClusterCommand {
+    /// The first byte is the `machineVersion` that introduced the command. All of these have 0.
+    var encoded: [UInt8] {
+        var writer = FieldWriter()
+        func put(_ kind: UInt8, _ name: ClusterName?, _ numbers: [UInt64], _ address: StoredAddress? = nil) {
+            writer.put(byte: 0)
+            writer.put(byte: kind)
+            if let name { writer.put(name) }
+            for number in numbers { writer.put(number) }
+            if let address { writer.put(address) }
+        }
+        switch self {
+        case .join(let server, let process, let lease): put(1, nil, [server.rawValue, process, lease])
+        case .suspend(let epoch): put(2, nil, [epoch])
+        case .evict(let epoch): put(3, nil, [epoch])
+        case .retire(let epoch): put(4, nil, [epoch])
+        case .leave(let epoch): put(5, nil, [epoch])
+        case .register(let name, let epoch, let ticket, let address): put(6, name, [epoch, ticket], address)
+        case .release(let name, let epoch, let ticket): put(7, name, [epoch, ticket])
+        case .offer(let name, let epoch): put(8, name, [epoch])
+        case .started(let name, let token, let address): put(9, name, [token], address)
+        case .resign(let name, let token): put(10, name, [token])
+        }
+        return writer.bytes
+    }
+
+    init(decoding bytes: ArraySlice<UInt8>) throws(UnreadableClusterData) {
+        var from = FieldReader(bytes)
+        switch (try from.byte(), try from.byte()) {
+        case (0, 1): self = try .join(from.server(), process: from.number(), leaseNanoseconds: from.lease())
+        case (0, 2): self = try .suspend(epoch: from.number())
+        case (0, 3): self = try .evict(epoch: from.number())
+        case (0, 4): self = try .retire(epoch: from.number())
+        case (0, 5): self = try .leave(epoch: from.number())
+        case (0, 6): self = try .register(from.name(), epoch: from.number(), ticket: from.number(), from.address())
+        case (0, 7): self = try .release(from.name(), epoch: from.number(), ticket: from.number())
+        case (0, 8): self = try .offer(from.name(), epoch: from.number())
+        case (0, 9): self = try .started(from.name(), token: from.number(), from.address())
+        case (0, 10): self = try .resign(from.name(), token: from.number())
+        default: throw UnreadableClusterData()
+        }
+        try from.require(from.isAtEnd)
+    }
+}
+
+package enum ClusterQuery: Sendable {
+    /// Answered with `tenure` or `absent`. This query renews a lease.
+    case tenure(NodeID)
+    /// Answered with `bound` or `absent`.
+    case name([UInt8])
+}
+
+/// The response to a command or a query.
+package enum ClusterAnswer: Hashable, Sendable {
+    case done
+    /// The command names an epoch, a token or a ticket that is no longer current. It had no effect.
+    case stale
+    /// A limit of `ClusterState` is reached.
+    case full
+    case taken(by: NodeID)
+    case bound(NameBinding)
+    case tenure(Tenure)
+    case absent
+}
+
+extension ClusterAnswer {
+    var encoded: [UInt8] {
+        var writer = FieldWriter()
+        switch self {
+        case .done: writer.put(byte: 1)
+        case .stale: writer.put(byte: 2)
+        case .full: writer.put(byte: 3)
+        case .absent: writer.put(byte: 4)
+        case .taken(let server):
+            writer.put(byte: 5)
+            writer.put(server.rawValue)
+        case .bound(let binding):
+            writer.put(byte: 6)
+            writer.put(binding)
+        case .tenure(let tenure):
+            writer.put(byte: 7)
+            writer.put(tenure)
+        }
+        return writer.bytes
+    }
+
+    init(decoding bytes: [UInt8]) throws(UnreadableClusterData) {
+        var from = FieldReader(bytes[...])
+        switch try from.byte() {
+        case 1: self = .done
+        case 2: self = .stale
+        case 3: self = .full
+        case 4: self = .absent
+        case 5: self = .taken(by: try from.server())
+        case 6: self = .bound(try from.binding())
+        case 7: self = .tenure(try from.tenure())
+        default: throw UnreadableClusterData()
+        }
+        try from.require(from.isAtEnd)
+    }
+}

@@ -1,0 +1,101 @@
+import RaftCore
+
+/// An encoded `RemoteAddress`. The state machine only stores and compares it.
+typealias StoredAddress = [UInt8]
+
+/// Bytes that this build cannot read as a command, an answer or a snapshot of the cluster.
+struct UnreadableClusterData: Error, Hashable, CustomStringConvertible {
+    var description: String { "the data is not an actor cluster's, or a newer build wrote it. Upgrade this server" }
+}
+
+/// Writes the fields of the cluster's stored formats. Integers are little-endian.
+struct FieldWriter {
+    static let addressLimitBytes = 4096
+
+    private(set) var bytes: [UInt8] = []
+
+    mutating func put(byte: UInt8) { bytes.append(byte) }
+
+    mutating func put(_ numbers: UInt64...) {
+        for number in numbers { withUnsafeBytes(of: number.littleEndian) { bytes.append(contentsOf: $0) } }
+    }
+
+    mutating func put(_ name: ClusterName) {
+        bytes.append(UInt8(name.bytes.count))
+        bytes += name.bytes
+    }
+
+    mutating func put(_ address: StoredAddress) {
+        withUnsafeBytes(of: UInt16(address.count).littleEndian) { bytes.append(contentsOf: $0) }
+        bytes += address
+    }
+
+    mutating func put(_ tenure: Tenure) {
+        put(tenure.server.rawValue, tenure.process, tenure.epoch, tenure.leaseNanoseconds, tenure.lastTicket)
+        put(byte: tenure.phase.rawValue)
+    }
+
+    mutating func put(_ binding: NameBinding) {
+        put(binding.epoch, binding.token)
+        put(binding.address)
+    }
+}
+
+/// Reads what `FieldWriter` wrote. Each length is checked before it is used.
+struct FieldReader {
+    private var rest: ArraySlice<UInt8>
+
+    init(_ bytes: ArraySlice<UInt8>) { rest = bytes }
+
+    var isAtEnd: Bool { rest.isEmpty }
+
+    func require(_ condition: Bool) throws(UnreadableClusterData) { if !condition { throw UnreadableClusterData() } }
+
+    mutating func byte() throws(UnreadableClusterData) -> UInt8 { try integer(UInt8.self) }
+
+    mutating func number() throws(UnreadableClusterData) -> UInt64 { try integer(UInt64.self) }
+
+    mutating func server() throws(UnreadableClusterData) -> NodeID { NodeID(try number()) }
+
+    mutating func lease() throws(UnreadableClusterData) -> UInt64 {
+        let nanoseconds = try number()
+        try require(LeaseTimes.allowedNanoseconds.contains(nanoseconds))
+        return nanoseconds
+    }
+
+    mutating func name() throws(UnreadableClusterData) -> ClusterName {
+        let count = Int(try byte())
+        guard let name = ClusterName(bytes: try take(count)) else { throw UnreadableClusterData() }
+        return name
+    }
+
+    mutating func address() throws(UnreadableClusterData) -> StoredAddress {
+        let count = Int(try integer(UInt16.self))
+        try require(count <= FieldWriter.addressLimitBytes)
+        return Array(try take(count))
+    }
+
+    mutating func tenure() throws(UnreadableClusterData) -> Tenure {
+        var tenure = try Tenure(server: server(), process: number(), epoch: number(), leaseNanoseconds: lease())
+        tenure.lastTicket = try number()
+        guard let phase = Tenure.Phase(rawValue: try byte()) else { throw UnreadableClusterData() }
+        tenure.phase = phase
+        return tenure
+    }
+
+    mutating func binding() throws(UnreadableClusterData) -> NameBinding {
+        try NameBinding(epoch: number(), token: number(), address: address())
+    }
+
+    private mutating func integer<Number: FixedWidthInteger & BitwiseCopyable>(
+        _: Number.Type
+    ) throws(UnreadableClusterData) -> Number {
+        Number(littleEndian: try take(MemoryLayout<Number>.size).withUnsafeBytes { $0.loadUnaligned(as: Number.self) })
+    }
+
+    private mutating func take(_ count: Int) throws(UnreadableClusterData) -> ArraySlice<UInt8> {
+        try require(count <= rest.count)
+        defer { rest = rest.dropFirst(count) }
+        return rest.prefix(count)
+    }
+}

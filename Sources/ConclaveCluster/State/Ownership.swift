@@ -1,0 +1,66 @@
+import RaftCore
+
+/// The time for which one process of a server may own names and singletons. A server has at most one tenure.
+///
+///     join → active → retiring → (leave)
+///               ↓        ↓
+///               suspended → (evict or leave)
+///
+/// An active tenure may also leave. A suspended one never becomes active again: its server joins with a new epoch.
+package struct Tenure: Hashable, Sendable {
+    enum Phase: UInt8, Sendable {
+        case active = 1
+        /// The server stops gracefully. It keeps its lease, but gets no more singletons.
+        case retiring = 2
+        /// The lease cannot be renewed, but may still be running.
+        case suspended = 3
+    }
+
+    let server: NodeID
+    let process: UInt64
+    let epoch: UInt64
+    /// Stored, so that an eviction waits long enough even if the servers' options differ.
+    let leaseNanoseconds: UInt64
+    /// The highest ticket of an applied `register` or `release`. A command with a lower one was overtaken by its retry.
+    var lastTicket: UInt64 = 0
+    var phase = Phase.active
+}
+
+/// The actor that has a name.
+package struct NameBinding: Hashable, Sendable {
+    let epoch: UInt64
+    let token: UInt64
+    let address: StoredAddress
+}
+
+/// Where a singleton runs, and where it could.
+struct Placement: Hashable, Sendable {
+    /// The epochs that have offered to run it. Invariant: ascending, not empty, and each has a tenure.
+    var candidates: [UInt64]
+    /// One of `candidates`. Nil if none of them is active.
+    var owner: UInt64?
+    /// Of the latest owner.
+    var token: UInt64 = 0
+    /// Empty until the owner has started its instance.
+    var address: StoredAddress = []
+}
+
+/// The tenures and singletons: the part of the state that each server follows. Small, and cheap to copy.
+struct Ownership: Hashable, Sendable {
+    /// Invariant: ascending by epoch.
+    var tenures: [Tenure] = []
+    var singletons: [ClusterName: Placement] = [:]
+
+    func tenure(of server: NodeID) -> Tenure? { tenures.first { $0.server == server } }
+
+    func tenure(epoch: UInt64?) -> Tenure? { tenures.first { $0.epoch == epoch } }
+
+    /// The active candidate with the fewest singletons, and of those the oldest. Takes `avoided` only as a last resort.
+    func bestOwner(among candidates: [UInt64], avoiding avoided: UInt64?) -> UInt64? {
+        let active = candidates.filter { tenure(epoch: $0)?.phase == .active }
+        let ranks = active.map { epoch in
+            (epoch == avoided ? 1 : 0, singletons.values.count { $0.owner == epoch }, epoch)
+        }
+        return ranks.min { $0 < $1 }?.2
+    }
+}
