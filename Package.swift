@@ -75,7 +75,10 @@ let package = Package(
         // The parts of the `conclave` command. New modules begin with "Conclave": a module's name must be unique among
         // all packages of a program.
         .target(name: "ConclaveProgram", dependencies: ["ConclaveText", "RaftCore"]),
-        .target(name: "ConclaveRedisClient", dependencies: ["ConclaveNet", "ConclaveProgram", "KeyValue"]),
+        .target(
+            name: "ConclaveRedisClient",
+            dependencies: ["ConclaveNet", "ConclaveProgram", "ConclaveText", "KeyValue"]
+        ),
         .target(
             name: "ConclaveAdmin",
             dependencies: [
@@ -88,7 +91,7 @@ let package = Package(
             name: "ConclaveStoreNode",
             dependencies: [
                 "ClusterPage", "Conclave", "ConclaveNet", "ConclavePlatform", "ConclaveProgram", "ConclaveRaft",
-                "ConclaveRedisClient", "KeyValue", "RaftCore", "RaftLog",
+                "ConclaveRedisClient", "ConclaveText", "KeyValue", "RaftCore", "RaftLog",
             ]
         ),
         .target(
@@ -108,7 +111,9 @@ let package = Package(
         .target(name: "ConclaveCheck", dependencies: ["ConclaveLinearizability", "ConclaveProgram", "ConclaveText"]),
         .target(
             name: "ConclaveSimulator",
-            dependencies: ["Conclave", "ConclaveProgram", "ConclaveSimulation", "PlantedBugs", "RaftCore"]
+            dependencies: [
+                "Conclave", "ConclaveProgram", "ConclaveSimulation", "ConclaveText", "PlantedBugs", "RaftCore",
+            ]
         ),
         .target(
             name: "ConclaveTorture",
@@ -206,7 +211,8 @@ let package = Package(
             name: "ConclaveSimulationTests",
             dependencies: [
                 "ClockTestSupport", "Conclave", "ConclaveActorSimulation", "ConclaveLinearizability", "ConclaveNet",
-                "ConclaveRaft", "ConclaveSimulation", "PlantedBugs", "RaftCore", "RaftLog", "TestSupport",
+                "ConclaveRaft", "ConclaveSimulation", "ConclaveText", "PlantedBugs", "RaftCore", "RaftLog",
+                "TestSupport",
             ]
         ),
         .testTarget(name: "ConclaveClusterTests", dependencies: ["ConclaveCoding", "TestSupport"]),

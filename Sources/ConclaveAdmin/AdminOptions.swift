@@ -24,6 +24,8 @@ package struct AdminOptions: Equatable {
     package var endpoints: [HostAddress]?
     package var host = HostAddress.loopback(port: 0)
     package var password: Secret?
+    /// What may be wrong with the file of the password.
+    package var warning: String?
     package var json = false
     var patience = Patience()
 

@@ -2,6 +2,7 @@ import ConclaveNet
 package import ConclaveProgram
 import ConclaveRaft
 import ConclaveRedisClient
+import ConclaveText
 import Dispatch
 import Foundation
 import KeyValue
@@ -95,13 +96,13 @@ private func command(_ options: AdminOptions, _ words: [String]) throws(CommandF
         if let fault = answer.doubt {
             throw CommandFailure(
                 code: .unknownOutcome,
-                message: "the outcome is unknown (\(fault)): check with 'conclave status'"
+                message: "the outcome is unknown (\(fault.printable)): check with 'conclave status'"
             )
         }
         switch answer.result {
         case .success(.failure(let error)) where error.code == "CLUSTERDOWN":
             // The change was not made: this server knows no leader, but another one may.
-            last = CommandFailure(code: .errorReply, message: "\(error.code) \(error.message)")
+            last = CommandFailure(code: .errorReply, message: "\(error.code) \(error.message)".printable)
         case .success(let reply): return reply
         case .failure(let failure): last = last ?? failure
         }
@@ -178,7 +179,7 @@ private func order(_ words: [String], _ options: AdminOptions, _ write: (String)
         }
         return .success
     }
-    throw CommandFailure(code: .errorReply, message: "\(error.code) \(error.message)")
+    throw CommandFailure(code: .errorReply, message: "\(error.code) \(error.message)".printable)
 }
 
 private func takeSnapshots(_ options: AdminOptions, _ write: (String) -> Void) throws(CommandFailure) -> ExitCode {
@@ -216,7 +217,7 @@ private func errors(in info: RESPReply) -> String {
 private func showMembers(_ options: AdminOptions, _ write: (String) -> Void) throws(CommandFailure) -> ExitCode {
     let reply = try askAny(options, ["RAFT.NODE"], isGood: knowsLeader)
     if case .failure(let error) = reply {
-        throw CommandFailure(code: .errorReply, message: "\(error.code) \(error.message)")
+        throw CommandFailure(code: .errorReply, message: "\(error.code) \(error.message)".printable)
     }
     let names = ["id", "standing", "leader", "address", "client_address", "incarnation"]
     let rows = reply.elements.map { member in names.map { member.field($0)?.plainText ?? "" } }

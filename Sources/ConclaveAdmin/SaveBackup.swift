@@ -1,6 +1,7 @@
 import ConclaveNet
 import ConclaveProgram
 import ConclaveRedisClient
+import ConclaveText
 import KeyValue
 import RaftCore
 import RaftLog
@@ -28,7 +29,7 @@ func saveBackup(to path: String, _ options: AdminOptions, _ write: (String) -> V
         } catch {
             // The failure is local, so trying another server would not help.
             if error.code == .ioError { throw error }
-            failures.append(CommandFailure(code: error.code, message: "\n  \(address): \(error.message)"))
+            failures.append(CommandFailure(code: error.code, message: "\n  \(address): \(error.message.printable)"))
         }
     }
     throw CommandFailure(

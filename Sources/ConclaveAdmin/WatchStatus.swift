@@ -5,13 +5,14 @@ import Foundation
 ///
 /// A terminal shows only the newest table. Servers that do not answer do not end the watch.
 func watchStatus(_ options: AdminOptions, _ write: (String) -> Void) -> ExitCode {
-    let clearScreen = isatty(STDOUT_FILENO) == 1 ? "\u{1B}[H\u{1B}[J" : ""
+    let clearsScreen = isatty(STDOUT_FILENO) == 1 && !options.json
     while StandardStreams.isOutputComplete {
         var table = ""
         do { _ = try showStatus(options) { table += $0 } } catch {
             table = AdminTable(["errors"], [[error.message]]).output(json: options.json)
         }
-        write(options.json ? table : "\(clearScreen)\(Date.now.ISO8601Format())  (Ctrl-C stops)\n\(table)\n")
+        if clearsScreen { StandardStreams.writeOutput(Array("\u{1B}[H\u{1B}[J".utf8)) }
+        write(options.json ? table : "\(Date.now.ISO8601Format())  (Ctrl-C stops)\n\(table)\n")
         Thread.sleep(forTimeInterval: 1)
     }
     return .ioError

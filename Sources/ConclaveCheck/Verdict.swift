@@ -64,7 +64,10 @@ extension Judgement {
     package var finding: Finding {
         if let violation { return Finding(.violation, violation) }
         if let undecidedKey {
-            return Finding(.undecided, "the search reached its limit: too many calls on key \(undecidedKey) overlap")
+            return Finding(
+                .undecided,
+                "the search reached its limit: too many calls on key \(undecidedKey.excerpt) overlap"
+            )
         }
         guard answered > 0 else { return Finding(.undecided, "no operation was answered") }
         return Finding(.passed, "the history is linearizable")

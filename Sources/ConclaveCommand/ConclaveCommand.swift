@@ -40,10 +40,7 @@ package enum ConclaveCommand {
         }
         do {
             let code = try await run(request, probe)
-            // The exit code of a cluster or a server does not depend on its output.
-            if case .cluster = request { return code }
-            if case .node = request { return code }
-            return code == .success && !StandardStreams.isOutputComplete ? .ioError : code
+            return StandardStreams.isOutputComplete ? code : request.codeWithoutOutput(insteadOf: code)
         } catch let failure as CommandFailure {
             StandardStreams.writeError("conclave: \(failure.message)\n")
             return failure.code
@@ -54,6 +51,7 @@ package enum ConclaveCommand {
     }
 
     private static func run(_ request: CommandLineRequest, _ probe: (any ServerProbe)?) async throws -> ExitCode {
+        if let warning = request.warning { StandardStreams.warn(warning) }
         switch request {
         case .help(let verb):
             StandardStreams.writeOutput((verb.map(HelpText.text) ?? HelpText.overview) + "\n")

@@ -1,3 +1,5 @@
+package import ConclaveText
+
 /// Reads a history line by line and checks it. The first line decides the format.
 ///
 /// Conclave's format is a sequence of sections, each a `HistoryFile` with its own model and its own keys. Only one
@@ -8,60 +10,61 @@ package struct HistoryJudge {
     private var section: (any HistorySection)?
     private var jepsen: JepsenHistory?
     /// The keys of earlier sections.
-    private var closedKeys: Set<String> = []
+    private var closedKeys: Set<[UInt8]> = []
+    private var notes = HistoryNotes()
 
     package init() {}
 
     /// The number of lines in a Jepsen log that are not operations.
     package var skippedLines: Int { jepsen?.skippedLines ?? 0 }
 
-    /// Takes the next line, without its newline.
-    package mutating func read(_ text: String) throws(HistoryFileError) {
-        lineNumber += 1
-        if text.allSatisfy(\.isWhitespace) { return }
-        if section == nil, jepsen == nil, !text.lazy.filter({ !$0.isWhitespace }).starts(with: "{\"") {
-            jepsen = JepsenHistory(firstLine: text)
-        }
-        if jepsen != nil {
-            try jepsen?.read(text, number: lineNumber)
-            return
-        }
-        let line = try HistoryLine(text[...], number: lineNumber)
+    /// What else was left out or assumed, one sentence each.
+    package var remarks: [String] { notes.sentences }
+
+    /// Takes the next line.
+    package mutating func read(_ text: TextLine) throws(TextError) {
+        lineNumber = text.number
+        notes.checkEncoding(of: text)
+        if section == nil, jepsen == nil, !text.isBlank { jepsen = JepsenHistory(firstLine: text) }
+        if try jepsen?.read(text, &notes) != nil || text.isBlank { return }
+        let line = try HistoryLine(text)
         guard section != nil, !line.isHeader else { return try beginSection(line) }
-        let key = try line.string("key")
-        guard !closedKeys.contains(key) else {
-            throw line.error("the key \(key) is in an earlier section too; put all its operations under one header")
+        if !closedKeys.isEmpty, case let key = try line.string(.key), closedKeys.contains(Array(key.utf8)) {
+            throw line.error(
+                "the key \(key.excerpt) is in an earlier section too; put all its operations under one header"
+            )
         }
-        try section?.append(line)
+        try section?.append(line, &notes)
     }
 
     /// Call this once, after the last line.
     /// - Throws: if there was no operation, because the file is then probably not a history.
-    package mutating func finish() throws(HistoryFileError) -> Judgement {
+    package mutating func finish() throws(TextError) -> Judgement {
+        try jepsen?.finish(lastLine: lineNumber, &notes)
+        try notes.finish()
         section?.check(into: &judgement)
-        try jepsen?.finish()
         if let jepsen { judgement.check(jepsen.history, with: LinearizabilityChecker(JepsenModel())) }
         guard judgement.keys > 0 else {
-            throw HistoryFileError(line: max(lineNumber, 1), problem: "the file ends without any operation")
+            throw TextError(line: max(lineNumber, 1), "the file ends without any operation")
         }
         return judgement
     }
 
-    private mutating func beginSection(_ header: HistoryLine) throws(HistoryFileError) {
+    private mutating func beginSection(_ header: HistoryLine) throws(TextError) {
         section?.check(into: &judgement)
-        closedKeys.formUnion(section?.keys ?? [])
+        closedKeys.formUnion((section?.keys ?? []).lazy.map { Array($0.utf8) })
         switch try header.modelName() {
         case RegisterModel.modelName: section = Section(model: RegisterModel())
         case CounterModel.modelName: section = Section(model: CounterModel())
         case ListModel.modelName: section = Section(model: ListModel())
-        case let other: throw header.error("there is no model \(other); use register, counter or list")
+        case let other: throw header.error("there is no model \(other.excerpt); use register, counter or list")
         }
     }
 }
 
 private protocol HistorySection {
     var keys: [String] { get }
-    mutating func append(_ line: HistoryLine) throws(HistoryFileError)
+    mutating func append(_ line: HistoryLine, _ notes: inout HistoryNotes) throws(TextError)
     func check(into judgement: inout Judgement)
 }
 
@@ -71,7 +74,9 @@ private struct Section<Model: RecordableModel>: HistorySection {
 
     var keys: [String] { history.operations.map(\.key) }
 
-    mutating func append(_ line: HistoryLine) throws(HistoryFileError) { try HistoryFile.append(line, to: &history) }
+    mutating func append(_ line: HistoryLine, _ notes: inout HistoryNotes) throws(TextError) {
+        try HistoryFile.append(line, to: &history, &notes)
+    }
 
     func check(into judgement: inout Judgement) { judgement.check(history, with: LinearizabilityChecker(model)) }
 }

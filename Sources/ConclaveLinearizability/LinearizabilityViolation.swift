@@ -1,3 +1,5 @@
+internal import ConclaveText
+
 /// The shortest prefix of one key's history that no order explains.
 public struct LinearizabilityViolation<Model: SequentialModel>: Sendable {
     /// The key.
@@ -33,7 +35,7 @@ extension LinearizabilityViolation: CustomStringConvertible {
     /// The violation in a few lines, with the concurrent operations.
     public var description: String {
         let culprit = operations[culprit]
-        var text = "not linearizable: key \(key), \(operations.count) operations, no order explains\n"
+        var text = "not linearizable: key \(key.printable), \(operations.count) operations, no order explains\n"
         text += "  \(Self.line(culprit))\n"
         text += "  without it, an order of \(order.count) operations explains the rest and ends in \(state)\n"
         let concurrent = operations.indices.filter {

@@ -15,9 +15,10 @@ package struct ProgressLine {
         let now = ContinuousClock.now
         guard now - shownAt >= .milliseconds(isTerminal ? 200 : 10_000) else { return }
         shownAt = now
-        StandardStreams.writeError(isTerminal ? "\r\u{1B}[K" + text() : text() + "\n")
+        clear()
+        StandardStreams.writeError(isTerminal ? text() : text() + "\n")
     }
 
     /// Removes the line from a terminal, so that other output can follow.
-    package func clear() { if isTerminal { StandardStreams.writeError("\r\u{1B}[K") } }
+    package func clear() { if isTerminal { StandardStreams.eraseErrorLine() } }
 }

@@ -1,3 +1,4 @@
+import ConclaveText
 import Synchronization
 
 #if canImport(FoundationEssentials)
@@ -12,6 +13,8 @@ import Synchronization
 #endif
 
 /// Unbuffered standard output and standard error, so that a pipe's reader gets each line immediately.
+///
+/// Control characters in text are escaped, apart from line feeds and tabs. Bytes are written as they are.
 package enum StandardStreams {
     /// Whether some output was lost, for example because the disk is full.
     private static let hasLostOutput = Mutex(false)
@@ -20,7 +23,7 @@ package enum StandardStreams {
 
     /// Returns false on failure. The reason is reported once on standard error.
     @discardableResult
-    package static func writeOutput(_ text: String) -> Bool { writeOutput(Array(text.utf8)) }
+    package static func writeOutput(_ text: String) -> Bool { writeOutput(Array(text.printableLines.utf8)) }
 
     @discardableResult
     package static func writeOutput(_ bytes: [UInt8]) -> Bool {
@@ -39,12 +42,18 @@ package enum StandardStreams {
     }
 
     @discardableResult
-    package static func writeError(_ text: String) -> Bool { write(text, to: STDERR_FILENO) }
+    package static func writeError(_ text: String) -> Bool { write(text.printableLines, to: STDERR_FILENO) }
+
+    /// Writes one line to standard error.
+    package static func warn(_ text: String) { writeError("conclave: warning: \(text.printable)\n") }
+
+    /// Clears the current line of standard error, which must be a terminal.
+    static func eraseErrorLine() { _ = write("\r\u{1B}[K", to: STDERR_FILENO) }
 
     /// Writes a line to standard error with the time in UTC, in milliseconds.
     package static func log(_ text: String) {
         let time = Date.ISO8601FormatStyle(includingFractionalSeconds: true).format(Date.now)
-        writeError("\(time) \(text)\n")
+        writeError("\(time) \(text.printable)\n")
     }
 
     private static func write(_ text: String, to descriptor: Int32) -> Bool {

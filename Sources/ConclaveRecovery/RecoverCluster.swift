@@ -99,8 +99,8 @@ struct LaunchedCluster {
     /// Nil if the server was started by hand.
     init?(of path: String, _ cluster: ClusterID) throws(CommandFailure) {
         self.path = parentDirectory(of: path)
-        let file = URL(filePath: "\(self.path)/\(ClusterManifest.fileName)")
-        guard let content = try? Data(contentsOf: file),
+        let file = InputFile("\(self.path)/\(ClusterManifest.fileName)")
+        guard let content = try? Data(file.start(count: ClusterManifest.maximumBytes)),
             let manifest = try? JSONDecoder().decode(ClusterManifest.self, from: content),
             manifest.clusterID == "\(cluster)"
         else { return nil }

@@ -6,6 +6,8 @@ package struct ClientOptions: Equatable {
     package var resp3: Bool
     package var patienceSeconds: Int
     package var password: Secret?
+    /// What may be wrong with the file of the password.
+    package var warning: String?
     /// The command with its arguments. Empty for a prompt, or to read commands from standard input.
     package var command: [String]
 

@@ -1,4 +1,5 @@
 package import ConclaveProgram
+import ConclaveText
 import KeyValue
 
 #if canImport(Glibc)
@@ -19,7 +20,7 @@ package func runClient(_ options: ClientOptions) async throws -> ExitCode {
         printer.show(reply)
         return reply.exitCode
     }
-    if isatty(STDIN_FILENO) == 1 { return runPrompt(options, printer) }
+    if isatty(STDIN_FILENO) == 1 { return try runPrompt(options, printer) }
     return try runScript(options, printer)
 }
 
@@ -28,9 +29,9 @@ private func runScript(_ options: ClientOptions, _ printer: ReplyPrinter) throws
     var connection = try RESPClient.open(options)
     var input = StandardInputLines()
     var code = ExitCode.success
-    while let line = input.next() {
-        guard let words = try? CommandWords.split(line) else {
-            StandardStreams.writeError("conclave: a quote does not close: \(String(decoding: line, as: UTF8.self))\n")
+    while let line = try input.next() {
+        guard let words = try? CommandWords.split(line.bytes) else {
+            StandardStreams.writeError("conclave: line \(line.number): a quote does not close: \(line.text.excerpt)\n")
             code = .errorReply
             continue
         }
@@ -44,7 +45,7 @@ private func runScript(_ options: ClientOptions, _ printer: ReplyPrinter) throws
 }
 
 /// Shows a prompt. A lost connection is opened again for the next command.
-private func runPrompt(_ options: ClientOptions, _ printer: ReplyPrinter) -> ExitCode {
+private func runPrompt(_ options: ClientOptions, _ printer: ReplyPrinter) throws(CommandFailure) -> ExitCode {
     var input = StandardInputLines()
     var connection: RESPClient?
     do {
@@ -55,11 +56,11 @@ private func runPrompt(_ options: ClientOptions, _ printer: ReplyPrinter) -> Exi
     while true {
         let state = connection == nil ? "not connected" : "\(options.host):\(options.port)"
         guard StandardStreams.writeOutput("\(state)> ") else { return .ioError }
-        guard let line = input.next() else {
+        guard let line = try input.next() else {
             StandardStreams.writeOutput("\n")
             return .success
         }
-        guard let words = try? CommandWords.split(line) else {
+        guard let words = try? CommandWords.split(line.bytes) else {
             StandardStreams.writeOutput("a quote does not close\n")
             continue
         }
@@ -84,12 +85,20 @@ private struct ReplyPrinter {
     /// - Returns: false if the output cannot be written.
     @discardableResult
     func show(_ reply: RESPReply) -> Bool {
-        let bytes = (isRaw ? reply.rawBytes : Array(reply.text.utf8)) + [UInt8(ascii: "\n")]
+        let bytes = (isRaw ? reply.rawBytes : Array(reply.terminalText.utf8)) + [UInt8(ascii: "\n")]
         return StandardStreams.writeOutput(bytes)
     }
 }
 
 extension RESPReply {
+    /// Without control characters. Only a verbatim text, such as that of `INFO`, or a collection has several lines.
+    var terminalText: String {
+        switch self {
+        case .simple, .failure: text.printable
+        default: text.replacing("\r\n", with: "\n").printableLines
+        }
+    }
+
     fileprivate var exitCode: ExitCode {
         guard case .failure(let error) = self else { return .success }
         return error.leavesOutcomeUnknown ? .unknownOutcome : .errorReply

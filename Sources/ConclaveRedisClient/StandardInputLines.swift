@@ -1,3 +1,6 @@
+import ConclaveProgram
+import ConclaveText
+
 #if canImport(Glibc)
     import Glibc
 #else
@@ -6,33 +9,23 @@
 
 /// The lines of standard input as bytes, because values need not be text.
 struct StandardInputLines {
-    private var buffer: ArraySlice<UInt8> = []
+    /// The largest request, with each byte as an escape of four.
+    private var lines = TextLines(TextLimits(lineBytes: 256 << 20), keepsReturns: true)
+    private var chunk = [UInt8](repeating: 0, count: 64 << 10)
     private var isAtEnd = false
 
-    /// The next line without its line end, or nil at the end of the input. The last line needs no line end.
-    mutating func next() -> ArraySlice<UInt8>? {
-        var searched = buffer.startIndex
+    /// The next line, or nil at the end of the input. The last line needs no line end.
+    mutating func next() throws(CommandFailure) -> TextLine? {
         while true {
-            if let end = buffer[searched...].firstIndex(of: UInt8(ascii: "\n")) {
-                defer { buffer = buffer[(end + 1)...] }
-                return buffer[..<end]
+            do { if let line = try lines.next() { return line } } catch {
+                throw CommandFailure(code: .dataError, message: "standard input, \(error)")
             }
-            if isAtEnd {
-                defer { buffer = [] }
-                return buffer.isEmpty ? nil : buffer
-            }
-            searched = buffer.count
-            if buffer.startIndex != 0 { buffer = ArraySlice(Array(buffer)) }
-            fill()
+            if isAtEnd { return nil }
+            let count = read(STDIN_FILENO, &chunk, chunk.count)
+            if count < 0, errno == EINTR { continue }
+            guard count >= 0 else { throw ioFailure("cannot read standard input", errno) }
+            isAtEnd = count == 0
+            if isAtEnd { lines.finish() } else { lines.append(chunk[..<count]) }
         }
-    }
-
-    private mutating func fill() {
-        let chunk = [UInt8](unsafeUninitializedCapacity: 64 << 10) { target, count in
-            var result = read(STDIN_FILENO, target.baseAddress, target.count)
-            while result < 0 && errno == EINTR { result = read(STDIN_FILENO, target.baseAddress, target.count) }
-            count = max(result, 0)
-        }
-        if chunk.isEmpty { isAtEnd = true } else { buffer += chunk }
     }
 }

@@ -1,23 +1,27 @@
 package import ConclaveProgram
 import ConclaveSimulation
+import ConclaveText
 import PlantedBugs
 
 /// Runs a scenario from a file. If it fails, writes a trace and a timeline next to the file.
 /// - Returns: `success` if the run does not fail, else the exit code of its failure.
 package func playScenario(_ file: String) throws -> ExitCode {
-    let scenario: ClusterScenario
-    do { scenario = try ClusterScenario(text: try readText(file)) } catch let error as ClusterScenarioError {
-        throw CommandFailure(code: .dataError, message: "\(file): \(error)")
-    }
+    let input = InputFile(file)
+    let scenario = try input.parse(.faults, ClusterScenario.init)
     if let planted = scenario.planted, scenario.bug == nil {
-        throw CommandFailure(code: .dataError, message: "\(file): there is no bug \(planted) to plant")
+        throw CommandFailure(code: .dataError, message: "\(input.name): there is no bug \(planted.excerpt) to plant")
     }
     let failure = CrashNotice.during("seed \(scenario.seed). To repeat it: conclave sim --scenario \(file)") {
         scenario.play(traceCapacity: FailureFiles.traceCapacity)
     }
-    let report = PlayReport(file: file, scenario: scenario, failure: failure)
-    writeReports(report.files)
+    let report = PlayReport(
+        file: input.isStandardInput ? "conclave-seed-\(scenario.seed)" : file,
+        scenario: scenario,
+        failure: failure
+    )
+    let isWritten = writeReports(report.files, input: input)
     StandardStreams.writeOutput(report.text)
+    guard isWritten else { return .ioError }
     return failure.map { ExitCode($0.kind) } ?? .success
 }
 

@@ -1,6 +1,7 @@
 import Conclave
 package import ConclaveProgram
 import ConclaveSimulation
+import ConclaveText
 import Dispatch
 import Foundation
 import Synchronization
@@ -9,7 +10,7 @@ import Synchronization
 /// - Returns: `success`, or for the first failed seed `violation`, `noProgress`, or `software` if the simulation itself
 ///   failed.
 package func runSimulation(_ options: SimulateOptions) async throws -> ExitCode {
-    let plan = try options.plan.map(readPlan)
+    let plan = try options.plan.map { try readPlan($0, options) }
     let stop = StopFlag()
     let seeds = SeedRange(options, stop)
     let (results, found) = AsyncStream.makeStream(of: SeedResult.self)
@@ -123,9 +124,9 @@ private func report(
         return (scenario, scenario.play(traceCapacity: FailureFiles.traceCapacity) ?? failure)
     }
     let report = FailureReport(failure: again, scenario: scenario, original: replay)
-    writeReports(report.files)
+    let isWritten = writeReports(report.files, input: options.plan.map(InputFile.init))
     StandardStreams.writeOutput(report.text)
-    return ExitCode(failure.kind)
+    return isWritten ? ExitCode(failure.kind) : .ioError
 }
 
 private func shrink(_ failure: RaftRunFailure, _ options: RaftRunOptions, _ stop: StopFlag) -> ClusterScenario {
@@ -146,15 +147,11 @@ private func shrink(_ failure: RaftRunFailure, _ options: RaftRunOptions, _ stop
     )
 }
 
-func readText(_ file: String) throws -> String {
-    do { return try String(contentsOf: URL(fileURLWithPath: file), encoding: .utf8) } catch {
-        throw CommandFailure(code: .ioError, message: "cannot read \(file): \(error.localizedDescription)")
+private func readPlan(_ file: String, _ options: SimulateOptions) throws(CommandFailure) -> FaultPlan {
+    let input = InputFile(file)
+    let plan = try input.parse(.faults) { (lines) throws(TextError) in
+        try FaultPlan(lines, for: runOptions(options, nil))
     }
-}
-
-private func readPlan(_ file: String) throws -> FaultPlan {
-    let text = try readText(file)
-    do { return try FaultPlan(text: text) } catch {
-        throw CommandFailure(code: .dataError, message: "\(file): \(error)")
-    }
+    if plan.steps.isEmpty { StandardStreams.warn("\(input.name) has no faults, so none will happen") }
+    return plan
 }

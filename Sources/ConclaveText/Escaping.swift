@@ -1,21 +1,13 @@
 extension String {
-    /// A JSON string, with its quotes. It has no character that ends a line.
+    /// A JSON string, with its quotes. It has no control character, and none that ends a line.
     package var jsonQuoted: String {
         var text = "\""
         for scalar in unicodeScalars {
             switch scalar {
             case "\"": text += "\\\""
             case "\\": text += "\\\\"
-            case "\n": text += "\\n"
-            case "\r": text += "\\r"
-            case "\t": text += "\\t"
-            default:
-                if scalar.value < 0x20 || scalar.value == 0x2028 || scalar.value == 0x2029 {
-                    let digits = String(scalar.value, radix: 16)
-                    text += "\\u" + String(repeating: "0", count: 4 - digits.count) + digits
-                } else {
-                    text.unicodeScalars.append(scalar)
-                }
+            case _ where scalar.controlsTerminal: text += scalar.escape
+            default: text.unicodeScalars.append(scalar)
             }
         }
         return text + "\""

@@ -3,9 +3,9 @@
 /// Commands, each with its expected output.
 ///
 /// A line that starts with `#` is a comment, and one that starts with `>` is a command. The lines after a command, up
-/// to the next blank line, comment or command, are its expected output.
+/// to the next blank line, comment or command, are its expected output. Spaces around a line do not count.
 package struct Scenario: Sendable {
-    /// A comment or blank line, or a command with its output.
+    /// A command with its output, or any other line.
     package enum Part: Hashable, Sendable {
         case text(String)
         case command(String, output: [String])
@@ -14,20 +14,31 @@ package struct Scenario: Sendable {
     package var parts: [Part]
 
     /// Splits a file into its parts.
-    package init(parsing text: String) {
+    package init(parsing text: String) throws(TextError) { self.init(try TextLines.split(text.utf8, .faults)) }
+
+    package init(_ lines: [TextLine]) {
         parts = []
-        var lines = text.split(separator: "\n", omittingEmptySubsequences: false).map(String.init)
-        if lines.last == "" { lines.removeLast() }
-        for line in lines {
-            if line.hasPrefix(">") {
-                parts.append(.command(String(line.dropFirst().drop { $0 == " " }), output: []))
-            } else if line.isEmpty || line.hasPrefix("#") {
+        var rest = lines.map(\.text)[...]
+        while let line = rest.popFirst() {
+            guard line.utf8.first == UInt8(ascii: ">") else {
                 parts.append(.text(line))
-            } else if case .command(let command, let output)? = parts.last {
-                parts[parts.count - 1] = .command(command, output: output + [line])
-            } else {
-                parts.append(.text(line))
+                continue
             }
+            let output = rest.prefix { !Self.isComment($0) && $0.utf8.first != UInt8(ascii: ">") }
+            rest.removeFirst(output.count)
+            parts.append(.command(String(line.unicodeScalars.dropFirst()).trimmed, output: Array(output)))
+        }
+    }
+
+    /// Whether a line is a comment or blank.
+    package static func isComment(_ line: String) -> Bool { line.isEmpty || line.utf8.first == UInt8(ascii: "#") }
+
+    /// Each part with the number of its first line.
+    package var numberedParts: [(line: Int, part: Part)] {
+        var line = 1
+        return parts.map { part in
+            defer { if case .command(_, let output) = part { line += 1 + output.count } else { line += 1 } }
+            return (line, part)
         }
     }
 

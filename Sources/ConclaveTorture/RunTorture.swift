@@ -54,7 +54,7 @@ private func torture(_ options: TortureOptions, _ proxy: FaultProxy, _ interrupt
             \(judgement.timeline?.section ?? "")
             """
     )
-    writeReports([("\(directory)/timeline.html", page.html)])
+    let isWritten = writeReports([("\(directory)/timeline.html", page.html)])
     StandardStreams.writeOutput(
         """
 
@@ -66,7 +66,7 @@ private func torture(_ options: TortureOptions, _ proxy: FaultProxy, _ interrupt
 
         """
     )
-    return verdict.exitCode
+    return isWritten ? verdict.exitCode : .ioError
 }
 
 /// Always creates a new directory, so that a run never uses or deletes other files.

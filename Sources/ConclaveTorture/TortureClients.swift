@@ -2,6 +2,7 @@ import ConclaveCheck
 import ConclaveNet
 import ConclaveProgram
 import ConclaveRedisClient
+import ConclaveText
 import Dispatch
 import Foundation
 import KeyValue
@@ -95,7 +96,10 @@ final class TortureClients: Sendable {
             if ended.result == .written { state.availability.writeAcknowledged(at: now) }
             if ended.result == .unexpected, state.unexpectedReply == nil, let reply {
                 let command = call.command.joined(separator: " ")
-                let text = if case .failure(let error) = reply { "\(error.code) \(error.message)" } else { "\(reply)" }
+                let text =
+                    if case .failure(let error) = reply { "\(error.code) \(error.message)".printable } else {
+                        "\(reply)"
+                    }
                 state.unexpectedReply = Finding(.serverFailed, "\(command) returned \(text)")
             }
             return ended

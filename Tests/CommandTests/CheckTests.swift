@@ -1,4 +1,5 @@
 import ConclaveSimulation
+import ConclaveText
 import Foundation
 import TestSupport
 import Testing
@@ -126,7 +127,7 @@ struct CheckTests {
             }
             var judge = HistoryJudge()
             do {
-                for line in bytes.split(separator: 10) { try judge.read(String(decoding: line, as: UTF8.self)) }
+                for line in try TextLines.split(bytes, .history) { try judge.read(line) }
                 _ = try judge.finish().timeline
                 outcomes.insert(true)
             } catch {

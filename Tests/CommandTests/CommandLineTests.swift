@@ -117,7 +117,7 @@ struct CommandLineTests {
                 "copy it from the server's log"
             ),
             ("node --id 1 --peers 1", "form ID=HOST:PORT"),
-            ("node --id 1 --peers 1=127.0.0.1:1,", "form ID=HOST:PORT"),
+            ("node --id 1 --peers ,", "a list that is not empty"),
             ("node --id 1 --peers 1=10.0.0.1:1", "with the address 10.0.0.1"),
             ("node --id 1 --peers 1=127.0.0.1:0", "use one from 1 to 65535"),
             ("node --id 1 --peers 0=127.0.0.1:1", "the id in '0=127.0.0.1:1'"),

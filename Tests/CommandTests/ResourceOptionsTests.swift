@@ -84,7 +84,7 @@ struct ResourceOptionsTests {
     func sizes() {
         let sizes = ["65536": 65_536, "1k": 1_024, "2KB": 2_048, "3m": 3 << 20, "4Gb": 4 << 30, "7b": 7]
         for (text, bytes) in sizes { #expect(parseSize(text) == bytes) }
-        for text in ["", "mb", "1.5gb", "1 mb", "1mib", "9999999999tb"] { #expect(parseSize(text) == nil) }
+        for text in ["", "mb", "1,5gb", "1.2.3mb", "1.5", "1 ms", "9999999999tb"] { #expect(parseSize(text) == nil) }
     }
 }
 

@@ -1,4 +1,5 @@
 import ConclaveSimulation
+import ConclaveText
 import PlantedBugs
 import RaftCore
 import TestSupport
@@ -82,6 +83,6 @@ import Testing
             "> cluster 3 seed=1 milliseconds=5\n> run\n> at 5 heal\n",
             "> at 5 heal\n> cluster 3 seed=1 milliseconds=5\n> run\n",
         ]
-        for text in bad { #expect(throws: ClusterScenarioError.self) { try ClusterScenario(text: text) } }
+        for text in bad { #expect(throws: TextError.self) { try ClusterScenario(text: text) } }
     }
 }

@@ -1,4 +1,5 @@
 import ConclaveSimulation
+import ConclaveText
 import Foundation
 import TestSupport
 import Testing
@@ -84,9 +85,9 @@ import Testing
             }
         }
         let bad = [
-            "5 ms explode 1", "-1 ms heal", "9 ms kill", "5 s heal", "2 ms kill x", "9 ms heal\n8 ms heal",
+            "5 ms explode 1", "-1 ms heal", "9 ms kill", "5 kb heal", "2 ms kill x", "9 ms heal\n8 ms heal",
             "1 ms cut 1",
         ]
-        for text in bad { #expect(throws: FaultPlanError.self) { try FaultPlan(text: text) } }
+        for text in bad { #expect(throws: TextError.self) { try FaultPlan(text: text) } }
     }
 }

@@ -1,3 +1,4 @@
+import ConclaveText
 import Testing
 
 @testable import ConclaveSimulation
@@ -45,6 +46,6 @@ import Testing
 
     @Test("an invalid wrong clock is refused", arguments: ["1 5", "1 5 ms", "x 5 s", "1 99999999999 s", "1 2 3 s"])
     func invalid(_ words: String) {
-        #expect(throws: FaultPlanError.self) { try FaultPlan(text: "1 ms wrong-clock \(words)") }
+        #expect(throws: TextError.self) { try FaultPlan(text: "1 ms wrong-clock \(words)") }
     }
 }

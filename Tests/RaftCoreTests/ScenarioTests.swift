@@ -14,7 +14,7 @@ import Testing
     struct File: CustomTestStringConvertible, Sendable {
         let url: URL
         var testDescription: String {
-            let title = (try? String(contentsOf: url, encoding: .utf8)).map { Scenario(parsing: $0).title }
+            let title = (try? String(contentsOf: url, encoding: .utf8)).flatMap { try? Scenario(parsing: $0).title }
             return title ?? url.lastPathComponent
         }
     }
@@ -49,11 +49,19 @@ import Testing
     @Test("running a scenario changes only its output")
     func parsing() throws {
         let text = "# title\n\n> cluster 3\n> elect 1\nnonsense\n\n# end\n"
-        let scenario = Scenario(parsing: text)
+        let scenario = try Scenario(parsing: text)
         #expect(scenario.text == text && scenario.title == "title")
         let played = try scenario.run()
         #expect(!played.text.contains("nonsense") && played.text.contains("n1 is leader in t1"))
         #expect(try played.run().text == played.text)
+    }
+
+    @Test("line ends, a byte order mark, letter case and spaces do not change a run")
+    func forms() throws {
+        let clean = try Scenario(parsing: "> cluster 3\n> elect 1\n").run().text
+        let other = try Scenario(parsing: "\u{FEFF}> CLUSTER 3\r\n \t>  Elect 1 \r\n").run().text
+        #expect(other.lowercased() == clean.lowercased())
+        #expect(throws: ScenarioError.self) { try Scenario(parsing: "> cluster 3\n\nelect 1\n").run() }
     }
 
     @Test("an invalid command stops the scenario and is reported")
@@ -70,7 +78,7 @@ import Testing
     @Test("P1: a scripted scenario detects commits by counting old entries")
     func figure8Catches() throws {
         let file = try #require(Self.files.first { $0.url.lastPathComponent == "P01-figure-8.txt" })
-        let scenario = Scenario(parsing: try String(contentsOf: file.url, encoding: .utf8))
+        let scenario = try Scenario(parsing: try String(contentsOf: file.url, encoding: .utf8))
         do {
             let played = try scenario.run(faultInjection: PlantedBug.commitsOldTerms.faultInjection)
             #expect(played.text.contains("VIOLATION"))
@@ -82,7 +90,7 @@ import Testing
     @Test("P2: the scenario of two single changes detects a change that is too early")
     func twoChangesCatch() throws {
         let file = try #require(Self.files.first { $0.url.lastPathComponent == "P02-two-single-changes.txt" })
-        let scenario = Scenario(parsing: try String(contentsOf: file.url, encoding: .utf8))
+        let scenario = try Scenario(parsing: try String(contentsOf: file.url, encoding: .utf8))
         let played = try scenario.run(faultInjection: PlantedBug.changesTooEarly.faultInjection)
         #expect(played.text.contains("VIOLATION"))
     }

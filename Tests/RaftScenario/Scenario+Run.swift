@@ -9,6 +9,9 @@ extension Scenario {
         var runner = ScenarioRunner(faultInjection: faultInjection)
         var result = self
         for (place, part) in parts.enumerated() {
+            if case .text(let line) = part, !Self.isComment(line) {
+                throw ScenarioError(command: line, reason: "this is neither a command, nor its output, nor a comment")
+            }
             guard case .command(let command, _) = part else { continue }
             result.parts[place] = .command(command, output: try runner.run(command))
         }

@@ -1,5 +1,6 @@
 // A parser for the words of a command.
 
+import ConclaveText
 import RaftCore
 
 /// Takes a command's words in order.
@@ -9,22 +10,22 @@ struct ScenarioWords {
 
     init(_ command: String) {
         self.command = command
-        words = command.split(separator: " ").map(String.init)[...]
+        words = command.words[...]
     }
 
     func failure(_ reason: String) -> ScenarioError { ScenarioError(command: command, reason: reason) }
 
     var isEmpty: Bool { words.isEmpty }
 
-    /// Takes the next word.
+    /// Takes the next word, in lowercase.
     mutating func take() throws(ScenarioError) -> String {
         guard let word = words.popFirst() else { throw failure("a word is missing at the end") }
-        return word
+        return word.folded
     }
 
     /// Takes the next word if it is `word`.
     mutating func take(_ word: String) -> Bool {
-        guard words.first == word else { return false }
+        guard words.first?.folded == word else { return false }
         words.removeFirst()
         return true
     }
@@ -63,7 +64,7 @@ struct ScenarioWords {
         while let word = words.first, let equals = word.firstIndex(of: "=") {
             words.removeFirst()
             guard let number = Int(word[word.index(after: equals)...]) else { throw failure("\(word) is not a number") }
-            options[String(word[..<equals])] = number
+            options[String(word[..<equals]).folded] = number
         }
         return options
     }
@@ -71,7 +72,7 @@ struct ScenarioWords {
     /// Takes a filter: `1->2`, `1->*`, a kind of message, or several of these. Without any, it matches all messages.
     mutating func takeFilter() throws(ScenarioError) -> MessageFilter {
         var filter = MessageFilter()
-        while let word = words.first, word != "to" {
+        while let word = words.first?.folded, word != "to" {
             words.removeFirst()
             if let arrow = word.firstRange(of: "->") {
                 filter.from = try side(word[..<arrow.lowerBound])

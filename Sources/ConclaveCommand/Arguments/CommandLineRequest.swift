@@ -1,6 +1,7 @@
 import ConclaveAdmin
 import ConclaveCheck
 import ConclaveLauncher
+import ConclaveProgram
 import ConclaveRecovery
 import ConclaveRedisClient
 import ConclaveSimulator
@@ -35,6 +36,29 @@ enum CommandLineRequest: Equatable {
         default:
             guard let verb = Verb(rawValue: first) else { throw Self.unknownVerb(first) }
             self = try Self.parse(verb, rest)
+        }
+    }
+
+    /// A probable mistake that does not prevent the command from running. Servers log their own warnings.
+    var warning: String? {
+        switch self {
+        case .client(let options): options.warning
+        case .admin(let options): options.warning
+        case .simulate(let options) where options.plantsBugs && (options.plan ?? options.scenario) != nil:
+            "--planted reads neither --plan nor --scenario"
+        case .simulate(let options) where options.scenario != nil && options.plan != nil:
+            "--plan is not read, because a scenario has its own faults"
+        default: nil
+        }
+    }
+
+    /// The exit code if some of the standard output is lost.
+    func codeWithoutOutput(insteadOf code: ExitCode) -> ExitCode {
+        switch self {
+        case .cluster, .node: code
+        // A script must still learn that a change was refused, or may have been made.
+        case .client, .admin: code == .success ? .ioError : code
+        default: .ioError
         }
     }
 

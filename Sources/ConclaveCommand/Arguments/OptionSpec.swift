@@ -8,6 +8,11 @@ struct OptionSpec: Equatable {
     var placeholder: String?
     var help: String
 
+    /// Whether the value is a size or a time.
+    var hasUnit: Bool {
+        ["SIZE", "MS"].contains(placeholder) || ["--seconds", "--minutes", "--allowed-gap"].contains(name)
+    }
+
     func matches(_ text: some StringProtocol) -> Bool { text == name || text == short ?? name }
 
     /// `-p, --port PORT`

@@ -1,3 +1,5 @@
+import ConclaveText
+
 /// Arguments split into options and words. The values are not interpreted yet.
 struct ScannedArguments: Equatable {
     /// Values by option name. Empty for an option without a value.
@@ -44,7 +46,7 @@ struct ScannedArguments: Equatable {
             values[option.name] = ""
             return
         }
-        let value: String
+        var value: String
         if parts.count == 2 {
             value = String(parts[1])
         } else if let next = rest.first, !looksLikeOption(next) {
@@ -55,7 +57,20 @@ struct ScannedArguments: Equatable {
         guard !value.isEmpty else {
             throw UsageError(message: "\(option.name) needs a value that is not empty", verb: verb)
         }
+        while let next = rest.first, continues(value, of: option, with: next) { value += " " + rest.removeFirst() }
         values[option.name] = value
+    }
+
+    /// The shell splits `--memory 1 GB` and `--peers 1=a:1, 2=b:1` at their spaces.
+    private func continues(_ value: String, of option: OptionSpec, with next: String) -> Bool {
+        if looksLikeOption(next) { return false }
+        guard option.placeholder == "LIST" else {
+            return option.hasUnit && Quantity(value)?.unit == "" && Quantity.isUnit(next)
+        }
+        guard option.name == "--endpoints" else { return true }
+        // These verbs have arguments of their own, and an address may follow the id of 'add'.
+        return next.hasPrefix(",")
+            || (value.hasSuffix(",") && next.contains(":") && !(verb == .add && words.count == 1))
     }
 
     /// A dash followed by a digit is a negative number. The range check has a better message for it.
@@ -84,6 +99,37 @@ struct ScannedArguments: Equatable {
         return try parseInteger(text, in: range, what: option, verb: verb)
     }
 
+    /// A time such as `150ms` or `1.5s`, as a whole number of `unit`, which is also the unit of a bare number.
+    func time(_ option: String, unit: TimeUnit, in range: ClosedRange<Int>) throws(UsageError) -> Int? {
+        guard let text = values[option] else { return nil }
+        let milliseconds = Quantity(text)?.milliseconds(defaultUnit: unit.rawValue)
+        let factor = unit == .seconds ? 1000 : 1
+        if let milliseconds, milliseconds.isMultiple(of: factor), range.contains(milliseconds / factor) {
+            return milliseconds / factor
+        }
+        let isWhole = milliseconds?.isMultiple(of: factor) == true || Int(text) != nil
+        let fault = isWhole ? "is out of range" : "is not a time in whole \(unit.rawValue), such as 2s"
+        let bounds = "from \(range.lowerBound) to \(range.upperBound) \(unit.rawValue)"
+        throw UsageError(message: "\(option): '\(text)' \(fault); use one \(bounds)", verb: verb)
+    }
+
+    enum TimeUnit: String { case milliseconds, seconds }
+
+    /// A whole number, with or without a percent sign.
+    func percent(_ option: String, in range: ClosedRange<Int>) throws(UsageError) -> Int? {
+        guard let text = values[option]?.trimmed else { return nil }
+        return try parseInteger(text.dropLast(text.hasSuffix("%") ? 1 : 0), in: range, what: option, verb: verb)
+    }
+
+    /// The items between commas or spaces, of which there is at least one. Spaces around `=` do not separate items.
+    func list(_ option: String) throws(UsageError) -> [String]? {
+        guard let text = values[option] else { return nil }
+        let joined = text.split(separator: "=", omittingEmptySubsequences: false).map { String($0).trimmed }
+        let items = joined.joined(separator: "=").replacing(",", with: " ").words
+        guard !items.isEmpty else { throw UsageError(message: "\(option) needs a list that is not empty", verb: verb) }
+        return items
+    }
+
     /// A number of bytes, such as `400mb`. Nil if the option is not given.
     func size(_ option: String, in range: ClosedRange<Int>) throws(UsageError) -> Int? {
         guard let text = values[option] else { return nil }
@@ -103,8 +149,12 @@ func parseInteger(
     what: String,
     verb: Verb
 ) throws(UsageError) -> Int {
-    guard let number = Int(text), range.contains(number) else {
-        let fault = Int(text) == nil ? "is not a whole number" : "is out of range"
+    // 10,000 and 10_000 are numbers, but 1,5 is not.
+    let groups = String(text).trimmed.split(omittingEmptySubsequences: false) { $0 == "," || $0 == "_" }
+    let isGrouped = (1...3).contains(groups[0].count) && groups.dropFirst().allSatisfy { $0.count == 3 }
+    let parsed = groups.count == 1 || isGrouped ? Int(groups.joined()) : nil
+    guard let number = parsed, range.contains(number) else {
+        let fault = parsed == nil ? "is not a whole number" : "is out of range"
         throw UsageError(
             message: "\(what): '\(text)' \(fault); use one from \(range.lowerBound) to \(range.upperBound)",
             verb: verb

@@ -1,10 +1,11 @@
 import ConclaveNet
+import ConclaveText
 
 let portRange = 1...65535
 
 func parseAddress(_ text: some StringProtocol, what: String, verb: Verb) throws(UsageError) -> HostAddress {
     let address: HostAddress
-    do { address = try HostAddress(String(text)) } catch {
+    do { address = try HostAddress(String(text).trimmed) } catch {
         throw UsageError(message: "\(what): \(error)", verb: verb)
     }
     guard !address.isWildcard else {
@@ -20,7 +21,7 @@ extension ScannedArguments {
     /// A numeric host or a name, as an address with port 0. Nil if the option is not given.
     func host(_ option: String) throws(UsageError) -> HostAddress? {
         guard let text = values[option] else { return nil }
-        guard let host = HostAddress(host: text, port: 0) else {
+        guard let host = HostAddress(host: text.trimmed, port: 0) else {
             throw UsageError(
                 message: "\(option): '\(text)' is not a host name or an IP address. Pass it without a port",
                 verb: verb

@@ -1,5 +1,6 @@
 import ConclaveAdmin
 import ConclaveNet
+import ConclaveProgram
 import ConclaveStoreNode
 import KeyValue
 
@@ -8,8 +9,14 @@ extension AdminOptions {
         self.init(action: try AdminAction(verb, arguments))
         json = arguments.has("--json")
         host = try arguments.host("--host") ?? host
-        password = try SecretFile("--password-file", in: arguments)?.secret
-        guard let text = arguments.values["--endpoints"] else {
+        let passwordFile = try SecretFile("--password-file", in: arguments)
+        (password, warning) = (passwordFile?.secret, passwordFile?.warning)
+        if verb == .snapshot, let backup = arguments.words.last, let path = arguments.values["--password-file"],
+            InputFile(path).isReplaced(by: backup)
+        {
+            throw UsageError(message: "the backup would replace the password in \(path). Pass another file", verb: verb)
+        }
+        guard let items = try arguments.list("--endpoints") else {
             if let port = try arguments.integer("--port", in: 1...65535) {
                 endpoints = [host.with(port: UInt16(port))]
             }
@@ -19,7 +26,7 @@ extension AdminOptions {
             throw UsageError(message: "--endpoints and \(other) cannot be combined; pass only one", verb: verb)
         }
         var addresses: [HostAddress] = []
-        for item in text.split(separator: ",", omittingEmptySubsequences: false) {
+        for item in items {
             addresses.append(try parseAddress(item, what: "--endpoints", verb: verb))
         }
         endpoints = addresses

@@ -6,7 +6,8 @@ extension CheckOptions {
     ]
 
     static let notes = """
-        Checks whether a recorded history is linearizable. The first line of FILE decides the format.
+        Checks whether a recorded history is linearizable. The first line of FILE decides the format. FILE may be - for
+        standard input. It has at most 8 GB, 1 MB in a line, and 10 million operations under one header.
 
         Conclave's format, which 'conclave torture' writes, has one JSON object per line:
           {"conclave-history":1,"model":"register"}
@@ -22,7 +23,8 @@ extension CheckOptions {
           {:process 3, :type :invoke, :f :write, :value 5}
           INFO  jepsen.util - 3  :ok  :write  5
 
-        Exit codes: 0 linearizable, 2 not linearizable, 4 undecided, 65 FILE is invalid, 74 FILE cannot be read.
+        Exit codes: 0 linearizable, 2 not linearizable, 4 undecided, 65 FILE is invalid, 74 a file cannot be read or
+        written.
         """
 
     init(_ arguments: ScannedArguments) throws(UsageError) {

@@ -1,13 +1,15 @@
 import ConclaveRedisClient
 import ConclaveStoreNode
+import ConclaveText
 
 extension ClientOptions {
     init(_ arguments: ScannedArguments) throws(UsageError) {
         self.init()
-        host = arguments.values["--host"] ?? host
+        host = arguments.values["--host"]?.trimmed ?? host
         port = try arguments.integer("--port", in: portRange).map(UInt16.init) ?? port
         resp3 = arguments.has("--resp3")
-        password = try SecretFile("--password-file", in: arguments)?.secret
+        let passwordFile = try SecretFile("--password-file", in: arguments)
+        (password, warning) = (passwordFile?.secret, passwordFile?.warning)
         command = arguments.words
     }
 }

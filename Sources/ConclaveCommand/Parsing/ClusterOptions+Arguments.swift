@@ -11,7 +11,7 @@ extension ClusterOptions {
         basePort = try arguments.integer("--port", in: 1...highestBase) ?? basePort
         dataDirectory = arguments.values["--data"] ?? dataDirectory
         restoreFile = arguments.values["--restore"]
-        leaseDriftPercent = try arguments.integer("--lease-reads", in: leaseDriftRange)
+        leaseDriftPercent = try arguments.percent("--lease-reads", in: leaseDriftRange)
         resources = try ResourceOptions(arguments)
         times = try ServerTimes(arguments)
         json = arguments.has("--json")

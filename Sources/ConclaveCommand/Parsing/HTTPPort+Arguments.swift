@@ -1,4 +1,5 @@
 import ConclaveStoreNode
+import ConclaveText
 
 extension HTTPPort {
     static let specification = OptionSpec(
@@ -8,7 +9,7 @@ extension HTTPPort {
     )
 
     init(_ arguments: ScannedArguments) throws(UsageError) {
-        if arguments.values["--http-port"] == "off" {
+        if arguments.values["--http-port"]?.trimmed.folded == "off" {
             self = .off
         } else {
             self = try arguments.integer("--http-port", in: 1...65535).map { .fixed(UInt16($0)) } ?? .automatic

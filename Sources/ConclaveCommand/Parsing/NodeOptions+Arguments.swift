@@ -1,6 +1,7 @@
 import ConclaveLauncher
 import ConclaveNet
 import ConclaveStoreNode
+import ConclaveText
 import RaftCore
 import RaftLog
 
@@ -44,16 +45,16 @@ extension NodeOptions {
             guard peerProxy != nil else { throw UsageError(message: "--peer-proxy needs an IP address", verb: .node) }
         }
         if let text = arguments.values["--cluster-id"] {
-            guard let parsed = ClusterID(hex: text) else {
+            guard let parsed = ClusterID(hex: text.trimmed) else {
                 throw UsageError(message: "--cluster-id: '\(text)' is not 32 hexadecimal digits", verb: .node)
             }
             clusterID = parsed
         }
-        leaseDriftPercent = try arguments.integer("--lease-reads", in: leaseDriftRange)
+        leaseDriftPercent = try arguments.percent("--lease-reads", in: leaseDriftRange)
         resources = try ResourceOptions(arguments)
         times = try ServerTimes(arguments)
         if let text = arguments.values["--adopt-term"] {
-            guard let number = UInt64(text), number <= Term.latest.rawValue else {
+            guard let number = UInt64(text.trimmed), number <= Term.latest.rawValue else {
                 throw UsageError(
                     message: "--adopt-term: '\(text)' is not a term; copy it from the server's log",
                     verb: .node
@@ -81,7 +82,8 @@ extension NodeOptions {
             }
             return ([], try parseAddress(text, what: "--join", verb: .node))
         }
-        let peers = try parsePeers(try arguments.required("--peers"))
+        _ = try arguments.required("--peers")
+        let peers = try parsePeers(try arguments.list("--peers") ?? [])
         guard peers.contains(where: { $0.id == id }) else {
             let known = peers.map { String($0.id.rawValue) }.joined(separator: ", ")
             throw UsageError(
@@ -92,9 +94,9 @@ extension NodeOptions {
         return (peers, nil)
     }
 
-    private static func parsePeers(_ text: String) throws(UsageError) -> [NodePeer] {
+    private static func parsePeers(_ items: [String]) throws(UsageError) -> [NodePeer] {
         var peers: [NodePeer] = []
-        for item in text.split(separator: ",", omittingEmptySubsequences: false) {
+        for item in items {
             let peer = try parsePeer(item)
             if peers.contains(where: { $0.id == peer.id }) {
                 throw UsageError(message: "--peers lists server \(peer.id.rawValue) twice", verb: .node)
@@ -117,7 +119,7 @@ extension NodeOptions {
         return peers.sorted { $0.id < $1.id }
     }
 
-    private static func parsePeer(_ item: Substring) throws(UsageError) -> NodePeer {
+    private static func parsePeer(_ item: String) throws(UsageError) -> NodePeer {
         let sides = item.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
         guard sides.count == 2, let colon = sides[1].lastIndex(of: ":") else {
             throw UsageError(

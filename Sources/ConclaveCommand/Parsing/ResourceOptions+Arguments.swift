@@ -36,10 +36,12 @@ extension ResourceOptions {
     ]
 
     static let notes = """
-        SIZE is in bytes, or with a unit: 64kb, 400mb, 2gb. Half of --memory is for data: when it is used up,
-        commands that add data are refused (-OOM), while reads and deletions work. The other half is for the log,
-        snapshots and clients. INFO shows used_memory and maxmemory, the limit for data. Give all servers of a cluster
-        the same --memory, because the leader's limit applies.
+        SIZE is in bytes, or has a unit: 64kb, 400MiB, 1.5gb; each is a power of 1024. MS is in milliseconds, or has a
+        unit: 150ms, 1.5s.
+
+        Half of --memory is for data: when it is used up, commands that add data are refused (-OOM), while reads and
+        deletions work. The other half is for the log, snapshots and clients. INFO shows used_memory and maxmemory, the
+        limit for data. Give all servers of a cluster the same --memory, because the leader's limit applies.
         """
 
     init(_ arguments: ScannedArguments) throws(UsageError) {
@@ -52,17 +54,19 @@ extension ResourceOptions {
             try arguments.integer("--max-clients", in: Self.clientsRange) ?? clients.maximumClients
         threads = try arguments.integer("--threads", in: Self.threadsRange)
         requestTimeoutMilliseconds =
-            try arguments.integer("--request-timeout", in: Self.requestTimeoutRange) ?? requestTimeoutMilliseconds
+            try arguments.time("--request-timeout", unit: .milliseconds, in: Self.requestTimeoutRange)
+            ?? requestTimeoutMilliseconds
     }
 }
 
 extension ServerTimes {
     init(_ arguments: ScannedArguments) throws(UsageError) {
         self = .defaults
-        let heartbeat = try arguments.integer("--heartbeat", in: Self.heartbeatRange) ?? 100
+        let heartbeat = try arguments.time("--heartbeat", unit: .milliseconds, in: Self.heartbeatRange) ?? 100
         let (least, most) = (Self.electionTimeoutRange.lowerBound, Self.electionTimeoutRange.upperBound)
         let range = least * heartbeat...most * heartbeat
         self.heartbeat = .milliseconds(heartbeat)
-        electionTimeout = .milliseconds(try arguments.integer("--election-timeout", in: range) ?? 3 * heartbeat)
+        let timeout = try arguments.time("--election-timeout", unit: .milliseconds, in: range)
+        electionTimeout = .milliseconds(timeout ?? 3 * heartbeat)
     }
 }

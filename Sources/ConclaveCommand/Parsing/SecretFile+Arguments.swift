@@ -2,34 +2,38 @@ import ConclaveNet
 import ConclaveProgram
 import ConclaveStoreNode
 
-#if canImport(Glibc)
-    import Glibc
-#else
-    import Darwin
-#endif
-
 extension SecretFile {
     /// Reads the file that `option` names. Nil if the option is not given.
     init?(_ option: String, in arguments: ScannedArguments) throws(UsageError) {
         guard let path = arguments.values[option] else { return nil }
         func refusal(_ text: String) -> UsageError { UsageError(message: "\(option): \(text)", verb: arguments.verb) }
-        guard let file = fopen(path, "rb") else { throw refusal("cannot open \(path): \(errorText(errno))") }
-        defer { fclose(file) }
-        var status = stat()
-        var buffer = [UInt8](repeating: 0, count: Self.maximumSizeBytes + 1)
-        let count = Int(fread(&buffer, 1, Self.maximumSizeBytes + 1, file))
-        guard ferror(file) == 0, fstat(fileno(file), &status) == 0 else {
-            throw refusal("cannot read \(path): \(errorText(errno))")
+        let file = InputFile(path)
+        if file.isStandardInput, let other = Self.otherReader(than: option, in: arguments) {
+            throw refusal("standard input is already used for \(other). Pass a file")
         }
-        guard arguments.verb != .cluster || status.st_mode & S_IFMT == S_IFREG else {
+        let content: [UInt8]
+        do { content = try file.start(count: Self.maximumSizeBytes + 1) } catch { throw refusal(error.message) }
+        guard arguments.verb != .cluster || file.isRegular else {
             throw refusal("each server reads \(path) when it starts, so pass a regular file")
         }
-        var bytes = buffer.prefix(count)
+        var bytes = content[...]
         while bytes.last == UInt8(ascii: "\n") || bytes.last == UInt8(ascii: "\r") { bytes.removeLast() }
-        guard !bytes.isEmpty, count <= Self.maximumSizeBytes else {
+        guard !bytes.isEmpty, content.count <= Self.maximumSizeBytes else {
             let fault = bytes.isEmpty ? "is empty" : "has more than \(Self.maximumSizeBytes) bytes"
-            throw refusal("\(path) \(fault). To make a secret: \(Self.recipe("FILE"))")
+            throw refusal("\(file.name) \(fault). To make a secret: \(Self.recipe("FILE"))")
         }
-        self.init(path: path, secret: Secret(bytes), isReadableByAll: status.st_mode & S_IROTH != 0)
+        self.init(
+            path: file.isStandardInput ? file.name : path,
+            secret: Secret(bytes),
+            isReadableByAll: file.isReadableByAll
+        )
+    }
+
+    private static func otherReader(than option: String, in arguments: ScannedArguments) -> String? {
+        if arguments.verb == .cluster { return "the servers' input" }
+        if arguments.verb == .client, arguments.words.isEmpty { return "the commands" }
+        if arguments.has("--until-stdin-closes") { return "--until-stdin-closes" }
+        let others = ["--password-file", "--cluster-secret-file", "--old-secret-file"]
+        return others.first { $0 != option && arguments.values[$0] == "-" }
     }
 }

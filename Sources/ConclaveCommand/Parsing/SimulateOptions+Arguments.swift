@@ -1,6 +1,7 @@
 import ConclaveLauncher
 import ConclaveSimulation
 import ConclaveSimulator
+import ConclaveText
 
 extension SimulateOptions {
     init(_ arguments: ScannedArguments) throws(UsageError) {
@@ -8,7 +9,8 @@ extension SimulateOptions {
         firstSeed = try arguments.integer("--seed", in: 0...Int.max).map { UInt64($0) } ?? firstSeed
         if let count = try arguments.integer("--runs", in: 0...1_000_000_000) { runs = count == 0 ? nil : count }
         if let text = arguments.values["--minutes"] {
-            guard let number = Double(text), (0.01...1_440).contains(number) else {
+            let time = Quantity(text)?.milliseconds(defaultUnit: "minutes").map { Double($0) / 60_000 }
+            guard let number = Double(text) ?? time, (0.01...1_440).contains(number) else {
                 throw UsageError(
                     message: "--minutes: '\(text)' is not a number of minutes; use 0.01 to 1440",
                     verb: .sim
@@ -18,7 +20,7 @@ extension SimulateOptions {
         }
         nodes = try arguments.integer("--nodes", in: ClusterOptions.nodeRange) ?? nodes
         if let name = arguments.values["--profile"] {
-            guard let known = FaultProfile(rawValue: name) else {
+            guard let known = FaultProfile(rawValue: name.trimmed.folded) else {
                 let names = FaultProfile.allCases.map(\.rawValue).joined(separator: ", ")
                 throw UsageError(message: "--profile: there is no '\(name)'; choose one of: \(names)", verb: .sim)
             }

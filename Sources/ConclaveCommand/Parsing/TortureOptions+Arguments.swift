@@ -1,4 +1,5 @@
 import ConclaveLauncher
+import ConclaveText
 import ConclaveTorture
 
 extension TortureOptions {
@@ -43,14 +44,22 @@ extension TortureOptions {
 
     init(_ arguments: ScannedArguments) throws(UsageError) {
         self = .defaults
-        seconds = try arguments.integer("--seconds", in: 2...7200) ?? seconds
+        seconds = try arguments.time("--seconds", unit: .seconds, in: 2...7200) ?? seconds
         nodes = try arguments.integer("--nodes", in: 3...ClusterOptions.nodeRange.upperBound) ?? nodes
         clients = try arguments.integer("--clients", in: 1...128) ?? clients
         seed = try arguments.integer("--seed", in: 0...Int.max).map { UInt64($0) }
-        allowedGap = try arguments.integer("--allowed-gap", in: 1...3600).map { .seconds($0) } ?? allowedGap
+        if let text = arguments.values["--allowed-gap"] {
+            guard let gap = Quantity(text)?.milliseconds(defaultUnit: "s"), (1000...3_600_000).contains(gap) else {
+                throw UsageError(
+                    message: "--allowed-gap: '\(text)' is not a time from 1 to 3600 seconds",
+                    verb: .torture
+                )
+            }
+            allowedGap = .milliseconds(gap)
+        }
         outputDirectory = arguments.values["--output"] ?? outputDirectory
-        guard let list = arguments.values["--faults"], list != "all" else { return }
-        let names = list == "none" ? [] : list.split(separator: ",", omittingEmptySubsequences: false).map(String.init)
+        guard let list = try arguments.list("--faults")?.map(\.folded), list != ["all"] else { return }
+        let names = list == ["none"] ? [] : list
         if let unknown = names.first(where: { TortureKind(rawValue: $0) == nil }) {
             let known = TortureKind.allCases.map(\.rawValue).joined(separator: ", ")
             throw UsageError(message: "--faults: there is no '\(unknown)'; choose from: \(known)", verb: .torture)

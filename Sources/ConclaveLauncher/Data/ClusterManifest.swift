@@ -10,6 +10,7 @@ import RaftLog
 /// The contents of `cluster.json`, which identifies the cluster in a directory.
 package struct ClusterManifest: Codable, Equatable {
     package static let fileName = "cluster.json"
+    package static let maximumBytes = 1 << 20
     static let currentFormat = 1
 
     /// Increased when an older program would misread the directory.

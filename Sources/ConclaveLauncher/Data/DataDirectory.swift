@@ -220,8 +220,7 @@ package final class DataDirectory {
     private static func readManifest(_ path: String) throws(CommandFailure) -> [UInt8]? {
         let file = "\(path)/\(ClusterManifest.fileName)"
         guard FileManager.default.fileExists(atPath: file) else { return nil }
-        do { return [UInt8](try Data(contentsOf: URL(filePath: file))) } catch {
-            throw CommandFailure(code: .ioError, message: "cannot read \(file): \(error)")
-        }
+        // A manifest has a few hundred bytes. A file that is cut at the limit is then refused as invalid.
+        return try InputFile(file).start(count: ClusterManifest.maximumBytes)
     }
 }

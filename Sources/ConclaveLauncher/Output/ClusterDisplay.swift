@@ -1,6 +1,7 @@
 import ConclaveNet
 import ConclaveProgram
 import ConclaveStoreNode
+import ConclaveText
 
 #if canImport(Glibc)
     import Glibc
@@ -56,15 +57,15 @@ struct ClusterDisplay {
         case .json:
             if let line = announcement.jsonLine { output.write(line + "\n") }
         case .lines:
-            output.write(announcement.sentence + "\n")
+            output.write(announcement.sentence.printableLines + "\n")
         case .table:
-            if announcement.isShownAboveTable { insert(announcement.sentence) }
+            if announcement.isShownAboveTable { insert(announcement.sentence.printableLines) }
         }
     }
 
     mutating func show(_ table: ClusterTable) {
         guard style == .table else { return }
-        let lines = table.lines
+        let lines = table.lines.map(\.printable)
         guard lines != shown else { return }
         defer { shown = lines }
         output.write(eraseTable + lines.map { $0 + "\n" }.joined())

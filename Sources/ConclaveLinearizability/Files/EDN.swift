@@ -1,106 +1,142 @@
+internal import ConclaveText
+
 /// A value in Clojure's extensible data notation, with only the distinctions that histories need.
-enum EDN: Equatable {
-    /// A number, keyword, symbol, character, Boolean or nil, as written.
+enum EDN {
+    case null
+    /// A number, keyword, symbol, character or Boolean.
     case atom(String)
-    /// The text between the quotes. Escapes are kept, because values are only compared and joined.
     case string(String)
-    /// A vector, list or set.
+    /// A vector or a list.
     case list([EDN])
+    case set([EDN])
     /// Keys and values alternate.
     case map([EDN])
-
-    static let null = EDN.atom("nil")
-
-    /// The value of a keyword in a map.
-    subscript(keyword: String) -> EDN? {
-        guard case .map(let items) = self else { return nil }
-        return stride(from: 1, to: items.count, by: 2).first { items[$0 - 1] == .atom(keyword) }.map { items[$0] }
-    }
 
     var pair: (first: EDN, second: EDN)? {
         if case .list(let items) = self, items.count == 2 { (items[0], items[1]) } else { nil }
     }
 
+    /// Equal values have the same bytes, in whatever order they were written.
     var text: String {
         switch self {
-        case .atom(let text), .string(let text): text
-        case .list(let items): "[\(items.map(\.text).joined(separator: " "))]"
-        case .map(let items): "{\(items.map(\.text).joined(separator: " "))}"
+        case .null: return "nil"
+        case .atom(let text), .string(let text): return text
+        case .list(let items): return "[\(items.map(\.nestedText).joined(separator: " "))]"
+        case .set(let items): return "#{\(Self.sorted(items.map(\.nestedText)))}"
+        case .map(let items):
+            let entries = stride(from: 1, to: items.count, by: 2).map {
+                "\(items[$0 - 1].nestedText) \(items[$0].nestedText)"
+            }
+            return "{\(Self.sorted(entries))}"
         }
+    }
+
+    /// Quotes keep `["a b"]` apart from `["a" "b"]`.
+    private var nestedText: String { if case .string(let text) = self { text.jsonQuoted } else { text } }
+
+    private static func sorted(_ texts: [String]) -> String {
+        texts.sorted { $0.utf8.lexicographicallyPrecedes($1.utf8) }.joined(separator: " ")
     }
 }
 
 /// Parses EDN values from a text without comments. Ignores tags such as `#jepsen.history.Op`.
 struct EDNParser {
-    private static let maximumDepth = 32
-    private static let spaces = Array(" \t\r\n,".utf8)
-    private static let delimiters = spaces + "()[]{}\";".utf8
+    private var input: ByteScanner
 
-    private var rest: ArraySlice<UInt8>
-    private let line: Int
+    init(_ bytes: ArraySlice<UInt8>, line: Int) { input = ByteScanner(bytes, line: line) }
 
-    init(_ text: some StringProtocol, line: Int) {
-        rest = ArraySlice(text.utf8)
-        self.line = line
+    var line: Int { input.line }
+
+    /// Skips the brackets of a list that spans lines, and counts those that are open. Returns whether a value follows.
+    mutating func skipBrackets(open: inout Int) throws(TextError) -> Bool {
+        while true {
+            try skipSpace(depth: 0)
+            if input.take("[") || input.take("(") {
+                open += 1
+            } else if input.take("]") || input.take(")") {
+                open -= 1
+            } else {
+                return input.peek != nil
+            }
+        }
     }
 
-    /// Skips the brackets of a list that spans lines. Returns whether a value follows.
-    mutating func skipBrackets() -> Bool {
-        repeat { skipSpace() } while take("[") || take("]") || take("(") || take(")")
-        return !rest.isEmpty
+    /// Passes each entry of a map to `body`. Returns false if the next value is not a map.
+    mutating func entries(_ body: (EDN, EDN) throws(TextError) -> Void) throws(TextError) -> Bool {
+        let first = line
+        if input.take("#") { _ = try atom() }
+        try skipSpace(depth: 0)
+        guard input.take("{") else { return false }
+        while try hasItem(before: "}", depth: 0, since: first) {
+            let key = try value(depth: 1)
+            guard try hasItem(before: "}", depth: 0, since: first) else { throw keyWithoutValue }
+            try body(key, try value(depth: 1))
+        }
+        return true
     }
 
-    mutating func value(depth: Int = 0) throws(HistoryFileError) -> EDN {
-        guard depth < Self.maximumDepth else { throw error("values are nested more than \(Self.maximumDepth) deep") }
-        skipSpace()
-        if take("\"") { return try string() }
-        if take("[") { return .list(try items(until: "]", depth)) }
-        if take("(") { return .list(try items(until: ")", depth)) }
-        if take("{") {
+    mutating func value(depth: Int = 0) throws(TextError) -> EDN {
+        try input.check(depth: depth)
+        try skipSpace(depth: depth)
+        if input.take("\"") { return .string(try input.string(isStrict: false)) }
+        if input.take("[") { return .list(try items(until: "]", depth)) }
+        if input.take("(") { return .list(try items(until: ")", depth)) }
+        if input.take("{") {
             let items = try items(until: "}", depth)
-            guard items.count.isMultiple(of: 2) else { throw error("a map has a key without a value") }
+            guard items.count.isMultiple(of: 2) else { throw keyWithoutValue }
             return .map(items)
         }
-        guard take("#") else { return try atom() }
-        if take("{") { return .list(try items(until: "}", depth)) }
-        if take("#") { return try atom() }
+        guard input.take("#") else { return try atom() }
+        if input.take("{") { return .set(try items(until: "}", depth)) }
+        if input.take("#") { return try atom() }
         _ = try atom()
         return try value(depth: depth + 1)
     }
 
-    private mutating func items(until end: Unicode.Scalar, _ depth: Int) throws(HistoryFileError) -> [EDN] {
+    private var keyWithoutValue: TextError { input.error("a map has a key without a value") }
+
+    private mutating func items(until end: Unicode.Scalar, _ depth: Int) throws(TextError) -> [EDN] {
+        let first = line
         var items: [EDN] = []
+        while try hasItem(before: end, depth: depth, since: first) { items.append(try value(depth: depth + 1)) }
+        return items
+    }
+
+    /// Returns false after it has taken `end`.
+    private mutating func hasItem(before end: Unicode.Scalar, depth: Int, since line: Int) throws(TextError) -> Bool {
+        try skipSpace(depth: depth)
+        guard input.peek != nil else { throw TextError(line: line, "\(end) is missing") }
+        return !input.take(end)
+    }
+
+    private mutating func atom() throws(TextError) -> EDN {
+        let start = input.position
+        // A character such as \" may be a delimiter.
+        if input.take("\\"), input.peek?.isSpace == false { input.position += 1 }
+        input.skip { byte in
+            switch Unicode.Scalar(byte) {
+            case ",", "(", ")", "[", "]", "{", "}", "\"", ";": false
+            default: !byte.isSpace
+            }
+        }
+        guard input.position > start else { throw input.error("a value was expected") }
+        let (first, last) = (input.bytes[start], input.bytes[input.position - 1])
+        let text = input.text(from: start)
+        if first.folded == UInt8(ascii: "n"), text.folded == "nil" { return .null }
+        // +5 and 5N are 5.
+        guard first == UInt8(ascii: "+") || last == UInt8(ascii: "N") else { return .atom(text) }
+        return .atom(Int128(last.isDigit ? text[...] : text.dropLast()).map { String($0) } ?? text)
+    }
+
+    /// Also skips the values after `#_`, which are comments.
+    private mutating func skipSpace(depth: Int) throws(TextError) {
         while true {
-            skipSpace()
-            if take(end) { return items }
-            guard !rest.isEmpty else { throw error("\(end) is missing") }
-            items.append(try value(depth: depth + 1))
+            input.skip { $0.isSpace || $0 == UInt8(ascii: ",") }
+            guard input.peek == UInt8(ascii: "#"), input.bytes[input.position...].starts(with: "#_".utf8) else {
+                return
+            }
+            input.position += 2
+            _ = try value(depth: depth + 1)
         }
     }
-
-    private mutating func atom() throws(HistoryFileError) -> EDN {
-        let bytes = rest.prefix { !Self.delimiters.contains($0) }
-        guard !bytes.isEmpty else { throw error("a value was expected") }
-        rest.removeFirst(bytes.count)
-        return .atom(String(decoding: bytes, as: UTF8.self))
-    }
-
-    private mutating func string() throws(HistoryFileError) -> EDN {
-        let start = rest
-        while !take("\"") {
-            _ = take("\\")
-            guard rest.popFirst() != nil else { throw error("the string does not end") }
-        }
-        return .string(String(decoding: start.dropLast(rest.count + 1), as: UTF8.self))
-    }
-
-    private mutating func skipSpace() { rest = rest.drop(while: Self.spaces.contains) }
-
-    private mutating func take(_ character: Unicode.Scalar) -> Bool {
-        guard rest.first == UInt8(ascii: character) else { return false }
-        rest.removeFirst()
-        return true
-    }
-
-    private func error(_ problem: String) -> HistoryFileError { HistoryFileError(line: line, problem: problem) }
 }

@@ -1,4 +1,4 @@
-internal import ConclaveText
+package import ConclaveText
 
 /// Reads and writes histories as text, with one JSON object in each line.
 ///
@@ -13,7 +13,7 @@ internal import ConclaveText
 /// Times have any unit. Empty lines are ignored.
 public enum HistoryFile<Model: RecordableModel> {
     /// The maximum line length in bytes.
-    public static var maximumLineBytes: Int { 1 << 20 }
+    public static var maximumLineBytes: Int { TextLimits.history.lineBytes }
     /// The maximum number of operations in a file.
     public static var maximumOperations: Int { 10_000_000 }
 
@@ -36,72 +36,54 @@ public enum HistoryFile<Model: RecordableModel> {
 
     /// Parses a history.
     ///
-    /// - Throws: `HistoryFileError` at the first invalid line.
+    /// Line ends, a byte order mark, spaces and the letter case of names do not matter. Unknown fields are ignored,
+    /// unless one may be a misspelling of a field that is missing.
+    ///
+    /// - Throws: `HistoryFileError` with an invalid line.
     public static func history(from text: String) throws(HistoryFileError) -> History<Model> {
+        do { return try parse(text) } catch { throw HistoryFileError(line: error.line, problem: error.problem) }
+    }
+
+    private static func parse(_ text: String) throws(TextError) -> History<Model> {
+        var lines = TextLines(.history)
+        lines.append(ArraySlice(text.utf8))
+        lines.finish()
         var history = History<Model>()
+        var notes = HistoryNotes()
         var isHeaderRead = false
-        var lineNumber = 0
-        for line in text.split(separator: "\n", omittingEmptySubsequences: false) {
-            lineNumber += 1
-            guard line.utf8.count <= maximumLineBytes else {
-                throw HistoryFileError(line: lineNumber, problem: "longer than \(maximumLineBytes) bytes")
-            }
-            if line.allSatisfy(\.isWhitespace) { continue }
-            let fields = try HistoryLine(line, number: lineNumber)
-            if isHeaderRead {
-                try append(fields, to: &history)
-            } else {
-                try checkHeader(fields)
+        while let text = try lines.next() {
+            if text.isBlank { continue }
+            let line = try HistoryLine(text)
+            if !isHeaderRead {
+                let model = try line.modelName()
+                guard model == Model.modelName.trimmed.folded else {
+                    throw line.error("the history has the model \(model.excerpt), not \(Model.modelName)")
+                }
                 isHeaderRead = true
+            } else if line.isHeader {
+                throw line.error("a second header; parse each section on its own")
+            } else {
+                try append(line, to: &history, &notes)
             }
         }
-        guard isHeaderRead else {
-            throw HistoryFileError(line: max(lineNumber, 1), problem: "the first line is missing")
-        }
+        guard isHeaderRead else { throw TextError(line: 1, "the first line is missing") }
+        try notes.finish()
         return history
     }
 
-    static func append(_ line: HistoryLine, to history: inout History<Model>) throws(HistoryFileError) {
+    static func append(_ line: HistoryLine, to history: inout History<Model>, _ notes: inout HistoryNotes)
+        throws(TextError)
+    {
         guard history.operations.count < maximumOperations else {
             throw line.error("more than \(maximumOperations) operations")
         }
-        history.operations.append(try operation(line))
+        history.operations.append(try line.operation(&notes))
     }
+}
 
-    private static func checkHeader(_ line: HistoryLine) throws(HistoryFileError) {
-        let model = try line.modelName()
-        guard model == Model.modelName else {
-            throw line.error("the history has the model \(model), not \(Model.modelName)")
-        }
-    }
-
-    private static func operation(_ line: HistoryLine) throws(HistoryFileError) -> RecordedOperation<Model> {
-        guard let client = Int(exactly: try line.number("client")) else { throw line.error("client is too large") }
-        let callText = try line.string("call")
-        guard let call = Model.call(from: callText) else { throw line.error("invalid call: \(callText)") }
-        let invoked = try line.number("invoked")
-        let answerText = try line.optionalString("answer")
-        var outcome = RecordedOperation<Model>.Outcome.unknown
-        if let returned = try line.optionalNumber("returned") {
-            guard returned >= invoked else { throw line.error("returned before it was invoked") }
-            outcome = .failed(at: returned)
-            if let answerText {
-                guard let answer = Model.answer(from: answerText) else {
-                    throw line.error("invalid answer: \(answerText)")
-                }
-                outcome = .answered(answer, at: returned)
-            }
-        } else if answerText != nil {
-            throw line.error("an answer without a time")
-        }
-        return RecordedOperation(
-            client: client,
-            key: try line.string("key"),
-            call: call,
-            invoked: invoked,
-            outcome: outcome
-        )
-    }
+extension TextLimits {
+    /// For histories in any format.
+    package static let history = TextLimits(lineBytes: 1 << 20, fileBytes: 8 << 30)
 }
 
 /// An error in a history file.
@@ -113,55 +95,4 @@ public struct HistoryFileError: Error, Equatable, CustomStringConvertible {
 
     /// The line and the problem.
     public var description: String { "line \(line): \(problem)" }
-}
-
-struct HistoryLine {
-    private let fields: [String: FlatJSONValue]
-    private let number: Int
-
-    init(_ text: Substring, number: Int) throws(HistoryFileError) {
-        self.number = number
-        do throws(FlatJSON.SyntaxError) {
-            fields = try FlatJSON.object(text)
-        } catch {
-            throw HistoryFileError(line: number, problem: "\(error.problem), at byte \(error.byte)")
-        }
-    }
-
-    var isHeader: Bool { fields["conclave-history"] != nil }
-
-    /// The model that a header names.
-    func modelName() throws(HistoryFileError) -> String {
-        let version = try number("conclave-history")
-        guard version == 1 else { throw error("version \(version) of the format is not supported") }
-        return try string("model")
-    }
-
-    func error(_ problem: String) -> HistoryFileError { HistoryFileError(line: number, problem: problem) }
-
-    func number(_ name: String) throws(HistoryFileError) -> UInt64 {
-        guard let value = try optionalNumber(name) else { throw error("\(name) is missing") }
-        return value
-    }
-
-    func string(_ name: String) throws(HistoryFileError) -> String {
-        guard let value = try optionalString(name) else { throw error("\(name) is missing") }
-        return value
-    }
-
-    func optionalNumber(_ name: String) throws(HistoryFileError) -> UInt64? {
-        switch fields[name] {
-        case nil, .null: return nil
-        case .number(let value): return value
-        case .string: throw error("\(name) is not a number")
-        }
-    }
-
-    func optionalString(_ name: String) throws(HistoryFileError) -> String? {
-        switch fields[name] {
-        case nil, .null: return nil
-        case .string(let value): return value
-        case .number: throw error("\(name) is not a string")
-        }
-    }
 }

@@ -1,116 +1,150 @@
-/// Pairs the events of a Jepsen or Porcupine history into operations. Events are EDN maps or lines of a log:
-///
-///     {:process 3, :type :invoke, :f :write, :value 5}
-///     INFO  jepsen.util - 3   :ok   :write   5
-///
-/// An event's position in the file serves as its timestamp.
+internal import ConclaveText
+
+/// Pairs the events of a Jepsen or Porcupine history into operations. An event's position serves as its timestamp.
 struct JepsenHistory {
-    private static let types: Set<Substring> = [":invoke", ":ok", ":fail", ":info"]
+    /// An unfinished operation. `isPaired` means that its values have the form `[key value]`.
+    private typealias Invocation = (index: Int, function: JepsenEvent.Function, isPaired: Bool)
 
     private(set) var history = History<JepsenModel>()
     private(set) var skippedLines = 0
     private let isLog: Bool
+    private let firstLine: TextLine
     private var lines = EDNLines()
-    private var line = 0
+    private var openBrackets = 0
     private var time: UInt64 = 0
-    /// Each process's unfinished operation. `isKeyed` means that its values have the form `[key value]`.
-    private var open: [Int: (index: Int, function: EDN, isKeyed: Bool)] = [:]
+    private var open: [Int: Invocation] = [:]
+    /// The first invocation's line, and whether it names a key. All others must agree.
+    private var first: (line: Int, hasKey: Bool)?
 
-    init(firstLine: String) { isLog = !"{[(#;".contains(firstLine.first { !$0.isWhitespace } ?? " ") }
-
-    mutating func read(_ text: String, number: Int) throws(HistoryFileError) {
-        line = number
-        if isLog { return try readLog(text) }
-        if let parser = try lines.append(text, number: number) { try readEvents(parser) }
+    /// Nil if the line begins Conclave's own format.
+    init?(firstLine: TextLine) {
+        let start = Array(firstLine.bytes.lazy.filter { !$0.isSpace }.prefix(2))
+        if start.elementsEqual("{\"".utf8) { return nil }
+        isLog = !"{[(#;".utf8.contains(start.first ?? 0)
+        self.firstLine = firstLine
     }
 
-    /// Throws if the last event is incomplete.
-    mutating func finish() throws(HistoryFileError) { try readEvents(lines.takeRest()) }
-
-    private mutating func readEvents(_ parser: consuming EDNParser) throws(HistoryFileError) {
-        while parser.skipBrackets() {
-            let event = try parser.value()
-            guard let process = event[":process"], let type = event[":type"], let function = event[":f"] else {
-                throw error("a map with :process, :type and :f was expected")
-            }
-            if process == .atom(":nemesis") { continue }
-            guard let client = Int(process.text) else { throw error(":process must be a number or :nemesis") }
-            try add(client, type.text, function, event[":value"] ?? .null, key: event[":key"])
-        }
-    }
-
-    private mutating func readLog(_ text: String) throws(HistoryFileError) {
-        let words = text.split(whereSeparator: \.isWhitespace)
-        guard let place = words.dropFirst().firstIndex(where: Self.types.contains), let client = Int(words[place - 1])
-        else {
+    mutating func read(_ line: TextLine, _ notes: inout HistoryNotes) throws(TextError) {
+        if !isLog {
+            if let parser = try lines.append(line) { try readEvents(parser, &notes) }
+        } else if let event = try JepsenEvent.logged(in: line) {
+            try add(event, &notes)
+        } else if !line.isBlank {
             skippedLines += 1
-            return
         }
-        var parser = EDNParser(text[words[place].endIndex...], line: line)
-        try add(client, String(words[place]), try parser.value(), try parser.value(), key: nil)
     }
 
-    private mutating func add(
-        _ client: Int,
-        _ type: String,
-        _ function: EDN,
-        _ value: EDN,
-        key: EDN?
-    ) throws(HistoryFileError) {
-        guard Self.types.contains(type[...]) else { throw error(":type must be :invoke, :ok, :fail or :info") }
-        time += 1
-        if type == ":invoke" { return try invoke(client, function, value, key: key) }
-        guard let begun = open.removeValue(forKey: client), begun.function == function else {
-            throw error("process \(client) has not invoked \(function.text)")
+    /// Throws if the last event is incomplete, or if a log has no event.
+    mutating func finish(lastLine: Int, _ notes: inout HistoryNotes) throws(TextError) {
+        try readEvents(lines.takeRest(), &notes)
+        if openBrackets > 0 { notes.remark("the list of events is not closed; is the file complete?", line: lastLine) }
+        guard isLog, history.operations.isEmpty else { return }
+        throw firstLine.error(
+            "'\(firstLine.text.excerpt)' is neither a header nor an EDN event. As a log, the file ends without any "
+                + "operation"
+        )
+    }
+
+    private mutating func readEvents(_ parser: consuming EDNParser, _ notes: inout HistoryNotes) throws(TextError) {
+        while try parser.skipBrackets(open: &openBrackets) {
+            let line = parser.line
+            if let event = try JepsenEvent.next(in: &parser) {
+                try add(event, &notes)
+            } else {
+                notes.remark("events of the nemesis are ignored", line: line)
+            }
         }
-        if type == ":fail" { history.operations[begun.index].outcome = .failed(at: time) }
-        guard type == ":ok" else { return }
-        guard let result = begun.isKeyed ? value.pair?.second : value else { throw error("[key value] was expected") }
+    }
+
+    private mutating func add(_ event: JepsenEvent, _ notes: inout HistoryNotes) throws(TextError) {
+        time += 1
+        let isRead = event.function == .read || event.function == .get
+        let lacksValue = event.value == nil && event.kind == (isRead ? .ok : .invoke)
+        try notes.add(
+            event.extras,
+            absent: lacksValue ? ":value" : nil,
+            isComplete: event.value != nil,
+            line: event.line
+        )
+        if event.kind == .invoke { try invoke(event) } else { try complete(event) }
+    }
+
+    private mutating func invoke(_ event: JepsenEvent) throws(TextError) {
+        let limit = HistoryFile<RegisterModel>.maximumOperations
+        guard history.operations.count < limit else { throw event.error("more than \(limit) operations") }
+        let value = event.value ?? .null
+        // The value of :cas is a pair even without a key.
+        let isPlainSwap = event.function == .cas && value.pair?.second.pair == nil
+        let paired = event.key == nil && !isPlainSwap ? value.pair : nil
+        let key = (event.key ?? paired?.first)?.text
+        guard open.updateValue((history.operations.count, event.function, paired != nil), forKey: event.client) == nil
+        else { throw event.error("process \(event.client) has not finished its last operation") }
+        // Most histories have no :key, so its absence says nothing. Only the name can show a misspelling.
+        if key == nil, let name = event.extras.first(where: Self.resemblesKey) {
+            throw event.error(":key is missing, and the field \(name.excerpt) is unknown; rename it")
+        }
+        if let first, first.hasKey != (key != nil) {
+            let (with, without) = first.hasKey ? (first.line, event.line) : (event.line, first.line)
+            throw event.error("line \(with) has a :key or [key value], but line \(without) has none; give each a :key")
+        }
+        first = first ?? (event.line, key != nil)
+        let call = try call(event, paired?.second ?? value)
+        history.operations.append(
+            RecordedOperation(
+                client: event.client,
+                key: key ?? "register",
+                call: call,
+                invoked: time,
+                outcome: .unknown
+            )
+        )
+    }
+
+    private static func resemblesKey(_ name: String) -> Bool {
+        name.folded.utf8.contains(UInt8(ascii: "k")) && name.folded.utf8.allSatisfy(":keys".utf8.contains)
+    }
+
+    private mutating func complete(_ event: JepsenEvent) throws(TextError) {
+        guard let begun = open.removeValue(forKey: event.client), begun.function == event.function else {
+            throw event.error("process \(event.client) has not invoked \(event.function.rawValue)")
+        }
+        if event.kind == .fail { history.operations[begun.index].outcome = .failed(at: time) }
+        guard event.kind == .ok else { return }
+        let value = event.value ?? .null
+        guard let result = begun.isPaired ? value.pair?.second : value else {
+            throw event.error("[key value] was expected")
+        }
+        if let key = (begun.isPaired ? value.pair?.first : event.key)?.content,
+            !key.utf8.elementsEqual(history.operations[begun.index].key.utf8)
+        {
+            throw event.error("process \(event.client) has not invoked anything on the key \(key.excerpt)")
+        }
         let answer: RegisterModel.Answer =
-            switch history.operations[begun.index].call {
-            case .register(.read): .value(result.content)
+            switch event.function {
+            case .read: .value(result.content)
             case .get: .value(result.content ?? "")
-            case .register(.compareAndSet): .swapped(true)
-            case .register(.write), .register(.delete), .append: .done
+            case .cas: .swapped(true)
+            case .write, .put, .append: .done
             }
         history.operations[begun.index].outcome = .answered(answer, at: time)
     }
 
-    private mutating func invoke(_ client: Int, _ function: EDN, _ value: EDN, key: EDN?) throws(HistoryFileError) {
-        guard open[client] == nil else { throw error("process \(client) has not finished its last operation") }
-        let limit = HistoryFile<RegisterModel>.maximumOperations
-        guard history.operations.count < limit else { throw error("more than \(limit) operations") }
-        // The value of :cas is a pair even without a key.
-        let isPlainSwap = function.text == ":cas" && value.pair?.second.pair == nil
-        let keyed = key == nil && !isPlainSwap ? value.pair : nil
-        open[client] = (history.operations.count, function, keyed != nil)
-        let operation = RecordedOperation<JepsenModel>(
-            client: client,
-            key: (key ?? keyed?.first)?.text ?? "register",
-            call: try call(function, keyed?.second ?? value),
-            invoked: time,
-            outcome: .unknown
-        )
-        history.operations.append(operation)
-    }
-
-    private func call(_ function: EDN, _ value: EDN) throws(HistoryFileError) -> JepsenModel.Call {
-        switch function.text {
-        case ":read": return .register(.read)
-        case ":get": return .get
-        case ":write", ":put": return .register(value.content.map { .write($0) } ?? .delete)
-        case ":append": return .append(value.content ?? "")
-        case ":cas":
-            guard let pair = value.pair, let new = pair.second.content else { throw error(":cas needs [old new]") }
+    private func call(_ event: JepsenEvent, _ value: EDN) throws(TextError) -> JepsenModel.Call {
+        switch event.function {
+        case .read: return .register(.read)
+        case .get: return .get
+        case .write, .put: return .register(value.content.map { .write($0) } ?? .delete)
+        case .append: return .append(value.content ?? "")
+        case .cas:
+            guard let pair = value.pair, let new = pair.second.content else {
+                throw event.error(":cas needs [old new]")
+            }
             return .register(.compareAndSet(expected: pair.first.content, new: new))
-        case let other: throw error("\(other) is not supported; use :read, :write, :cas, :get, :put or :append")
         }
     }
-
-    private func error(_ problem: String) -> HistoryFileError { HistoryFileError(line: line, problem: problem) }
 }
 
 extension EDN {
     /// The value as a register holds it.
-    fileprivate var content: String? { self == .null ? nil : text }
+    fileprivate var content: String? { if case .null = self { nil } else { text } }
 }

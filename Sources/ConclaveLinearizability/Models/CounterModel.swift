@@ -48,5 +48,5 @@ public struct CounterModel: RecordableModel {
     public static func text(of answer: Int) -> String { "\(answer)" }
 
     /// Parses the format of `text(of:)`.
-    public static func answer(from text: String) -> Int? { Int(text) }
+    public static func answer(from text: String) -> Int? { TextToken.words(text, limit: 1).flatMap { Int($0[0]) } }
 }

@@ -63,7 +63,7 @@ public struct ListModel: RecordableModel {
 
     /// Parses the format of `text(of:)`.
     public static func answer(from text: String) -> Answer? {
-        let words = text.split(separator: " ", omittingEmptySubsequences: false)
+        guard let words = TextToken.words(text, limit: .max) else { return nil }
         if words.first == "elements" {
             var elements: [String] = []
             for word in words.dropFirst() {

@@ -94,7 +94,7 @@ public struct RegisterModel: RecordableModel {
         switch (words[0], words.count) {
         case ("done", 1): return .done
         case ("value", 2): return TextToken.value(words[1]).map(Answer.value)
-        case ("swapped", 2): return Bool(String(words[1])).map(Answer.swapped)
+        case ("swapped", 2): return Bool(words[1].lowercased()).map(Answer.swapped)
         default: return nil
         }
     }

@@ -1,5 +1,5 @@
 internal import Conclave
-internal import ConclaveText
+package import ConclaveText
 internal import PlantedBugs
 
 /// An editable, replayable cluster run: a seed, its faults and the result. Uses the text format of `Scenario`.
@@ -56,58 +56,82 @@ extension ClusterScenario: CustomStringConvertible {
         return text + "> run\n" + (verdict.map { "\($0)\n" } ?? "")
     }
 
-    /// Parses the format of `description`. Ignores comments and empty lines.
-    /// - Throws: `ClusterScenarioError` with the first invalid command.
-    package init(text: String) throws(ClusterScenarioError) {
+    package init(text: String) throws(TextError) { try self.init(try TextLines.split(text.utf8, .faults)) }
+
+    /// Parses the format of `description`. Ignores empty lines, and comments after a `#`.
+    package init(_ lines: [TextLine]) throws(TextError) {
         self.init(seed: 0, RaftRunOptions())
         plan = FaultPlan()
-        var isRun = false
-        var isFirst = true
-        for case .command(let command, let output) in Scenario(parsing: text).parts {
-            let words = command.split(separator: " ").map(String.init)
-            switch (words.first, words.count) {
-            case ("cluster", 4...5) where isFirst: try readCluster(words, command)
-            case ("plant", 2) where !isFirst && !isRun: planted = words[1]
-            case ("at", 3...) where !isFirst && !isRun: try readFault(words, command)
-            case ("run", 1) where !isFirst && !isRun:
-                isRun = true
-                verdict = output.first
-            default: throw ClusterScenarioError(command: command)
+        var (hasCluster, isRun) = (false, false)
+        for (line, part) in Scenario(lines).numberedParts {
+            switch part {
+            case .text(let text):
+                if !Scenario.isComment(text) { try readOutput(text, line: line, isRun: isRun) }
+            case .command(let command, let output):
+                let words = command.commandWords
+                guard !isRun else { throw TextError(line: line, "a command after '> run'; move it up") }
+                guard hasCluster != (words.first == "cluster") else {
+                    throw TextError(line: line, "'> cluster' must be the first command, and appear once")
+                }
+                try readCommand(words, line: line)
+                (hasCluster, isRun) = (true, words == ["run"])
+                for (offset, text) in output.enumerated() {
+                    try readOutput(text, line: line + 1 + offset, isRun: isRun)
+                }
             }
-            isFirst = false
         }
-        guard isRun else { throw ClusterScenarioError(command: "run") }
+        guard isRun else { throw TextError(line: max(lines.count, 1), "the scenario ends without '> run'") }
     }
 
-    private mutating func readCluster(_ words: [String], _ command: String) throws(ClusterScenarioError) {
-        func value(_ name: String, _ word: String) -> UInt64? {
-            word.hasPrefix("\(name)=") ? UInt64(word.dropFirst(name.count + 1)) : nil
+    private mutating func readCommand(_ words: [String], line: Int) throws(TextError) {
+        switch (words.first, words.count) {
+        case ("cluster", _): try readCluster(words.dropFirst(), line: line)
+        case ("plant", 2) where planted == nil:
+            planted = PlantedBug.allCases.first { $0.rawValue.folded == words[1] }?.rawValue ?? words[1]
+        case ("at", 2...): try plan.append(Array(words.dropFirst()), line: line, for: options)
+        case ("run", 1): break
+        default:
+            let command = words.joined(separator: " ").excerpt
+            throw TextError(
+                line: line,
+                "'> \(command)' is unknown or repeated; use 'at MS FAULT', 'plant BUG' or 'run'"
+            )
         }
-        guard let nodes = Int(words[1]), (1...9).contains(nodes), let seed = value("seed", words[2]),
-            let phase = value("milliseconds", words[3]), phase <= 86_400_000
-        else { throw ClusterScenarioError(command: command) }
-        (self.nodes, self.seed, faultPhase) = (nodes, seed, .milliseconds(Int64(phase)))
-        guard words.count == 5 else { return }
-        guard let clients = value("clients", words[4]), (1...100).contains(clients) else {
-            throw ClusterScenarioError(command: command)
-        }
-        self.clients = Int(clients)
     }
 
-    private mutating func readFault(_ words: [String], _ command: String) throws(ClusterScenarioError) {
-        guard let time = Int64(words[1]), (0...86_400_000).contains(time), let fault = Fault(words: Array(words[2...])),
-            .milliseconds(time) >= plan.steps.last?.time ?? .zero
-        else { throw ClusterScenarioError(command: command) }
-        plan.steps.append(FaultPlan.Step(time: .milliseconds(time), fault: fault))
+    /// Only `run` has output, and only one line.
+    private mutating func readOutput(_ text: String, line: Int, isRun: Bool) throws(TextError) {
+        guard isRun, verdict == nil, text.commandWords.first != "at" else {
+            throw TextError(line: line, "'\(text.excerpt)' is not a command; begin it with >, or with # for a comment")
+        }
+        verdict = text
     }
-}
 
-/// An unknown, missing or misplaced command.
-package struct ClusterScenarioError: Error, Hashable, Sendable, CustomStringConvertible {
-    package let command: String
-
-    package var description: String {
-        "invalid cluster scenario: the command '> \(command)' is unknown, missing or misplaced"
+    /// `3 seed=17 milliseconds=4200 clients=8`, with the settings in any order.
+    private mutating func readCluster(_ words: ArraySlice<String>, line: Int) throws(TextError) {
+        var words = words.flatMap { $0.split(separator: "=").map(String.init) }[...]
+        guard let count = words.popFirst().flatMap({ Int($0) }), (1...9).contains(count) else {
+            throw TextError(line: line, "'> cluster' needs the number of servers, from 1 to 9")
+        }
+        nodes = count
+        var seen: Set<String> = []
+        while let name = words.popFirst() {
+            let value = words.popFirst() ?? ""
+            func number(in range: ClosedRange<UInt64>) throws(TextError) -> UInt64 {
+                if let number = UInt64(value), range.contains(number) { return number }
+                throw TextError(line: line, "\(name) must be a number from \(range.lowerBound) to \(range.upperBound)")
+            }
+            guard seen.insert(name).inserted else { throw TextError(line: line, "\(name) appears twice") }
+            switch name {
+            case "seed": seed = try number(in: 0...UInt64.max)
+            case "milliseconds": faultPhase = .milliseconds(try number(in: 0...86_400_000))
+            case "clients": clients = Int(try number(in: 1...100))
+            default: throw TextError(line: line, "'> cluster' has no setting '\(name.excerpt)'")
+            }
+        }
+        if let name = ["seed", "milliseconds"].first(where: { !seen.contains($0) }) {
+            throw TextError(line: line, "'> cluster' needs \(name)=NUMBER")
+        }
     }
 }
 

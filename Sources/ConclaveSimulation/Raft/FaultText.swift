@@ -11,34 +11,6 @@ extension FaultPlan: CustomStringConvertible {
             return String(repeating: " ", count: max(0, 7 - time.count)) + "\(time) ms  \(step.fault)"
         }.joined(separator: "\n")
     }
-
-    /// Parses the format of `description`. Ignores empty lines and everything after a `#`.
-    /// - Throws: `FaultPlanError` with the first invalid line.
-    package init(text: String) throws(FaultPlanError) {
-        steps = []
-        for (number, line) in text.split(separator: "\n", omittingEmptySubsequences: false).enumerated() {
-            let words = line.prefix { $0 != "#" }.split(separator: " ").map(String.init)
-            if words.isEmpty { continue }
-            guard words.count >= 3, let time = Int64(words[0]), (0...86_400_000).contains(time), words[1] == "ms",
-                let fault = Fault(words: Array(words.dropFirst(2)))
-            else { throw FaultPlanError(line: number + 1, text: String(line)) }
-            let step = Step(time: .milliseconds(time), fault: fault)
-            guard step.time >= steps.last?.time ?? .zero else {
-                throw FaultPlanError(line: number + 1, text: String(line))
-            }
-            steps.append(step)
-        }
-    }
-}
-
-/// An invalid line, or one that is earlier than the line above it.
-package struct FaultPlanError: Error, Hashable, Sendable, CustomStringConvertible {
-    package let line: Int
-    package let text: String
-
-    package var description: String {
-        "line \(line) of the fault plan is invalid or earlier than the line above it: '\(text)'"
-    }
 }
 
 extension Fault: CustomStringConvertible {

@@ -98,7 +98,7 @@ package struct RaftSimulation: Sendable {
         let clientRandoms = (0..<options.clients).map { _ in simulation.makeRandom() }
         let operatorRandom = simulation.makeRandom()
         let end = simulation.time + options.faultPhase
-        try simulation.run(deadline: options.faultPhase + .seconds(600)) {
+        try simulation.run(deadline: options.faultPhase + RaftRunOptions.overtime) {
             await withTaskGroup { group in
                 for (client, random) in clientRandoms.enumerated() {
                     group.addTask { await work(as: client, random, until: end) }

@@ -34,9 +34,9 @@ package struct AccessOptions: Equatable {
         return arguments
     }
 
-    /// Security weaknesses that do not prevent the server from starting.
+    /// Probable mistakes and security weaknesses that do not prevent the server from starting.
     package var warnings: [String] {
-        var warnings: [String] = []
+        var warnings = [passwordFile, clusterSecretFile, oldClusterSecretFile].compactMap { $0?.warning }
         for case let file? in [passwordFile, clusterSecretFile] {
             if file.isReadableByAll { warnings.append("all users can read \(file.path). Run: chmod o-r \(file.path)") }
             if file.secret.revealed.count < 16 {

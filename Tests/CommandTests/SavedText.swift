@@ -1,0 +1,32 @@
+import Foundation
+
+/// The ways in which people and their editors save a text.
+enum SavedText {
+    /// The same text with other line ends, encodings, blank lines and spaces.
+    static func forms(of text: String) -> [(name: String, bytes: [UInt8])] {
+        let windows = text.replacing("\n", with: "\r\n")
+        let texts = [
+            "plain": text, "CRLF": windows, "CR": text.replacing("\n", with: "\r"), "mark": "\u{FEFF}" + windows,
+            "final line end": text + "\n", "blank lines": "\n \n" + text.replacing("\n", with: "\n\t\n\n"),
+            "indented": " \t" + text.replacing("\n", with: "  \n \t"),
+            "joined": text.replacing("\n", with: "\n\u{FEFF}"),
+        ]
+        var forms = texts.map { (name: $0.key, bytes: Array($0.value.utf8)) }
+        let encodings: [String.Encoding] = [.utf16LittleEndian, .utf16BigEndian, .utf32LittleEndian, .utf32BigEndian]
+        for encoding in encodings {
+            for mark in ["", "\u{FEFF}"] {
+                forms.append(("\(encoding) \(mark.utf8.count)", Array((mark + windows).data(using: encoding)!)))
+            }
+        }
+        return forms
+    }
+
+    /// Calls `body` with the path of a temporary file.
+    static func withFile<Value>(_ bytes: some Sequence<UInt8>, _ body: (String) throws -> Value) throws -> Value {
+        let folder = FileManager.default.temporaryDirectory.appending(path: "conclave-\(UUID())")
+        try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
+        defer { try? FileManager.default.removeItem(at: folder) }
+        try Data(bytes).write(to: folder.appending(path: "input"))
+        return try body(folder.path + "/input")
+    }
+}
