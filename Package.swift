@@ -41,7 +41,10 @@ let package = Package(
         .target(name: "RaftCore", dependencies: ["SeededRandom"]),
         .target(name: "RaftLog", dependencies: ["ConclavePlatform", "RaftCore"]),
         .target(name: "ConclaveRaft", dependencies: ["Conclave", "ConclaveNet", "RaftCore", "RaftLog"]),
-        .target(name: "ConclaveRemote", dependencies: ["Conclave", "ConclaveNet", "ConclaveRaft", "RaftCore"]),
+        .target(
+            name: "ConclaveRemote",
+            dependencies: ["Conclave", "ConclaveCoding", "ConclaveNet", "ConclaveRaft", "RaftCore"]
+        ),
         .target(
             name: "ConclaveCluster",
             dependencies: [

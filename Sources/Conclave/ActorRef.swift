@@ -81,7 +81,10 @@ public struct ActorRef<Message>: Sendable {
     /// Returns at once. There is no time limit, and a running handler is not cancelled. If the actor is restarted
     /// meanwhile, the stop applies to the next incarnation. The overflow rule still applies: with `dropOldest` or
     /// `fail`, later messages can displace the waiting ones or fail the actor.
-    public func stopAfterMail() { if !ThreadState.current.isDiscarding { cell.deliver(EndOfMail(cell)) } }
+    public func stopAfterMail() {
+        if ThreadState.current.isDiscarding { return }
+        if let proxy = cell.proxy { proxy.outlet.stop(.afterMail) } else { cell.deliver(EndOfMail(cell)) }
+    }
 
     /// Like `stop`, but with the reason `killed` and without the `stopping` hook.
     ///

@@ -16,7 +16,9 @@ public enum AskError: Error, Sendable {
     case mailboxFull
 
     /// The error of an ask to an actor that has ended.
-    static func afterEnd(_ reason: ExitReason) -> AskError { reason.isNormal ? .noProcess : .stopped(by: reason) }
+    package static func afterEnd(_ reason: ExitReason) -> AskError {
+        reason.isNormal ? .noProcess : .stopped(by: reason)
+    }
 
     static func stopped(by reason: ExitReason) -> AskError { .stopped(firstCause(of: reason)) }
 

@@ -12,6 +12,8 @@ public struct DeadLetter: Sendable {
     /// Why it was not received.
     public enum Reason: Sendable {
         /// The recipient had already ended, or ended before it received the message.
+        ///
+        /// A message that could not travel between servers has the reason `failed`, although its recipient lives.
         case ended(ExitReason)
         /// The recipient's mailbox was full and applied this overflow rule.
         case mailboxFull(Mailbox.Overflow)

@@ -1,19 +1,64 @@
 public import Conclave
+import ConclaveCoding
 
 extension ActorRef: Codable where Message: Codable {
-    /// Reads a reference from a message of another server.
-    public init(from decoder: any Decoder) throws { throw RemoteError(typeName: "ActorRef", text: "cannot travel") }
+    /// Reads a reference in a message from another server. A reference that returns home becomes the original.
+    ///
+    /// - Throws: `DecodingError` with any other decoder, such as JSON's.
+    public init(from decoder: any Decoder) throws {
+        let arrival = try Arrival.of(decoder, reading: Self.self)
+        let address = try decoder.singleValueContainer().decode([UInt8].self).withUnsafeBytes { bytes in
+            var reader = RecordReader(bytes)
+            return try RemoteAddress(from: &reader)
+        }
+        self = arrival.session.directory.resolve(address, of: Message.self)
+    }
 
     /// Writes the reference into a message for another server.
+    ///
+    /// - Throws: `EncodingError` with any other encoder, such as JSON's.
     public func encode(to encoder: any Encoder) throws {
-        throw RemoteError(typeName: "ActorRef", text: "cannot travel")
+        var bytes: [UInt8] = []
+        try Parcel.of(encoder, writing: Self.self).directory.export(self).write(to: &bytes)
+        var container = encoder.singleValueContainer()
+        try container.encode(bytes)
     }
 }
 
 extension Reply: Codable where Value: Codable {
-    /// Reads a reply from a message of another server.
-    public init(from decoder: any Decoder) throws { throw RemoteError(typeName: "Reply", text: "cannot travel") }
+    /// Reads a reply in a message from another server. Its value returns through that server.
+    ///
+    /// - Throws: `DecodingError` with any other decoder, such as JSON's.
+    public init(from decoder: any Decoder) throws {
+        let arrival = try Arrival.of(decoder, reading: Self.self)
+        self = try arrival.reply(at: decoder.singleValueContainer().decode(Int.self))
+    }
 
     /// Writes the reply into a message for another server.
-    public func encode(to encoder: any Encoder) throws { throw RemoteError(typeName: "Reply", text: "cannot travel") }
+    ///
+    /// - Throws: `EncodingError` with any other encoder, such as JSON's.
+    public func encode(to encoder: any Encoder) throws {
+        let index = try Parcel.of(encoder, writing: Self.self).add(self)
+        var container = encoder.singleValueContainer()
+        try container.encode(index)
+    }
+}
+
+extension Arrival {
+    fileprivate static func of(_ decoder: any Decoder, reading type: Any.Type) throws -> Arrival {
+        if let arrival = wireContext(of: decoder) as? Arrival { return arrival }
+        let text = "\(type) can only be read from a message between servers"
+        throw DecodingError.dataCorrupted(DecodingError.Context(codingPath: decoder.codingPath, debugDescription: text))
+    }
+}
+
+extension Parcel {
+    fileprivate static func of(_ encoder: any Encoder, writing type: Any.Type) throws -> Parcel {
+        if let parcel = wireContext(of: encoder) as? Parcel { return parcel }
+        let text = "\(type) can only be written into a message between servers"
+        throw EncodingError.invalidValue(
+            type,
+            EncodingError.Context(codingPath: encoder.codingPath, debugDescription: text)
+        )
+    }
 }

@@ -9,6 +9,10 @@ package struct RemoteAddress: Hashable, Codable, Sendable {
     package let export: UInt64
     /// The actor's path in its own system, for people.
     package let path: String
+    /// How many messages of `sendWhenRoom` one server may have waiting for the actor. 0 if they never wait there.
+    var places = 0
+    /// Whether `offer` uses these places too. It does not if a full mailbox must fail its actor.
+    var offerWaits = false
 
     package var server: NodeID { NodeID(serverNumber) }
 
@@ -21,6 +25,26 @@ package struct RemoteAddress: Hashable, Codable, Sendable {
 
     private enum CodingKeys: String, CodingKey {
         case serverNumber = "server"
-        case process, export, path
+        case process, export, path, places, offerWaits
+    }
+}
+
+extension RemoteAddress {
+    func write(to bytes: inout [UInt8]) {
+        bytes.append(varint: serverNumber)
+        bytes.append(varint: process)
+        bytes.append(varint: export)
+        bytes.append(text: path)
+        bytes.append(varint: UInt64(max(places, 0)))
+        bytes.append(offerWaits ? 1 : 0)
+    }
+
+    init(from reader: inout RecordReader) throws(AssociationEnd) {
+        serverNumber = try reader.varint()
+        process = try reader.varint()
+        export = try reader.varint()
+        path = try reader.text()
+        places = try reader.size(atMost: .max)
+        offerWaits = try reader.size(atMost: 1) == 1
     }
 }

@@ -4,9 +4,17 @@ package import ConclaveRaft
 package import RaftCore
 
 /// Connects the actors of one system with those of its peers.
+///
+/// A message to a proxy is encoded on its sender's thread (`ProxyOutlet`) and waits in the `Session` of that peer. The
+/// peer's actor (`PeerBehavior`) packs what waits into frames. On the other server, the same actor decodes each message
+/// (`Arrival`) and sends it to the exported actor. `Association` decides which frames count.
 package final class RemoteNode: Sendable {
-    package let id: NodeID
-    package let process: UInt64
+    private let directory: Directory
+    private let transport: any Transport
+    private let supervisor: ActorRef<NodeBehavior.Message>
+
+    package var id: NodeID { directory.id }
+    package var process: UInt64 { directory.process }
 
     /// Starts the node's actors and the transport. Call `serve` before the first `setPeers`.
     ///
@@ -19,39 +27,91 @@ package final class RemoteNode: Sendable {
         in system: ActorSystem,
         onEvent: @escaping @Sendable (RemoteEvent) -> Void
     ) throws {
-        self.id = id
-        self.process = process
+        try options.validate()
+        let directory = Directory(id: id, process: process, options, root: try ActorHandle(rootOf: system), onEvent)
+        self.directory = directory
+        self.transport = transport
+        supervisor = try system.spawn("remote-\(id)") { NodeBehavior(directory: directory, transport: transport) }
+        ActorHandle(supervisor).watch { _ in directory.close() }
     }
 
     /// Replaces the set of peers, here and in the transport. The node associates only with these. Ignores its own id.
-    package func setPeers(_ peers: [NodeID: HostAddress]) {}
+    package func setPeers(_ peers: [NodeID: HostAddress]) { supervisor.send(.setPeers(peers.filter { $0.key != id })) }
 
     /// The actor's address, which stays the same until the actor ends. For a proxy, the address of its original.
-    package func export<Message: Codable>(_ actor: ActorRef<Message>) -> RemoteAddress {
-        RemoteAddress(server: id, process: process, export: 0)
-    }
+    package func export<Message: Codable>(_ actor: ActorRef<Message>) -> RemoteAddress { directory.export(actor) }
 
     /// The original if it lives here, or else its proxy. Without an association, the proxy has ended.
+    ///
+    /// If the original takes another type, messages that it cannot read become dead letters. At home all do.
     package func resolve<Message: Codable>(_ address: RemoteAddress, of type: Message.Type) -> ActorRef<Message> {
-        fatalError("not built yet")
+        directory.resolve(address, of: type)
     }
 
-    /// Lets peers find `actor` by a number that all servers know.
-    package func serve<Message: Codable>(_ actor: ActorRef<Message>, as service: UInt8) {}
+    /// Lets peers find `actor` by a number that all servers know. Its mailbox should be unbounded.
+    package func serve<Message: Codable>(_ actor: ActorRef<Message>, as service: UInt8) {
+        directory.exports.serve(directory.export(actor).export, as: service)
+    }
 
     /// The actor that `server` serves under this number. Ask again after each `associated` event.
     package func service<Message: Codable>(_ service: UInt8, at server: NodeID, of type: Message.Type)
         -> ActorRef<Message>
     {
-        fatalError("not built yet")
+        let process = server == id ? process : directory.peer(server)?.session?.process ?? 0
+        let path = "/service-\(service)"
+        return resolve(RemoteAddress(server: server, process: process, export: UInt64(service), path: path), of: type)
     }
 
     /// Sorted by server.
-    package var traffic: [RemoteTraffic] { [] }
+    package var traffic: [RemoteTraffic] { directory.peers.compactMap(\.traffic) }
+
+    /// The number of living actors that have an address.
+    package var exportCount: Int { directory.exports.count }
 
     /// Ends all associations, and stops the node's actors and the transport. Returns at once.
-    package func stop() {}
+    package func stop() { supervisor.stop() }
 
     /// Waits until the node's actors have ended.
-    package func stopped() async {}
+    package func stopped() async { _ = await supervisor.terminatedRegardless() }
+}
+
+/// Supervises the transport, and an actor for each server that is or was a peer.
+private struct NodeBehavior: Behavior {
+    enum Message: Sendable {
+        case setPeers([NodeID: HostAddress])
+    }
+
+    let directory: Directory
+    let transport: any Transport
+
+    mutating func started(_ context: borrowing Context<Message>) throws {
+        context.supervise(.oneForOne, intensity: RestartIntensity(10, per: .seconds(10)))
+        try transport.start(under: context, sink: FrameSink(directory: directory))
+    }
+
+    mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) throws {
+        guard case .setPeers(let wanted) = message else { return }
+        for id in wanted.keys.sorted() where directory.peer(id) == nil {
+            let peer = Peer(id, directory)
+            try context.spawn("\(id)", options: .permanent) { [transport] in PeerBehavior(peer, transport) }
+            directory.add(peer)
+        }
+        transport.setPeers(wanted)
+        for peer in directory.peers { peer.setWanted(wanted[peer.id] != nil) }
+    }
+}
+
+/// Passes what the transport reports to the peer's actor.
+private struct FrameSink: TransportSink {
+    let directory: Directory
+
+    func received(_ frame: UnsafeRawBufferPointer, from peer: NodeID) throws {
+        try directory.peer(peer)?.receive(frame)
+    }
+
+    func linkUp(_ peer: NodeID, incarnation: UInt64) { directory.peer(peer)?.tell(.linkUp) }
+
+    func linkDown(_ peer: NodeID, _ reason: LinkFailure) { directory.peer(peer)?.tell(.end(.linkLost("\(reason)"))) }
+
+    func bytesArrived(from peer: NodeID) { directory.peer(peer)?.tell(.progress) }
 }

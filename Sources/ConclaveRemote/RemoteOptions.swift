@@ -26,4 +26,24 @@ package struct RemoteOptions: Sendable {
     }
 
     package init() {}
+
+    /// Replies and exits are never refused. With this many bytes waiting, the association ends instead.
+    var hardLimitBytes: Int { 4 * max(queueLimitBytes, messageLimitBytes) }
+
+    /// Throws a `RemoteError` that names the first value outside its range.
+    package func validate() throws(RemoteError) {
+        let rules = [
+            (
+                (1...Self.highestMessageLimitBytes).contains(messageLimitBytes),
+                "the message limit must be 1 to \(Self.highestMessageLimitBytes) bytes"
+            ),
+            ((1...1 << 40).contains(queueLimitBytes), "the queue limit must be 1 to \(1 << 40) bytes"),
+            ((1...1 << 30).contains(openReplyLimit), "the limit on open replies must be 1 to \(1 << 30)"),
+            (
+                heartbeat > .zero && heartbeat <= patience / 2,
+                "the heartbeat must be above 0, and at most half the patience"
+            ),
+        ]
+        if let broken = rules.first(where: { !$0.0 }) { throw RemoteError(typeName: "InvalidOptions", text: broken.1) }
+    }
 }

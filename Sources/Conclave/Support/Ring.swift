@@ -1,23 +1,25 @@
 /// A first-in, first-out queue. Its array doubles as needed, and is freed when the queue becomes empty.
-struct Ring<Element> {
+package struct Ring<Element> {
     /// The array is kept up to this capacity.
     private static var keptCapacity: Int { 64 }
 
     /// Invariant: the length is 0 or a power of two. Only the `count` slots from `head` on are not nil.
     private var slots: [Element?] = []
     private var head = 0
-    private(set) var count = 0
+    package private(set) var count = 0
 
-    var isEmpty: Bool { count == 0 }
-    var first: Element? { isEmpty ? nil : slots[head] }
+    package init() {}
 
-    mutating func append(_ element: Element) {
+    package var isEmpty: Bool { count == 0 }
+    package var first: Element? { isEmpty ? nil : slots[head] }
+
+    package mutating func append(_ element: Element) {
         if count == slots.count { grow() }
         slots[(head + count) & (slots.count - 1)] = element
         count += 1
     }
 
-    mutating func popFirst() -> Element? {
+    package mutating func popFirst() -> Element? {
         guard count > 0 else { return nil }
         let element = slots[head].take()
         head = (head + 1) & (slots.count - 1)
@@ -40,3 +42,5 @@ struct Ring<Element> {
         head = 0
     }
 }
+
+extension Ring: Sendable where Element: Sendable {}

@@ -43,7 +43,8 @@ class AskPromise: TimerEntry, @unchecked Sendable {
         settle(with: .value(value))
     }
 
-    final func fail(_ error: AskError) { end(throwing: error) }
+    /// Ends the ask without a reply.
+    func fail(_ error: AskError) { end(throwing: Undeliverable.cause(of: error) ?? error) }
 
     /// Returns false if the ask was already settled.
     @discardableResult

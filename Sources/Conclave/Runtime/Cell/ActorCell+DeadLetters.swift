@@ -34,6 +34,10 @@ extension ActorCell {
     func handleAfterEnd(_ mail: SystemMail) -> Bool {
         // Acquiring: see `terminate`.
         guard hasEnded.load(ordering: .acquiring) else { return false }
+        if let proxy {
+            proxy.handle(mail, for: self)
+            return true
+        }
         switch mail {
         case .stop, .kill, .unwatch, .unlink, .mailboxOverflowed, .endBatch: break
         case .watch(let watch): watch.deliverDown(.noProcess)

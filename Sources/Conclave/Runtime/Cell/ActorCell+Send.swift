@@ -10,6 +10,7 @@ extension ActorCell {
         noteSender(thread)
         if sendAheadIfStarting(node) { return }
         if lane != nil { return sendBounded(node) }
+        if let proxy { return proxy.send(node, to: self) }
         if mustSenderDiscard(thread) { return refuseAfterEnd(node) }
         enqueue(node, thread)
     }
@@ -32,7 +33,7 @@ extension ActorCell {
     }
 
     /// Notifies the simulation, if any, when mail comes from a thread that is not simulated.
-    private func noteSender(_ thread: ThreadPointer) {
+    func noteSender(_ thread: ThreadPointer) {
         if thread.pointee.yieldsAtCheck { return }
         owningSystem._withUnsafeGuaranteedRef { $0.onOutsider?() }
     }
@@ -41,7 +42,7 @@ extension ActorCell {
     func addSignal(_ node: NodePointer, _ thread: ThreadPointer) -> Bool {
         noteSender(thread)
         if let lane { return lane.addSignal(node, for: self) }
-        if mustSenderDiscard(thread) { return false }
+        if mustSenderDiscard(thread) || proxy != nil { return false }
         enqueue(node, thread)
         return true
     }
@@ -71,6 +72,7 @@ extension ActorCell {
     /// Returns false if there is no room. The caller then keeps the message.
     @usableFromInline
     func offer(_ message: NodePointer) -> Bool {
+        if let proxy, !ThreadState.current.isDiscarding { return proxy.offer(message, to: self) }
         guard let lane, !ThreadState.current.isDiscarding else {
             send(message)
             return true

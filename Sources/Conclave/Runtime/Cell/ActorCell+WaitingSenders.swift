@@ -10,6 +10,7 @@ struct RoomNode: @unchecked Sendable {
 extension ActorCell {
     @usableFromInline
     func sendWhenRoom(_ message: RoomNode) async throws {
+        if let proxy, !ThreadState.current.isDiscarding { return try await proxy.sendWhenRoom(message, to: self) }
         let forwarding = attachRoomTicket(to: message.node)
         try await sendWhenRoomHere(message)
         if let forwarding { for await _ in forwarding {} }

@@ -26,6 +26,7 @@ final class ActorCell: @unchecked Sendable {
     /// system has an instrument or watches senders.
     @usableFromInline let isPlain = Atomic<Bool>(false)
     /// Set at termination. Senders then make dead letters themselves, so they cannot prolong the final drain.
+    /// Always set for a `Proxy`, so that the tests for one cost a living actor nothing.
     let hasEnded = Atomic<Bool>(false)
     /// True until `started` returns, or until the incarnation ends if an asynchronous `started` fails. Other threads
     /// may read it.
@@ -69,7 +70,8 @@ final class ActorCell: @unchecked Sendable {
         parent: Unmanaged<ActorCell>?,
         name: String?,
         options: SpawnOptions,
-        factory: AnyObject?
+        factory: AnyObject?,
+        proxy: Proxy? = nil
     ) {
         let thread = ThreadState.current
         owningSystem = system
@@ -83,7 +85,7 @@ final class ActorCell: @unchecked Sendable {
         onRestart = options.onRestart
         borrowsTaskThreads = Atomic(system._withUnsafeGuaranteedRef { $0.lendsTaskThreads(to: options) })
         let stopsAsUsual = options.shutdown == nil && options.onStop == .cancelHandler && !options.stopsAfterMail
-        particulars = name == nil && stopsAsUsual ? nil : Particulars(name: name, options)
+        particulars = name == nil && stopsAsUsual ? nil : Particulars(name: name, options, proxy: proxy)
         let incarnation: IncarnationPointer
         (header, incarnation) = ActorMemory(for: runtime).makeActor(thread)
         // A hollow node keeps the mailbox from being idle: the spawner holds the scheduling right during the start.
@@ -142,6 +144,9 @@ final class ActorCell: @unchecked Sendable {
 
     /// Unique among the parent's children. Nil if not given.
     var name: String? { particulars?.name ?? lane?.keeper?.name }
+
+    /// Relaxed: a proxy's flag is set before another thread knows its cell.
+    var proxy: Proxy? { hasEnded.load(ordering: .relaxed) ? particulars?.proxy : nil }
 
     var onStop: OnStop { particulars?.onStop ?? .cancelHandler }
 

@@ -14,8 +14,8 @@ public import Synchronization
 /// moves with the scheduling right.
 @usableFromInline
 struct CellHeader: ~Copyable {
-    /// Calls the behaviour's specialised code. A metatype, to avoid reference counting.
-    @usableFromInline let runtime: any BehaviorRuntime.Type
+    /// Calls the behaviour's specialised code. A metatype, to avoid reference counting. Only `Proxy` changes it.
+    @usableFromInline var runtime: any BehaviorRuntime.Type
     /// The `schedulerID` of the workers that may run this actor next. 0 if it has its own thread, has terminated or
     /// has called `runAfterReadyActors`.
     @usableFromInline let workersID: Atomic<UInt>

@@ -107,6 +107,8 @@ final class CellRelations {
         for links in ended {
             // End all links to the other actor, but notify that actor only once.
             let active = links.filter { $0.end() }
+            // A proxy's server keeps each link until it is told of its end.
+            for link in active.dropFirst() { link.other(than: end).proxy?.outlet.unlink(LinkHandle(link)) }
             if let link = active.first { link.deliverExit(reason, to: link.other(than: end)) }
         }
     }
@@ -118,9 +120,11 @@ final class Particulars: Sendable {
     let shutdown: Shutdown?
     let onStop: OnStop
     let stopsAfterMail: Bool
+    let proxy: Proxy?
 
-    init(name: String?, _ options: SpawnOptions) {
+    init(name: String?, _ options: SpawnOptions, proxy: Proxy?) {
         self.name = name
+        self.proxy = proxy
         shutdown = options.shutdown
         onStop = options.onStop
         stopsAfterMail = options.stopsAfterMail

@@ -7,7 +7,8 @@ extension ActorRef {
     /// Runs `code` on the actor's behaviour, as one message, in order with the sender's other messages.
     ///
     /// If `code` throws, the actor fails, as it does when `receive` throws. If the actor ends before it runs the code,
-    /// the code becomes a dead letter. Code does not count towards the capacity of a bounded mailbox.
+    /// the code becomes a dead letter. Code does not count towards the capacity of a bounded mailbox. Code cannot
+    /// travel, so it is always a dead letter if the actor lives on another server.
     ///
     /// The closure names the behaviour: `account.run { (account: inout Account, context) in account.total = 0 }`.
     ///
@@ -17,7 +18,7 @@ extension ActorRef {
         _ code: @escaping @Sendable (inout Opened, borrowing Context<Message>) throws -> Void
     ) where Opened.Message == Message {
         precondition(
-            cell.header.pointee.runtime == Opened.self,
+            cell.header.pointee.runtime == Opened.self || cell.proxy != nil,
             "\(path) was sent code for a \(Opened.self), but it is a \(cell.header.pointee.runtime)"
         )
         cell.send(CodeSignal(code, cell.packBaggage()))

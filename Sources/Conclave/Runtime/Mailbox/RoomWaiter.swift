@@ -15,6 +15,8 @@ final class RoomWaiter: @unchecked Sendable {
     var signals = NodeChain()
     /// Released with this waiter, if another actor waits on the sender's behalf.
     var ticket: RoomTicket?
+    /// Called like `continuation`, for a sender on another server.
+    var onResume: (@Sendable () -> Void)?
     fileprivate var isWaiting = false
     fileprivate var next: RoomWaiter?
     fileprivate(set) unowned(unsafe) var previous: RoomWaiter?
@@ -24,6 +26,7 @@ final class RoomWaiter: @unchecked Sendable {
     /// Ends the wait, with an error unless the message is in the mailbox. Called once, outside any lock.
     func resume(throwing error: (any Error)? = nil) {
         if let error { continuation?.resume(throwing: error) } else { continuation?.resume() }
+        onResume?()
     }
 }
 

@@ -5,8 +5,8 @@ internal import Synchronization
 /// If both link at the same moment, the pair has two links and treats them as one.
 final class Link: @unchecked Sendable {
     // SAFETY: the ends are constant. `isOver` is atomic.
-    private let maker: ActorCell
-    private let target: ActorCell
+    let maker: ActorCell
+    let target: ActorCell
     private let isOver = Atomic<Bool>(false)
 
     init(from maker: ActorCell, to target: ActorCell) {
@@ -23,6 +23,9 @@ final class Link: @unchecked Sendable {
 
     /// Notifies `receiver` that the other end has ended, after everything that the other end sent.
     func deliverExit(_ reason: ExitReason, to receiver: ActorCell) {
+        if let proxy = receiver.proxy {
+            return proxy.outlet.exit(LinkHandle(self), of: ActorHandle(other(than: receiver)), reason)
+        }
         receiver.deliver(ExitSignal(link: self, receiver: receiver, reason: reason))
     }
 }

@@ -1,0 +1,119 @@
+// What the module for remote references needs to know about actors, links and mailboxes.
+
+internal import Synchronization
+
+/// An actor or a proxy, whatever its message type.
+package struct ActorHandle: Hashable, Sendable {
+    let cell: ActorCell
+
+    init(_ cell: ActorCell) { self.cell = cell }
+    package init<Message>(_ actor: ActorRef<Message>) { cell = actor.cell }
+    package init(rootOf system: ActorSystem) throws(SpawnError) { cell = try system.rootForSpawn() }
+
+    /// The actor whose handler or hook runs on this thread.
+    package static var current: ActorHandle? {
+        let thread = ThreadState.current
+        // A synchronous `stopping` runs without `current`. Relaxed: this thread has stored `running`.
+        let running = thread.pointee.running.load(ordering: .relaxed)
+        let incarnation =
+            thread.pointee.current ?? thread.pointee.starting?.pointee.incarnation
+            ?? (running > ThreadState.job ? IncarnationPointer(bitPattern: running) : nil)
+        return incarnation.map { ActorHandle($0.pointee.cell) }
+    }
+
+    package static func == (a: Self, b: Self) -> Bool { a.cell === b.cell }
+    package func hash(into hasher: inout Hasher) { hasher.combine(ObjectIdentifier(cell)) }
+
+    package var path: String { cell.path }
+    package var messageType: Any.Type { cell.header.pointee.runtime.messageType }
+    package var mailbox: Mailbox { cell.lane.map { .bounded($0.capacity, overflow: $0.overflow) } ?? .unbounded }
+
+    /// Nil if the actor takes other messages.
+    package func reference<Message>(of type: Message.Type) -> ActorRef<Message>? {
+        messageType == type ? ActorRef(cell) : nil
+    }
+
+    package func stop(_ order: StopOrder) {
+        let actor = ActorRef<Never>(cell)
+        switch order {
+        case .stop: actor.stop()
+        case .afterMail: actor.stopAfterMail()
+        case .kill: actor.kill()
+        }
+    }
+
+    /// Calls `ended` on the thread where the actor ends, after the actor's last send. Returns a closure that cancels.
+    @discardableResult
+    package func watch(_ ended: @escaping @Sendable (ExitReason) -> Void) -> @Sendable () -> Void {
+        let watch = CallbackWatch(target: cell, callback: ended)
+        watch.begin()
+        return { watch.cancel() }
+    }
+
+    /// Reports a message for this actor that its caller has destroyed.
+    package func noteDeadLetter(_ reason: DeadLetter.Reason) {
+        cell.publishDeadLetter(sender: ThreadState.current.pointee.current, reason)
+    }
+
+    /// Reports a message for an actor of this system that is no longer known.
+    package func noteDeadLetter(for recipient: @autoclosure () -> String, of type: Any.Type, _ why: ExitReason) {
+        cell.system.publishDeadLetter(
+            DeadLetter(messageType: type, recipient: recipient(), sender: nil, reason: .ended(why))
+        )
+    }
+
+    package func noteLateReply() { cell.system.noteLateReply() }
+}
+
+/// A link between a local actor and a proxy.
+package struct LinkHandle: Hashable, Sendable {
+    private let link: Link
+
+    init(_ link: Link) { self.link = link }
+
+    /// A link that the original of `proxy` has made. It takes effect with `begin`.
+    package init(from proxy: ActorHandle, to actor: ActorHandle) { link = Link(from: proxy.cell, to: actor.cell) }
+
+    package static func == (a: Self, b: Self) -> Bool { a.link === b.link }
+    package func hash(into hasher: inout Hasher) { hasher.combine(ObjectIdentifier(link)) }
+
+    private var local: ActorCell { link.maker.proxy == nil ? link.maker : link.target }
+
+    package func begin() { local.header.post(.link(link)) }
+
+    /// The remote end has unlinked.
+    package func remove() { if link.end() { local.header.post(.unlink(link)) } }
+
+    /// The remote ends have ended. All links end before the first exit, so that two links of one pair count as one.
+    package static func exit(_ links: [LinkHandle], _ reason: ExitReason) {
+        for ended in links.filter({ $0.link.end() }) { ended.link.deliverExit(reason, to: ended.local) }
+    }
+}
+
+/// A message from another server that waits in line if it finds a bounded mailbox full.
+package struct WaitingMessage: Sendable {
+    private let cell: ActorCell
+    private let lane: BoundedLane
+    private let waiter = RoomWaiter(nil)
+
+    /// Nil unless the mailbox is bounded.
+    /// - Parameters:
+    ///   - actor: receives the message.
+    ///   - done: called when the message is in the mailbox or is a dead letter, but not if it was withdrawn.
+    package init?(for actor: ActorHandle, done: (@Sendable () -> Void)?) {
+        guard let lane = actor.cell.lane else { return nil }
+        cell = actor.cell
+        self.lane = lane
+        waiter.onResume = done
+    }
+
+    /// Call this once, from a handler. Replies and DOWNs that the handler delivers later wait behind the message.
+    package func send<Message>(_ message: consuming sending Message, to actor: ActorRef<Message>) {
+        precondition(actor.cell === cell, "a waiting message was sent to another actor")
+        waiter.message = actor.makeNode(message)
+        if cell.addOrWait(waiter, lane) != nil { waiter.resume() }
+    }
+
+    /// Destroys the message if it has not entered the mailbox.
+    package func withdraw() { cell.withdraw(waiter, lane) }
+}

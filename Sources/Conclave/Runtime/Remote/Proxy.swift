@@ -1,0 +1,151 @@
+// A reference to an actor on another server.
+
+internal import Synchronization
+
+/// Carries what is sent to a proxy to another server. Called on the sender's thread, without a lock.
+///
+/// `message` points to a value of the proxy's message type. The outlet moves it out, unless stated otherwise.
+package protocol Outlet: AnyObject, Sendable {
+    func send(_ message: UnsafeMutableRawPointer, to proxy: ActorHandle)
+    /// Returns false, and leaves the message in place, if there is no room.
+    func offer(_ message: UnsafeMutableRawPointer, to proxy: ActorHandle) -> Bool
+    /// Returns what the sender must await, or nil if there was room.
+    func sendWhenRoom(_ message: UnsafeMutableRawPointer, to proxy: ActorHandle) throws -> RoomWait?
+    func stop(_ order: StopOrder)
+    /// Returns false if the connection is lost.
+    func link(_ link: LinkHandle, from actor: ActorHandle) -> Bool
+    func unlink(_ link: LinkHandle)
+    /// The local end of the link has ended.
+    func exit(_ link: LinkHandle, of actor: ActorHandle, _ reason: ExitReason)
+
+    typealias RoomWait = @Sendable () async throws -> Void
+}
+
+/// The ways in which a reference stops its actor.
+package enum StopOrder: UInt8, Sendable {
+    case stop, afterMail, kill
+}
+
+/// Makes a cell forward everything to an `Outlet`.
+///
+/// The cell never runs, and is in no child table. Its mailbox stays empty, because replies and DOWNs would overtake
+/// messages that waited there.
+final class Proxy: @unchecked Sendable {
+    // SAFETY: `watches` and `endReason` are only accessed under `lock`. The rest is constant or atomic.
+    let outlet: any Outlet
+    private let lock = SpinLock()
+    private var watches: CellRelations?
+    private var endReason: ExitReason?
+    /// Relaxed: no other data depends on the count.
+    fileprivate let overflows = Atomic<Int>(0)
+
+    init(_ outlet: any Outlet) { self.outlet = outlet }
+
+    func send(_ node: NodePointer, to cell: ActorCell) {
+        outlet.send(node.payload, to: ActorHandle(cell))
+        free(node)
+    }
+
+    func offer(_ node: NodePointer, to cell: ActorCell) -> Bool {
+        cell.noteSender(ThreadState.current)
+        guard outlet.offer(node.payload, to: ActorHandle(cell)) else { return false }
+        free(node)
+        return true
+    }
+
+    func sendWhenRoom(_ message: RoomNode, to cell: ActorCell) async throws { try await begin(message.node, cell)?() }
+
+    /// Never inlined: the task may resume on another thread, and the compiler must not reuse the old thread's state.
+    @inline(never)
+    private func begin(_ node: NodePointer, _ cell: ActorCell) throws -> Outlet.RoomWait? {
+        cell.noteSender(ThreadState.current)
+        defer { free(node) }
+        return try outlet.sendWhenRoom(node.payload, to: ActorHandle(cell))
+    }
+
+    private func free(_ node: NodePointer) {
+        node.pointee.kind = .hollow
+        NodePool.free(node, ThreadState.current)
+    }
+
+    func handle(_ mail: SystemMail, for cell: ActorCell) {
+        switch mail {
+        case .stop, .end: outlet.stop(.stop)
+        case .kill: outlet.stop(.kill)
+        case .watch(let watch): if let reason = add(watch) { watch.deliverDown(reason) }
+        case .unwatch(let watch): lock.withLock { watches?.remove(watch) }
+        case .link(let link):
+            let (maker, ended) = (link.other(than: cell), lock.withLock { endReason })
+            if ended == nil, outlet.link(LinkHandle(link), from: ActorHandle(maker)) { return }
+            if link.end() { link.deliverExit(Self.late(ended ?? .noConnection), to: maker) }
+        case .unlink(let link): outlet.unlink(LinkHandle(link))
+        default: break  // only for actors that run
+        }
+    }
+
+    /// Returns the reason for the DOWN if the proxy has ended.
+    private func add(_ watch: Watch) -> ExitReason? {
+        lock.lock()
+        defer { lock.unlock() }
+        if let endReason { return Self.late(endReason) }
+        if watches == nil { watches = CellRelations() }
+        watches?.add(watch)
+        return nil
+    }
+
+    /// The reason for a monitor or link that comes after the end. Without a connection, the original may still live.
+    private static func late(_ reason: ExitReason) -> ExitReason {
+        if case .noConnection = reason { .noConnection } else { .noProcess }
+    }
+
+    fileprivate func end(_ cell: ActorCell, _ reason: ExitReason) {
+        lock.lock()
+        endReason = endReason ?? reason
+        let ended = watches.take()
+        lock.unlock()
+        cell.header.pointee.markTerminated()
+        ended?.deliverDowns(reason)
+    }
+}
+
+/// Tells the runtime a proxy's message type. Never started.
+private struct RemoteActor<Message>: Behavior {
+    mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {}
+}
+
+extension ActorHandle {
+    /// Makes a proxy below this root. It has no message type yet, which is enough for links.
+    package func makeProxy(named name: String, _ outlet: any Outlet) -> ActorHandle {
+        let proxy = ActorCell(
+            runtime: RemoteActor<Never>.self,
+            system: cell.owningSystem,
+            parent: .passUnretained(cell),
+            name: name,
+            options: SpawnOptions(),
+            factory: nil,
+            proxy: Proxy(outlet)
+        )
+        proxy.discardUnstarted()
+        // Relaxed: no other thread knows the cell yet.
+        proxy.tail.store(CellHeader.idle, ordering: .relaxed)
+        proxy.isStarting.store(false, ordering: .relaxed)
+        proxy.hasEnded.store(true, ordering: .relaxed)
+        return ActorHandle(proxy)
+    }
+
+    /// Gives a proxy its message type. Call this at most once, before there is a reference to the proxy.
+    package func bindProxy<Message>(to type: Message.Type) { cell.header.pointee.runtime = RemoteActor<Message>.self }
+
+    /// Nil unless this is a proxy.
+    package var outlet: (any Outlet)? { cell.proxy?.outlet }
+
+    /// Notifies the proxy's monitors, groups and topics.
+    package func endProxy(_ reason: ExitReason) { cell.proxy?.end(cell, reason) }
+
+    /// Counts a message that found no room behind this proxy.
+    package func noteProxyOverflow() {
+        guard let count = cell.proxy?.overflows.add(1, ordering: .relaxed).newValue else { return }
+        cell.system.counters.overflows.add(1, ordering: .relaxed)
+        cell.publish(.mailboxOverflowed(path: path, .rejectNewest, overflows: count))
+    }
+}

@@ -1,0 +1,91 @@
+import Conclave
+import RaftCore
+
+/// What all parts of a node share. Turns references into addresses, and addresses into references.
+final class Directory: Sendable {
+    let id: NodeID
+    let process: UInt64
+    let options: RemoteOptions
+    let root: ActorHandle
+    let onEvent: @Sendable (RemoteEvent) -> Void
+    let exports = Exports()
+    private let table = Guarded<[NodeID: Peer]>([:])
+
+    init(
+        id: NodeID,
+        process: UInt64,
+        _ options: RemoteOptions,
+        root: ActorHandle,
+        _ onEvent: @escaping @Sendable (RemoteEvent) -> Void
+    ) {
+        self.id = id
+        self.process = process
+        self.options = options
+        self.root = root
+        self.onEvent = onEvent
+    }
+
+    /// Sorted by id.
+    var peers: [Peer] { table.withLock { $0 }.values.sorted { $0.id < $1.id } }
+
+    func peer(_ id: NodeID) -> Peer? { table.withLock { $0[id] } }
+
+    func add(_ peer: Peer) { table.withLock { $0[peer.id] = peer } }
+
+    /// Called when the node's actors have ended. Those that were killed have left their sessions open.
+    func close() {
+        let closed = peers
+        table.withLock { $0 = [:] }
+        for peer in closed { peer.close() }
+        exports.close()
+    }
+
+    // MARK: Addresses
+
+    func export<Message: Codable>(_ actor: ActorRef<Message>) -> RemoteAddress {
+        address(of: ActorHandle(actor), ExportedActor(actor))
+    }
+
+    /// - Parameters:
+    ///   - actor: a local actor or a proxy.
+    ///   - recipient: nil if the address is only for a link.
+    func address(of actor: ActorHandle, _ recipient: (any Recipient)?) -> RemoteAddress {
+        if let outlet = actor.outlet as? ProxyOutlet { return outlet.original.address }
+        return exports.add(actor, recipient) { number in
+            var address = RemoteAddress(server: id, process: process, export: number, path: actor.path)
+            if case .bounded(let capacity, let overflow) = actor.mailbox, overflow != .dropOldest {
+                address.places = capacity
+                address.offerWaits = overflow != .fail
+            }
+            return address
+        }
+    }
+
+    func resolve<Message: Codable>(_ address: RemoteAddress, of type: Message.Type) -> ActorRef<Message> {
+        var reason = ExitReason.noConnection
+        if address.server == id, address.process == process {
+            let actor = exports.find(address.export)?.actor
+            if let original = actor?.reference(of: type) { return original }
+            reason = actor.map { .failed(Self.wrongType(type, for: $0)) } ?? .noProcess
+        } else if let session = peer(address.server)?.session, session.process == address.process,
+            let proxy = session.proxy(for: address, of: type)?.reference(of: type)
+        {
+            return proxy
+        }
+        let outlet = ProxyOutlet(Original(address, endReason: reason), nil)
+        let proxy = makeProxy(outlet)
+        outlet.bind(proxy, to: type)
+        proxy.endProxy(reason)
+        guard let ended = proxy.reference(of: type) else { preconditionFailure("a new proxy has another type") }
+        return ended
+    }
+
+    func makeProxy(_ outlet: ProxyOutlet) -> ActorHandle {
+        root.makeProxy(named: "\(outlet.original.address.server)\(outlet.original.address.path)", outlet)
+    }
+
+    private static func wrongType(_ type: Any.Type, for actor: ActorHandle) -> RemoteError {
+        let text = "\(actor.path) takes \(String(reflecting: actor.messageType)), not \(String(reflecting: type))"
+        return RemoteError(typeName: "WrongType", text: text)
+    }
+}

@@ -1,0 +1,52 @@
+import Conclave
+import ConclaveCoding
+
+/// An encoded message or value, with the replies inside it.
+///
+/// The replies get their numbers only when a session accepts the parcel, so a failed send leaves nothing in its tables.
+final class Parcel: @unchecked Sendable {
+    // SAFETY: only the initialiser changes the variables, and the encoder that it calls.
+    let directory: Directory
+    /// Nil for tasks and threads, which count as one sender.
+    let sender = ActorHandle.current
+    private(set) var payload: [UInt8] = []
+    private(set) var replies: [any OpenReply] = []
+    private var replyTimes: [UInt64] = []
+    /// The first reply belongs to an ask of `proxy`.
+    private(set) var isRequest = false
+    private let proxy: ActorHandle?
+
+    /// Runs the value's own code, so the caller must hold no lock.
+    init(_ value: some Encodable, for session: Session, to proxy: ActorHandle? = nil) throws(RemoteError) {
+        directory = session.directory
+        self.proxy = proxy
+        var bytes: [UInt8] = []
+        do {
+            try WireFormat.encode(value, into: &bytes, limit: session.messageLimitBytes, context: self)
+        } catch {
+            throw RemoteError(error)
+        }
+        payload = bytes
+    }
+
+    /// Returns the index that stands for the reply in the payload.
+    func add<Value: Decodable>(_ reply: Reply<Value>) throws(RemoteError) -> Int {
+        let limit = min(WireLimit.repliesInMessage, directory.options.openReplyLimit)
+        guard replies.count < limit else {
+            throw RemoteError(typeName: "TooManyReplies", text: "a message may hold at most \(limit) replies")
+        }
+        if replies.isEmpty, let proxy { isRequest = reply.asks(proxy) }
+        replies.append(SentReply(reply))
+        replyTimes.append(reply.remainingTime.nanoseconds)
+        return replies.count - 1
+    }
+
+    func record(_ kind: Letter.Kind, target: UInt64, firstReply: UInt64) -> Record {
+        .letter(
+            Letter(kind: kind, target: target, firstReply: firstReply, replyTimes: replyTimes, sizeBytes: payload.count)
+        )
+    }
+
+    /// For a parcel that no session has accepted.
+    func releaseReplies() { for reply in replies { reply.release() } }
+}

@@ -1,0 +1,235 @@
+import Conclave
+import ConclaveRaft
+import RaftCore
+
+/// Sends and receives the frames of one peer.
+///
+/// One actor delivers the peer's messages and ends its sessions. So no message follows a `noConnection`, and no message
+/// of an earlier association follows one of a later association.
+struct PeerBehavior: Behavior {
+    enum Message: Sendable {
+        case frame(FrameHeader, [UInt8])
+        /// The session has something to send. Each batch ends with sending.
+        case flush
+        case tick
+        case linkUp
+        case progress
+        case end(AssociationEnd)
+        case wantChanged
+        case unpacked(Arrival, stream: UInt64)
+    }
+
+    private let peer: Peer
+    private let transport: any Transport
+    private var association: Association
+    /// Not nil while the association is established.
+    private var session: Session?
+    private var pieces = Reassembly()
+    /// Nil while the server is no peer.
+    private var heartbeat: ActorTimer?
+    private var records: [UInt8] = []
+    private var messagesReceived = 0
+    /// The last records that were sent, only for `PlantedBug.twiceAfterReconnect`.
+    private var resent: [[UInt8]] = []
+
+    private var options: RemoteOptions { peer.directory.options }
+
+    init(_ peer: Peer, _ transport: any Transport) {
+        self.peer = peer
+        self.transport = transport
+        association = Association(.unknown, peer.directory.options)
+    }
+
+    mutating func started(_ context: borrowing Context<Message>) {
+        association = Association(peer.start(context.myself), options)
+        // Lets the ready actors send first, so that their messages share a frame.
+        context.runAfterReadyActors()
+        context.myself.send(.wantChanged)
+    }
+
+    mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
+        switch consume message {
+        case .frame(let header, let records):
+            peer.noteFrame(recordBytes: records.count)
+            if heartbeat != nil { receive(header, records, context) }
+        case .flush: break
+        case .tick:
+            if let reason = association.tick(at: context.now.nanoseconds) { endSession(reason) }
+            session?.sweep()
+        case .linkUp: association.linkCameUp()
+        case .progress: association.noteProgress(at: context.now.nanoseconds)
+        case .end(let reason): end(reason)
+        case .wantChanged where peer.isWanted:
+            if heartbeat == nil { heartbeat = context.every(options.heartbeat) { .tick } }
+        case .wantChanged:
+            leave()
+            if let timer = heartbeat.take() { context.cancel(timer) }
+        case .unpacked(let arrival, let stream):
+            guard let session, arrival.session === session else { return }
+            finish(arrival)
+            pieces.close(stream)
+            session.post(.receipt(stream: stream), .none)
+        }
+    }
+
+    mutating func batchEnded(_ context: borrowing Context<Message>) {
+        if session?.isOverloaded == true { end(.overloaded) }
+        flush()
+        session?.serveWaiters()
+    }
+
+    mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) { leave() }
+
+    // MARK: Beginning and ending
+
+    private mutating func begin(_ process: UInt64, _ limit: Int, _ context: borrowing Context<Message>) {
+        let session = Session(peer, process: process, messageLimitBytes: limit, actor: context.myself)
+        self.session = session
+        for records in resent { _ = send(records) }
+        peer.begin(session)
+    }
+
+    private mutating func end(_ reason: AssociationEnd) {
+        guard association.isEstablished else { return }
+        association.end()
+        endSession(reason)
+    }
+
+    private mutating func endSession(_ reason: AssociationEnd) {
+        session = nil
+        pieces = Reassembly()
+        peer.endSession(reason)
+    }
+
+    /// Sends what the credit allows, and then tells the peer that the association is over.
+    private mutating func leave() {
+        guard association.isEstablished else { return }
+        flush()
+        end(.stopped)
+        flush()
+    }
+
+    // MARK: Sending
+
+    private mutating func flush() {
+        guard heartbeat != nil else { return }
+        var (sentBytes, hasMore) = (0, true)
+        while hasMore, association.hasCredit, let session {
+            records.removeAll(keepingCapacity: true)
+            hasMore = session.takeRecords(into: &records)
+            if records.isEmpty { break }
+            sentBytes += send(records)
+            if options.plantedBug == .twiceAfterReconnect, records.count < 4096 {
+                resent = resent.suffix(15) + [records]
+            }
+        }
+        if association.isFrameDue { _ = send([]) }
+        let (received, partialBytes) = (messagesReceived, pieces.sizeBytes)
+        messagesReceived = 0
+        peer.count { traffic in
+            traffic.bytesSent += sentBytes
+            traffic.messagesReceived += received
+            traffic.partialBytes = partialBytes
+        }
+    }
+
+    private mutating func send(_ records: [UInt8]) -> Int {
+        var frame: [UInt8] = []
+        frame.reserveCapacity(FrameHeader.maximumSizeBytes + records.count)
+        association.stamp(recordBytes: records.count).write(to: &frame)
+        frame.append(contentsOf: records)
+        transport.send(frame, to: peer.id)
+        return records.count
+    }
+
+    // MARK: Receiving
+
+    private mutating func receive(_ header: FrameHeader, _ records: [UInt8], _ context: borrowing Context<Message>) {
+        switch association.receive(header, recordBytes: records.count, at: context.now.nanoseconds) {
+        case .ignore: return
+        case .end(let reason): return endSession(reason)
+        case .begin(let process, let limit): begin(process, limit, context)
+        case .accept: break
+        }
+        guard let session, !header.isHello else { return }
+        let failure: AssociationEnd? = records.withUnsafeBytes { bytes in
+            var reader = RecordReader(bytes)
+            do throws(AssociationEnd) {
+                while reader.remaining > 0 { try readRecord(&reader, session, context) }
+                return nil
+            } catch {
+                return error
+            }
+        }
+        if let failure { end(failure) }
+    }
+
+    private mutating func readRecord(
+        _ reader: inout RecordReader,
+        _ session: Session,
+        _ context: borrowing Context<Message>
+    )
+        throws(AssociationEnd)
+    {
+        switch try reader.record(messageLimitBytes: session.messageLimitBytes) {
+        case .letter(let letter):
+            let payload = try reader.take(letter.sizeBytes)
+            let arrival = Arrival(letter, session)
+            arrival.decode(payload)
+            finish(arrival)
+        case .piece(let stream, let total, let size):
+            guard let whole = try pieces.add(reader.take(size), to: stream, totalBytes: total) else { return }
+            try unpack(whole, stream, session, context)
+        case .receipt(let stream):
+            guard session.state.withLock({ $0.queue.noteReceipt(of: stream) }) else {
+                throw .malformed("a receipt is for no message")
+            }
+        case .room(let export): session.freePlace(at: export)
+        case .thrown(let number, let error):
+            guard let reply = session.takeReply(number) else { return peer.directory.root.noteLateReply() }
+            reply.fail(error.error)
+        case .dropped(let number, let error): error.failAsks { session.takeReply(number)?.release() }
+        case .cancel(let number): session.expire(number)
+        case .watch(let export): peer.directory.exports.watch(export, for: session)
+        case .down(let export, let reason): session.endProxies(of: export, reason)
+        case .stop(let export, let order): peer.directory.exports.find(export)?.actor.stop(order)
+        case .link(let number, let address, let export): try session.acceptLink(number, from: address, to: export)
+        case .unlink(let number): session.takeLink(number)?.remove()
+        case .exit(let number, let reason): if let link = session.takeLink(number) { LinkHandle.exit([link], reason) }
+        }
+    }
+
+    private mutating func unpack(
+        _ whole: [UInt8],
+        _ stream: UInt64,
+        _ session: Session,
+        _ context: borrowing Context<Message>
+    ) throws(AssociationEnd) {
+        let head: Result<Letter, AssociationEnd> = whole.withUnsafeBytes { bytes in
+            Result { () throws(AssociationEnd) in
+                var reader = RecordReader(bytes)
+                guard case .letter(let letter) = try reader.record(messageLimitBytes: session.messageLimitBytes),
+                    letter.sizeBytes == reader.remaining
+                else { throw .malformed("pieces make no message") }
+                return letter
+            }
+        }
+        let letter = try head.get()
+        let (arrival, offset) = (Arrival(letter, session), whole.count - letter.sizeBytes)
+        guard whole.count > WireLimit.inlineBytes else {
+            pieces.close(stream)
+            whole.withUnsafeBytes { arrival.decode(UnsafeRawBufferPointer(rebasing: $0[offset...])) }
+            return finish(arrival)
+        }
+        guard let child = try? context.spawn(nil, { Unpacker(arrival: arrival, bytes: whole, offset: offset) }) else {
+            throw .stopped
+        }
+        context.monitor(child) { _ in .unpacked(arrival, stream: stream) }
+        child.send(())
+    }
+
+    private mutating func finish(_ arrival: Arrival) {
+        if arrival.isMessage { messagesReceived += 1 }
+        arrival.finish()
+    }
+}

@@ -1,0 +1,153 @@
+import Conclave
+
+/// What this server knows about an actor of a peer. All proxies of that actor share it.
+final class Original: @unchecked Sendable {
+    // SAFETY: the lock of the session guards the variables. Without a session they are constant.
+    let address: RemoteAddress
+    var endReason: ExitReason?
+    /// Patient messages that may still wait for room in the actor's mailbox. Invariant: at most `address.places`.
+    var placesTaken = 0
+
+    init(_ address: RemoteAddress, endReason: ExitReason? = nil) {
+        self.address = address
+        self.endReason = endReason
+    }
+}
+
+/// Why a message did not leave this server.
+enum Refusal: Error {
+    case full
+    case ended(ExitReason)
+    case unsendable(RemoteError)
+}
+
+/// Encodes what is sent to one proxy, and passes it to the session.
+final class ProxyOutlet: Outlet, @unchecked Sendable {
+    // SAFETY: `type` is set once, under the session's lock, before there is a reference that could send.
+    let original: Original
+    /// Nil if the proxy had ended when it was made.
+    private let session: Session?
+    /// Nil while the proxy is only the end of a link.
+    private(set) var type: (any Encodable.Type)?
+
+    init(_ original: Original, _ session: Session?) {
+        self.original = original
+        self.session = session
+    }
+
+    func bind<Message: Encodable>(_ proxy: ActorHandle, to type: Message.Type) {
+        self.type = type
+        proxy.bindProxy(to: type)
+    }
+
+    // MARK: Messages
+
+    func send(_ message: UnsafeMutableRawPointer, to proxy: ActorHandle) {
+        guard let (parcel, session) = try? take(message, proxy) else { return }
+        if let refusal = session.admit(parcel, parcel.isRequest ? .request : .message, to: original) {
+            Self.refuse(refusal, proxy, parcel.releaseReplies)
+        }
+    }
+
+    func offer(_ message: UnsafeMutableRawPointer, to proxy: ActorHandle) -> Bool {
+        do throws(Refusal) {
+            let (parcel, session) = try pack(message, proxy)
+            if let refusal = session.admit(parcel, original.address.offerWaits ? .patient : .message, to: original) {
+                parcel.releaseReplies()
+                throw refusal
+            }
+            type?.destroy(at: message)
+        } catch .full {
+            proxy.noteProxyOverflow()
+            return false
+        } catch {
+            Self.refuse(error, proxy) { type?.destroy(at: message) }
+        }
+        return true
+    }
+
+    func sendWhenRoom(_ message: UnsafeMutableRawPointer, to proxy: ActorHandle) throws -> RoomWait? {
+        let (parcel, session) = try take(message, proxy)
+        let kind: Letter.Kind = original.address.places > 0 ? .patient : .message
+        guard let refusal = session.admit(parcel, kind, to: original) else { return nil }
+        guard case .full = refusal else { throw Self.refuse(refusal, proxy, parcel.releaseReplies) }
+        proxy.noteProxyOverflow()
+        let waiter = WaitingSender(parcel, kind, to: original)
+        session.add(waiter)
+        return {
+            switch await session.outcome(of: waiter) {
+            case .sent: return
+            case .waiting: throw CancellationError()
+            case .ended(let reason): throw Self.refuse(.ended(reason), proxy, parcel.releaseReplies)
+            }
+        }
+    }
+
+    /// Encodes the message and destroys it, so that the parcel has the last copies of its replies. On failure, makes
+    /// the message a dead letter.
+    private func take(_ message: UnsafeMutableRawPointer, _ proxy: ActorHandle) throws -> (Parcel, Session) {
+        do {
+            let packed = try pack(message, proxy)
+            type?.destroy(at: message)
+            return packed
+        } catch {
+            throw Self.refuse(error, proxy) { type?.destroy(at: message) }
+        }
+    }
+
+    private func pack(_ message: UnsafeMutableRawPointer, _ proxy: ActorHandle) throws(Refusal) -> (Parcel, Session) {
+        guard let session, let type else { throw .ended(original.endReason ?? .noConnection) }
+        do { return (try type.pack(at: message, session, proxy), session) } catch { throw .unsendable(error) }
+    }
+
+    /// Makes a dead letter of the message that `destroy` destroys. Returns the error for a sender that can throw.
+    @discardableResult
+    private static func refuse(_ refusal: Refusal, _ proxy: ActorHandle, _ destroy: () -> Void) -> any Error {
+        switch refusal {
+        case .full:
+            proxy.noteProxyOverflow()
+            AskError.mailboxFull.failAsks(droppedBy: destroy)
+            proxy.noteDeadLetter(.mailboxFull(.rejectNewest))
+            return AskError.mailboxFull
+        case .ended(let reason):
+            AskError.afterEnd(reason).failAsks(droppedBy: destroy)
+            proxy.noteDeadLetter(.ended(reason))
+            return SendError.ended(reason)
+        case .unsendable(let error):
+            AskError.undeliverable(error).failAsks(droppedBy: destroy)
+            proxy.noteDeadLetter(.ended(.failed(error)))
+            return error
+        }
+    }
+
+    // MARK: Signals
+
+    func stop(_ order: StopOrder) {
+        // The original may stop only after its mail, so a stop must not overtake that mail here.
+        session?.post(.stop(export: original.address.export, order), order == .kill ? .none : .after(.current))
+    }
+
+    func link(_ link: LinkHandle, from actor: ActorHandle) -> Bool {
+        session?.link(link, from: actor, to: original.address.export) == true
+    }
+
+    func unlink(_ link: LinkHandle) { session?.endLink(link, .none) { .unlink($0) } }
+
+    func exit(_ link: LinkHandle, of actor: ActorHandle, _ reason: ExitReason) {
+        let reason = reason.traveling
+        session?.endLink(link, .after(actor)) { .exit(link: $0, reason) }
+    }
+}
+
+// SAFETY: the caller of an outlet passes a value of the proxy's message type, which `bind` has made this type.
+extension Encodable {
+    fileprivate static func pack(at message: UnsafeMutableRawPointer, _ session: Session, _ proxy: ActorHandle)
+        throws(RemoteError) -> Parcel
+    {
+        try Parcel(message.assumingMemoryBound(to: Self.self).pointee, for: session, to: proxy)
+    }
+
+    fileprivate static func destroy(at message: UnsafeMutableRawPointer) {
+        message.assumingMemoryBound(to: Self.self).deinitialize(count: 1)
+    }
+}

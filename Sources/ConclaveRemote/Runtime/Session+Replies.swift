@@ -1,0 +1,74 @@
+// A reply stays in its sender's table, and its number travels. The receiver makes a reply that relays its outcome.
+
+import Conclave
+
+extension Session {
+    // MARK: Replies that the peer owes
+
+    func openReply(_ number: UInt64) -> (any OpenReply)? { state.withLock { $0.replies[number] } }
+
+    func takeReply(_ number: UInt64) -> (any OpenReply)? { state.withLock { $0.replies.removeValue(forKey: number) } }
+
+    /// Removes the replies whose asks have timed out, were cancelled, or were answered through another copy.
+    func sweep() {
+        let over = state.withLock { state in state.replies.filter { !$0.value.isAwaited } }
+        for number in over.keys.sorted() {
+            update { state in
+                state.replies[number] = nil
+                post(.cancel(reply: number), .none, &state)
+            }
+        }
+    }
+
+    // MARK: Replies that this server owes
+
+    func makeReply<Value: Encodable>(_ number: UInt64, nanoseconds: UInt64) throws(RemoteError) -> Reply<Value> {
+        let (reply, relay) = Reply<Value>.relayed(in: directory.root) { self.relay($0, number) }
+        let isAdded = state.withLock { state in
+            // A cancel can overtake its request, so this table may be larger than the peer's.
+            guard state.phase == .open, state.relays[number] == nil,
+                state.relays.count < 2 * directory.options.openReplyLimit
+            else { return false }
+            state.relays[number] = (relay, nil)
+            return true
+        }
+        guard isAdded else {
+            relay.expire()
+            throw RemoteError(typeName: "TooManyReplies", text: "the receiving server owes too many replies")
+        }
+        relay.limit(to: .nanoseconds(nanoseconds))
+        return reply
+    }
+
+    /// The asker no longer waits.
+    func expire(_ number: UInt64) { state.withLock { $0.relays[number]?.relay }?.expire() }
+
+    private func relay<Value: Encodable>(_ outcome: RelayedOutcome<Value>, _ number: UInt64) {
+        switch outcome {
+        case .value(let value):
+            do {
+                let parcel = try Parcel(value, for: self)
+                endRelay(number) { _ = post(parcel, toReply: number, &$0) }
+            } catch {
+                directory.root.noteDeadLetter(for: "/\(server)", of: Value.self, .failed(error))
+                endRelay(number, with: .thrown(reply: number, .other(error)))
+            }
+        case .thrown(let error): endRelay(number, with: .thrown(reply: number, TravelingError(error)))
+        case .dropped(let error): endRelay(number, with: .dropped(reply: number, error.traveling))
+        case .expired: endRelay(number) { _ in }
+        }
+    }
+
+    private func endRelay(_ number: UInt64, with record: Record) {
+        let sender = ActorHandle.current
+        endRelay(number) { post(record, .after(sender), &$0) }
+    }
+
+    private func endRelay(_ number: UInt64, answer: (inout State) -> Void) {
+        let ended = update { state in
+            answer(&state)
+            return state.relays.removeValue(forKey: number)
+        }
+        ended?.request?.withdraw()
+    }
+}

@@ -1,0 +1,161 @@
+import Conclave
+import RaftCore
+
+/// Everything that lasts as long as one association: its queue, proxies, replies and links.
+///
+/// Senders use it from any thread. Under its lock no user code runs, and nothing is released that could run any.
+final class Session: Sendable {
+    typealias Order = SendQueue<ActorHandle?>.Order
+
+    struct State {
+        enum Phase {
+            case open
+            /// A record was dropped at the hard limit, so no later one may leave. The peer's actor ends the session.
+            case overloaded
+            case ended
+        }
+
+        var phase = Phase.open
+        var queue = SendQueue<ActorHandle?>()
+        /// The peer's actor will look at the queue without being told.
+        var isFlushDue = false
+        var messagesSent = 0
+        /// In order of arrival.
+        var waiters: [WaitingSender] = []
+        /// By export number. An original has one proxy for each message type that it was resolved with.
+        var proxies: [UInt64: [(actor: ActorHandle, outlet: ProxyOutlet)]] = [:]
+        /// Replies that the peer owes.
+        var replies: [UInt64: any OpenReply] = [:]
+        var nextReply: UInt64 = 0
+        /// Replies that this server owes, each with its request if that may still wait for room.
+        var relays: [UInt64: (relay: ReplyRelay, request: WaitingMessage?)] = [:]
+        /// Patient messages that wait for room, and how many wait for each export.
+        var patients: [UInt64: WaitingMessage] = [:]
+        var patientCounts: [UInt64: Int] = [:]
+        /// By the numbers that this server sends: even for its own links.
+        var links: [UInt64: LinkHandle] = [:]
+        var linkNumbers: [LinkHandle: UInt64] = [:]
+        /// For patient messages and links.
+        var lastNumber: UInt64 = 0
+    }
+
+    let directory: Directory
+    let server: NodeID
+    let process: UInt64
+    /// The lower of the two servers' limits.
+    let messageLimitBytes: Int
+    let state = Guarded(State())
+    private let actor: ActorRef<PeerBehavior.Message>
+
+    init(_ peer: Peer, process: UInt64, messageLimitBytes: Int, actor: ActorRef<PeerBehavior.Message>) {
+        directory = peer.directory
+        server = peer.id
+        self.process = process
+        self.messageLimitBytes = messageLimitBytes
+        self.actor = actor
+    }
+
+    /// Runs `body` under the lock. Then wakes the peer's actor if there is something new to send.
+    func update<Result: Sendable>(_ body: (inout State) -> Result) -> Result {
+        let (result, wakes) = state.withLock { state in
+            let (size, phase) = (state.queue.sizeBytes, state.phase)
+            let result = body(&state)
+            let wakes = state.phase != phase || (!state.isFlushDue && state.queue.sizeBytes > size)
+            if wakes { state.isFlushDue = true }
+            return (result, wakes)
+        }
+        if wakes { actor.send(.flush) }
+        return result
+    }
+
+    // MARK: Sending
+
+    /// Queues a message. Returns nil, or why the caller keeps the parcel.
+    func admit(_ parcel: Parcel, _ kind: Letter.Kind, to original: Original) -> Refusal? {
+        update { admit(parcel, kind, to: original, &$0) }
+    }
+
+    func admit(_ parcel: Parcel, _ kind: Letter.Kind, to original: Original, _ state: inout State) -> Refusal? {
+        if let reason = original.endReason { return .ended(reason) }
+        guard state.phase == .open else { return .ended(.noConnection) }
+        let record = parcel.record(kind, target: original.address.export, firstReply: state.nextReply)
+        guard state.queue.backlog(for: record, .after(parcel.sender)) < directory.options.queueLimitBytes,
+            parcel.replies.isEmpty || state.replies.count + parcel.replies.count <= directory.options.openReplyLimit,
+            kind != .patient || original.placesTaken < original.address.places
+        else { return .full }
+        if kind == .patient { original.placesTaken += 1 }
+        state.messagesSent += 1
+        append(record, parcel, &state)
+        return nil
+    }
+
+    /// Queues the value of a reply. Returns false if the session is over, and the caller keeps the parcel.
+    func post(_ parcel: Parcel, toReply number: UInt64, _ state: inout State) -> Bool {
+        let record = parcel.record(.value, target: number, firstReply: state.nextReply)
+        let hasRoom = state.replies.count + parcel.replies.count <= 2 * directory.options.openReplyLimit
+        guard isBelowHardLimit(record, .after(parcel.sender), and: hasRoom, &state) else { return false }
+        append(record, parcel, &state)
+        return true
+    }
+
+    private func append(_ record: Record, _ parcel: Parcel, _ state: inout State) {
+        for reply in parcel.replies {
+            state.replies[state.nextReply] = reply
+            state.nextReply += 1
+        }
+        state.queue.append(record, payload: parcel.payload, .after(parcel.sender))
+    }
+
+    /// Queues a record that is never refused, unless the session is over.
+    func post(_ record: Record, _ order: Order) { update { post(record, order, &$0) } }
+
+    func post(_ record: Record, _ order: Order, _ state: inout State) {
+        if isBelowHardLimit(record, order, &state) { state.queue.append(record, order) }
+    }
+
+    private func isBelowHardLimit(_ record: Record, _ order: Order, and isOK: Bool = true, _ state: inout State) -> Bool
+    {
+        guard state.phase == .open else { return false }
+        if isOK, state.queue.backlog(for: record, order) < directory.options.hardLimitBytes { return true }
+        state.phase = .overloaded
+        return false
+    }
+
+    // MARK: For the peer's actor
+
+    var isOverloaded: Bool { state.withLock { $0.phase == .overloaded } }
+
+    /// Puts the records of one frame into `bytes`, which must be empty. Returns whether more may be ready.
+    func takeRecords(into bytes: inout [UInt8]) -> Bool {
+        var spent: [SendQueue<ActorHandle?>.Item] = []
+        defer { withExtendedLifetime(spent) {} }
+        return state.withLock { state in
+            state.queue.takeRecords(into: &bytes)
+            swap(&spent, &state.queue.spent)
+            // A lane that waits for its receipt is in the queue, but is not ready.
+            state.isFlushDue = !bytes.isEmpty && state.queue.sizeBytes > 0
+            return state.isFlushDue
+        }
+    }
+
+    /// Ends everything that depends on the association, with `noConnection`.
+    func end() {
+        let ended = state.withLock { state in
+            defer { state = State(phase: .ended, messagesSent: state.messagesSent) }
+            for waiter in state.waiters { waiter.outcome = .ended(.noConnection) }
+            return state
+        }
+        for message in ended.patients.inOrder.reversed() { message.withdraw() }
+        for (relay, request) in ended.relays.inOrder {
+            relay.expire()
+            request?.withdraw()
+        }
+        if directory.options.plantedBug != .lostMonitor {
+            // Before the asks fail, so that an asker that looks again finds no such proxy in a group or registry.
+            for proxy in ended.proxies.inOrder.joined() { proxy.actor.endProxy(.noConnection) }
+        }
+        AskError.stopped(.noConnection).failAsks { for reply in ended.replies.inOrder { reply.release() } }
+        LinkHandle.exit(ended.links.inOrder, .noConnection)
+        for waiter in ended.waiters { waiter.wake() }
+    }
+}
