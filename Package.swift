@@ -218,7 +218,13 @@ let package = Package(
                 "TestSupport",
             ]
         ),
-        .testTarget(name: "ConclaveClusterTests", dependencies: ["ConclaveCoding", "TestSupport"]),
+        .testTarget(
+            name: "ConclaveClusterTests",
+            dependencies: [
+                "Conclave", "ConclaveActorSimulation", "ConclaveCoding", "ConclaveNet", "ConclaveRaft",
+                "ConclaveRemote", "RaftCore", "SocketTestSupport", "TestSupport",
+            ]
+        ),
         .testTarget(name: "KeyValueTests", dependencies: ["KeyValue", "TestSupport"]),
         .testTarget(
             name: "CommandTests",

@@ -56,11 +56,12 @@ struct PeerBehavior: Behavior {
         case .tick:
             if let reason = association.tick(at: context.now.nanoseconds) { endSession(reason) }
             session?.sweep()
-        case .linkUp: association.linkCameUp()
+        case .linkUp: association.offerAgain()
         case .progress: association.noteProgress(at: context.now.nanoseconds)
         case .end(let reason): end(reason)
         case .wantChanged where peer.isWanted:
             if heartbeat == nil { heartbeat = context.every(options.heartbeat) { .tick } }
+            association.offerAgain()
         case .wantChanged:
             leave()
             if let timer = heartbeat.take() { context.cancel(timer) }

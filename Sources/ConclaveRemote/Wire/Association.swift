@@ -118,8 +118,8 @@ struct Association {
         return .silent
     }
 
-    /// A link has come up, so an offer need not wait for the next heartbeat.
-    mutating func linkCameUp() { isFrameDue = true }
+    /// Makes a frame due before the next heartbeat, because the peer may have become reachable.
+    mutating func offerAgain() { isFrameDue = true }
 
     /// Ends the association, and offers a new one.
     mutating func end() {
