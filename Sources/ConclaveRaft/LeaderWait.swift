@@ -1,6 +1,6 @@
 import RaftCore
 
-/// Holds requests while a server looks for its leader: after its start, or during an election. A pure value.
+/// Holds requests while a server looks for its leader or connects to it, as after a start or an election. A pure value.
 ///
 /// All requests share one wait, which the first of them starts. After it, requests fail at once until something
 /// changes. So a server that is cut off does not delay each of its clients.
@@ -48,6 +48,6 @@ struct LeaderWait<Order> {
         return (reads, orders)
     }
 
-    /// Call this when the leader changes or confirms a read.
+    /// Call this when the leader changes, is linked, or confirms a read.
     mutating func reset() { endsAt = nil }
 }

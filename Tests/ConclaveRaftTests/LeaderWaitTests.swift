@@ -1,8 +1,54 @@
+import Conclave
+import ConclaveNet
 import RaftCore
 import Synchronization
 import Testing
 
 @testable import ConclaveRaft
+
+/// Like TCP, drops frames until its links are up. The test decides when that is.
+private final class LateLinks: Transport {
+    private let state = Mutex<(network: (any Transport)?, sink: (any TransportSink)?, links: Int)>((nil, nil, 0))
+    private let peers = [NodeID(1), NodeID(2)]
+
+    /// Passes on only the frames.
+    private struct Frames: TransportSink {
+        let sink: any TransportSink
+
+        func received(_ frame: UnsafeRawBufferPointer, from peer: NodeID) throws {
+            try sink.received(frame, from: peer)
+        }
+        func linkUp(_ peer: NodeID, incarnation: UInt64) {}
+        func linkDown(_ peer: NodeID, _ reason: LinkFailure) {}
+    }
+
+    var connectsOnSend: Bool { false }
+
+    /// Takes the place of the third server's transport.
+    func wrap(_ id: NodeID, _ network: any Transport) -> any Transport {
+        guard id == NodeID(3) else { return network }
+        state.withLock { $0.network = network }
+        return self
+    }
+
+    /// Adds or ends one link to each peer.
+    func change(isUp: Bool) {
+        state.withLock { $0.links += isUp ? 1 : -1 }
+        let sink = state.withLock { $0.sink }
+        for peer in peers { if isUp { sink?.linkUp(peer, incarnation: 3) } else { sink?.linkDown(peer, .closed) } }
+    }
+
+    func start<Message>(under context: borrowing Context<Message>, sink: any TransportSink) throws {
+        state.withLock { $0.sink = sink }
+        try state.withLock { $0.network }?.start(under: context, sink: Frames(sink: sink))
+    }
+
+    func setPeers(_ peers: [NodeID: HostAddress]) {}
+
+    func send(_ frame: [UInt8], to peer: NodeID) {
+        state.withLock { $0.links > 0 ? $0.network : nil }?.send(frame, to: peer)
+    }
+}
 
 @Suite("How long a request waits")
 struct LeaderWaitTests {
@@ -68,6 +114,76 @@ struct LeaderWaitTests {
             cluster.pass(.milliseconds(200))
             #expect(count.value == .success(0))
         }
+    }
+
+    /// A cluster whose third server follows the leader, but has no link to it.
+    private func unlinked(_ links: LateLinks, waits: Bool = true) throws -> SteppedCluster {
+        let cluster = try SteppedCluster(3, wrapping: links.wrap) { $0.waitsForLeader = waits }
+        links.change(isUp: true)
+        if cluster.elect() == NodeID(3) {
+            cluster.server(NodeID(3)).administrate(.transferLeadership(to: NodeID(1)), AdminCompletion { _ in })
+            cluster.pass(.milliseconds(300))
+        }
+        links.change(isUp: false)
+        cluster.pass(.milliseconds(400))
+        let status = cluster.status(NodeID(3))
+        try #require(status.role == .follower && status.leader != nil)
+        return cluster
+    }
+
+    @Test("requests wait for the link to the leader, and are sent once when it is up")
+    func lateLink() throws {
+        let links = LateLinks()
+        let cluster = try unlinked(links)
+        let results = askAll(cluster.server(NodeID(3)))
+        cluster.pass(.milliseconds(150))
+        #expect(results.all.isEmpty)
+        links.change(isUp: true)
+        cluster.steps.settle()
+        #expect(results.all.count >= 2)
+        cluster.pass(.milliseconds(200))
+        #expect(results.all == [done, done, done])
+
+        // The link of a peer that was removed and added again ends after the new one is up.
+        for isUp in [true, false] { links.change(isUp: isUp) }
+        cluster.pass(.milliseconds(400))
+        let count = cluster.read(CountingMachine.overwriting, on: NodeID(3))
+        cluster.pass(.milliseconds(5))
+        #expect(count.value == .success(1))
+    }
+
+    @Test("without a link to the leader, requests fail early and have no effect", arguments: [true, false])
+    func noLink(waits: Bool) throws {
+        let links = LateLinks()
+        let cluster = try unlinked(links, waits: waits)
+        let results = askAll(cluster.server(NodeID(3)))
+        cluster.server(NodeID(3)).reportProgress(ProgressCompletion { results.add($0.map { _ in 0 }) })
+        cluster.pass(.milliseconds(waits ? 1400 : 5))
+        #expect(results.all == [refused, refused, refused, refused])
+        links.change(isUp: true)
+        cluster.pass(.milliseconds(400))
+        let count = cluster.read(CountingMachine.overwriting, on: NodeID(3))
+        cluster.pass(.milliseconds(5))
+        #expect(count.value == .success(0))
+    }
+
+    @Test("a command whose link breaks after it was sent is not sent again")
+    func brokenLink() throws {
+        let (links, results, forwards) = (LateLinks(), Results(), Results())
+        let cluster = try unlinked(links)
+        cluster.network.setFilter { message, _, _ in
+            guard case .proposal = message else { return true }
+            forwards.add(.success(0))
+            return false
+        }
+        write(to: cluster.server(NodeID(3)), results)
+        for isUp in [true, false, true] {
+            links.change(isUp: isUp)
+            cluster.pass(.milliseconds(200))
+        }
+        cluster.pass(.seconds(5))
+        #expect(forwards.all.count == 1)
+        #expect(results.all == [timedOut])
     }
 
     @Test("a slow heartbeat does not delay the timeout")

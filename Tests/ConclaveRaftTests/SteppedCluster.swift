@@ -95,7 +95,11 @@ final class SteppedCluster {
     private var systems: [ActorSystem] = []
     private let told = Announcements()
 
-    init(_ count: Int, _ change: (inout ConsensusOptions) -> Void) throws {
+    init(
+        _ count: Int,
+        wrapping wrap: (NodeID, any Transport) -> any Transport = { $1 },
+        _ change: (inout ConsensusOptions) -> Void
+    ) throws {
         ids = (1...count).map { NodeID(UInt64($0)) }
         var options = ConsensusOptions()
         change(&options)
@@ -120,7 +124,7 @@ final class SteppedCluster {
                 machine: CountingMachine(),
                 log: log,
                 recovered: recovered,
-                transport: network.transport(of: Handshake(cluster: 1, node: id, incarnation: 3)),
+                transport: wrap(id, network.transport(of: Handshake(cluster: 1, node: id, incarnation: 3))),
                 in: system,
                 onFailure: { _ in }
             )

@@ -89,6 +89,8 @@ package final class TCPTransport: Transport {
 
     package var reachesOtherHosts: Bool { configuration.secret != nil }
 
+    package var connectsOnSend: Bool { false }
+
     package func start<Message>(under context: borrowing Context<Message>, sink: any TransportSink) throws {
         try context.spawn(
             "peers",

@@ -15,6 +15,9 @@ package protocol Transport: AnyObject, Sendable {
     /// Whether peers may have non-loopback addresses.
     var reachesOtherHosts: Bool { get }
 
+    /// Whether `send` makes a missing link by itself. Otherwise frames are dropped until the sink's `linkUp`.
+    var connectsOnSend: Bool { get }
+
     /// Replaces the set of peers. A removed link flushes its frames first.
     func setPeers(_ peers: [NodeID: HostAddress])
 
@@ -33,6 +36,8 @@ package protocol Transport: AnyObject, Sendable {
 
 extension Transport {
     package var reachesOtherHosts: Bool { false }
+
+    package var connectsOnSend: Bool { true }
 
     package func numericAddress(for peer: NodeID) -> SocketAddress? { nil }
 

@@ -51,6 +51,7 @@ struct Consensus: Behavior {
     /// Queries that wait for a read index. All queries of a batch share one read of the core.
     private var reads = PendingReads<Completion>()
     private var leaderWait: LeaderWait<MembershipMessage>
+    private var links: OpenLinks
     var health = HealthChecks<EntryCompletion<RaftHealth>>()
     private var openWrites = 0
     /// Snapshots fully received in this batch. The one to install goes to the log writer; the rest are deleted.
@@ -65,7 +66,7 @@ struct Consensus: Behavior {
     private var leaders = (count: 0, term: Term.zero)
     private var trace: ConsensusTrace?
     var clocks: ClockExchange?
-    /// False until the server has compared its clock with a majority. A leader stamps nothing before that.
+    /// False while commands need a stamp and the server has not compared its clock with a majority.
     var knowsTime = true
     var versions: VersionGate
     var unreadableLogs = UnreadableLogs()
@@ -91,6 +92,7 @@ struct Consensus: Behavior {
         self.process = process
         remoteRequests = RemoteRequests(process: process)
         leaderWait = LeaderWait(ticks: options.leaderWaitTicks)
+        links = OpenLinks(connectsOnSend: outbox.transport.connectsOnSend)
         versions = VersionGate(id: core.id, version: codec.machineVersion)
         self.membership = membership
         self.outbox = outbox
@@ -159,14 +161,11 @@ struct Consensus: Behavior {
         case .linkDown(let peer, let hasMoved):
             // A leader that moved to another address still runs, so its followers have no reason for an election.
             if !hasMoved || core.role == .leader { core.peerDisconnected(peer) }
+            guard links.remove(peer) else { break }
             membership.linkDown(peer, hasMoved: hasMoved, core)
             renewVersion(of: peer, isLinked: false)
-        case .membership(let message):
-            if case .linkUp(let peer, _) = message {
-                renewVersion(of: peer, isLinked: true)
-                compareClock(withLinked: peer)
-            }
-            passToMembership(message)
+        case .membership(.linkUp(let peer, let incarnation)): linkUp(peer, incarnation: incarnation)
+        case .membership(let message): passToMembership(message)
         case .bytesArrived(let peer): core.bytesArrived(from: peer)
         case .bytesDelivered(let peer): core.bytesDelivered(to: peer)
         case .health(let message): handle(message, context)
@@ -176,7 +175,7 @@ struct Consensus: Behavior {
     }
 
     mutating func batchEnded(_ context: borrowing Context<ConsensusMessage>) {
-        if reads.hasArrivals { core.read(reads.start(deadline: deadline)) }
+        if reads.hasArrivals { startRead(reads.start(deadline: deadline)) }
         core.applied(status.appliedIndex)
         repeat {
             while core.hasOutput { perform(core.takeOutput(), context) }
@@ -215,7 +214,7 @@ struct Consensus: Behavior {
     private mutating func checkTimeouts() {
         timer = nil
         core.checkTimeouts()
-        let neverProposed: RaftError = core.leader == nil ? .noLeader : .overloaded
+        let neverProposed: RaftError = core.leader == nil || lacksLinkToLeader ? .noLeader : .overloaded
         let transfer = core.leader.map { _ in (term: core.term, bytesPerTick: options.slowestBytesPerTick) }
         for (completion, mayBeDone) in proposals.expire(at: now, transfer: transfer) {
             completion.fail(mayBeDone ? .timeout : neverProposed)
@@ -278,10 +277,33 @@ struct Consensus: Behavior {
     /// A server that cannot store entries would never see its held command applied.
     private mutating func mayHoldCommand() -> Bool { disk.space != .none && leaderWait.admits(at: now) }
 
+    /// Whether this server knows its leader, but the transport would drop a request to it.
+    var lacksLinkToLeader: Bool { core.leader.map { $0 != core.id && !links.reaches($0) } ?? false }
+
+    private mutating func linkUp(_ peer: NodeID, incarnation: UInt64) {
+        let wasAwaited = peer == core.leader && lacksLinkToLeader
+        links.add(peer)
+        renewVersion(of: peer, isLinked: true)
+        compareClock(withLinked: peer)
+        passToMembership(.linkUp(peer, incarnation: incarnation))
+        if wasAwaited { leaderFound() }
+    }
+
+    private mutating func leaderFound() {
+        leaderWait.reset()
+        retryHeld()
+        for sequence in proposals.waiting() { submit(sequence) }
+    }
+
     private mutating func passToMembership(_ message: MembershipMessage) {
-        if case .asked = message, core.leader == nil, leaderWait.hold(order: message, at: now) { return }
+        if case .asked(_, let completion) = message, core.leader == nil || lacksLinkToLeader {
+            if leaderWait.hold(order: message, at: now) { return }
+            if lacksLinkToLeader { return completion.end(.failure(.request(.noLeader))) }
+        }
         membership.receive(message, &core, deadline: deadline)
     }
+
+    private mutating func startRead(_ id: ReadID) { if lacksLinkToLeader { readFailed(id) } else { core.read(id) } }
 
     private mutating func readFailed(_ id: ReadID) {
         health.readEnded(id, at: nil)
@@ -292,7 +314,7 @@ struct Consensus: Behavior {
     /// Held requests succeed, are held again, or fail because the wait is over.
     private mutating func retryHeld() {
         let held = leaderWait.takeHeld()
-        for id in held.reads { core.read(id) }
+        for id in held.reads { startRead(id) }
         for order in held.orders { passToMembership(order) }
         guard core.leader == nil, leaderWait.isOver(at: now) else { return }
         for sequence in proposals.waiting() { proposals.complete(sequence)?.fail(.noLeader) }
@@ -323,8 +345,16 @@ struct Consensus: Behavior {
         submit(sequence)
     }
 
-    /// Appends a command to the log, or forwards it to the leader. Without a leader, it waits.
+    /// Appends a command to the log, or forwards it to the leader. Without a leader or a link to it, it waits.
     private mutating func submit(_ sequence: UInt64) {
+        guard !lacksLinkToLeader else {
+            if mayHoldCommand() {
+                proposals.setTerm(sequence, nil)
+            } else {
+                proposals.complete(sequence)?.fail(.noLeader)
+            }
+            return
+        }
         if core.role == .leader {
             guard knowsTime else {
                 isHoldingBack = true
@@ -519,9 +549,7 @@ struct Consensus: Behavior {
         case .leaderChanged(let leader?, let term):
             if term > leaders.term { leaders = (leaders.count + 1, term) }
             membership.leaderChanged(to: leader)
-            leaderWait.reset()
-            retryHeld()
-            for sequence in proposals.waiting() { submit(sequence) }
+            leaderFound()
         case .transferAborted:
             membership.transferAborted()
             for sequence in proposals.waiting() { submit(sequence) }

@@ -166,6 +166,7 @@ extension Consensus {
         to leader: NodeID
     ) {
         guard sizeBytes <= WriteAheadLog.maximumPayloadBytes else { return completion.fail(.tooLarge) }
+        guard !lacksLinkToLeader else { return completion.fail(.noLeader) }
         guard remoteRequests.count < options.remoteRequests else { return completion.fail(.overloaded) }
         let isQuery = if case .command = request { false } else { true }
         let id = remoteRequests.add(completion, isQuery: isQuery, deadline: deadline)

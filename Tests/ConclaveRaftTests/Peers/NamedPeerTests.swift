@@ -35,6 +35,8 @@ extension Loopback {
         func moving() async throws {
             let (first, before, after) = (try server(1), try server(2), try server(2))
             let _: Bool = await first.events.first { if case .linkFailed(_, .unresolved, _) = $0 { true } else { nil } }
+            // Consensus relies on this to hold its requests meanwhile.
+            #expect(first.connectsOnSend == false)
             for peer in [before, after] {
                 resolver.answer.withLock { $0 = .success([peer.address]) }
                 if peer === after {

@@ -57,6 +57,7 @@ final class CarryingServer: Sendable {
     let events = Inbox<NetworkEvent>()
     /// Nil after `stop`, which also releases the port.
     private let transport = Mutex<TCPTransport?>(nil)
+    var connectsOnSend: Bool? { transport.withLock { $0?.connectsOnSend } }
     private let system: ActorSystem
 
     init(
