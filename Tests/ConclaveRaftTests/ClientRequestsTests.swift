@@ -41,6 +41,20 @@ import Testing
         #expect(client.submit(4, .command([4])) == [.propose(Self.attempt(4), Self.label(3, first: 2), [4], node: 0)])
     }
 
+    @Test("a session that a node does not grant in time is requested from the next one")
+    func registersAgain() {
+        var client = ClientRequests(nodeCount: 3)
+        #expect(client.submit(1, .command([1])) == [.register(node: 0)])
+        #expect(client.submit(2, .command([2])) == [])
+        #expect(client.attemptTimedOut(2) == [])
+        #expect(client.attemptTimedOut(1) == [.pause(milliseconds: 20)])
+        #expect(client.pauseOver() == [.register(node: 1)])
+        #expect(client.registered(.success(Self.session)).count == 2)
+        #expect(client.registered(.success(SessionID(rawValue: 8))) == [])
+        #expect(client.registered(.failure(.timeout)) == [])
+        #expect(client.submit(3, .command([3])) == [.propose(Self.attempt(3), Self.label(3), [3], node: 1)])
+    }
+
     @Test("a command with an unknown outcome is retried with its label on another node")
     func retriesUnknown() {
         var (client, _) = Self.client(1)

@@ -79,6 +79,8 @@ struct ClientRequests {
 
     mutating func registered(_ result: Result<SessionID, RaftError>) -> [Step] {
         isRegistering = false
+        // Another attempt was faster. A session that this one got will expire.
+        guard session == nil else { return [] }
         switch result {
         case .success(let id):
             (session, nextSequence, open, failures) = (id, 1, [], 0)
@@ -95,7 +97,12 @@ struct ClientRequests {
 
     /// Sends the next attempt to another node.
     mutating func attemptTimedOut(_ id: ID) -> [Step] {
-        guard let request = requests[id], request.isUnderWay else { return [] }
+        guard let request = requests[id] else { return [] }
+        guard request.isUnderWay else {
+            // The oldest waiting request also times the attempt to get a session.
+            let awaitsSession = isRegistering && waiting.first { requests[$0] != nil } == id
+            return awaitsSession ? registered(.failure(.timeout)) : []
+        }
         return failed(Attempt(request: id, number: request.attempts), .timeout)
     }
 
