@@ -51,7 +51,14 @@ extension RaftNode {
     @discardableResult
     public func saveBackup(to path: String, timeout: Duration = .seconds(10)) async throws -> LogIndex {
         let file = try await offWorkers { try PartialBackup(replacing: path) }
-        let export = try await exportSnapshot(until: .now + timeout)
+        do { return try await save(to: file, until: .now + timeout) } catch {
+            try await offWorkers { file.discard() }
+            throw error
+        }
+    }
+
+    private func save(to file: PartialBackup, until deadline: ContinuousClock.Instant) async throws -> LogIndex {
+        let export = try await exportSnapshot(until: deadline)
         var offset = 0
         while offset < export.sizeBytes {
             try Task.checkCancellation()
@@ -100,7 +107,7 @@ extension AdminError {
     }
 }
 
-/// A backup under a temporary name. Removed when it is released unfinished.
+/// A backup under a temporary name.
 private final class PartialBackup: Sendable {
     private let disk: PosixDisk
     private let file: DiskFile
@@ -115,11 +122,9 @@ private final class PartialBackup: Sendable {
         file = try disk.createPrivate("\(name).partial-\(String(UInt64.random(in: .min ... .max), radix: 16))")
     }
 
-    deinit {
-        disk.close(file)
-        // After `finish`, no file has this name.
-        try? disk.remove(file.name)
-    }
+    deinit { disk.close(file) }
+
+    func discard() { try? disk.remove(file.name) }
 
     func write(_ chunk: [UInt8], at offset: Int) throws {
         try chunk.withUnsafeBytes { try disk.write(file, at: offset, $0) }
