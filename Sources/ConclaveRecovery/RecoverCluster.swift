@@ -61,7 +61,7 @@ package func recoverCluster(
     }
     let ownership = data.ownership
     defer { if let ownership { data.handBack(to: ownership) } }
-    let survivor = try Survivor(path)
+    let survivor = try SurvivingServer(path)
     defer { survivor.close() }
     guard options.isConfirmed || ask(survivor.question) else {
         throw CommandFailure(code: .usage, message: "nothing was changed; answer 'yes' or pass --yes")
@@ -111,54 +111,37 @@ struct LaunchedCluster {
 
 // MARK: - The survivor
 
-/// A server's old data. No other process can use it while this value lives.
-private struct Survivor {
-    let identity: LogIdentity
-    private let log: WriteAheadLog
-    private let recovered: Recovered
+/// A stopped server of the store: what the operator is asked and told, and the first start of its new cluster.
+private struct SurvivingServer {
+    private let data: Survivor
     private let configuration: Configuration
 
     init(_ path: String) throws(CommandFailure) {
         do {
-            let disk = try PosixDisk(directory: path, createIfMissing: false)
-            guard let identity = try WriteAheadLog.identity(on: disk) else {
-                throw CommandFailure(
-                    code: .dataError,
-                    message: "\(path) has no server's data; pass the --data directory of a server"
-                )
-            }
-            let (log, recovered) = try WriteAheadLog.open(
-                disk: disk,
-                identity: identity,
-                ifMissing: .refuse,
-                ifDamaged: .quarantine
-            )
-            let entry = recovered.intactEntries.last { $0.kind == .configuration }
-            let snapshot = try recovered.snapshot.map { try log.snapshotFiles.read($0).configuration() }
-            configuration = (entry?.payload ?? snapshot).flatMap { Configuration(decoding: $0) } ?? .unknown
-            (self.identity, self.log, self.recovered) = (identity, log, recovered)
-        } catch let failure as CommandFailure {
-            throw failure
+            let data = try Survivor(.directory(path))
+            (self.data, configuration) = (data, try data.configuration())
+        } catch let error as Survivor.NoData {
+            let lack =
+                error.hasLog
+                ? "entries: there is nothing to keep" : "server's data; pass the --data directory of a server"
+            throw CommandFailure(code: .dataError, message: "\(path) has no \(lack)")
         } catch LogError.alreadyInUse {
             throw CommandFailure(code: .unavailable, message: "the server of \(path) is running; stop it first")
         } catch {
             throw CommandFailure(code: .dataError, message: "\(error)")
         }
-        guard last > .zero else {
-            throw CommandFailure(code: .dataError, message: "\(path) has no entries: there is nothing to keep")
-        }
     }
 
-    func close() { log.close() }
+    func close() { data.close() }
 
-    private var last: LogIndex {
-        recovered.intactEntries.last?.index ?? recovered.snapshot?.position.index ?? .zero
-    }
+    var identity: LogIdentity { data.identity }
+
+    private var last: LogIndex { data.last }
 
     private var others: [NodeID] { configuration.members.filter { $0 != identity.node } }
 
     private var losses: String {
-        let missing = recovered.missing.map {
+        let missing = data.missing.map {
             " It has lost entries \($0.lowerBound.rawValue) to \($0.upperBound.rawValue)."
         }
         return """
@@ -179,31 +162,16 @@ private struct Survivor {
     /// Writes the new data and starts it once as a single server. This applies all entries and takes a snapshot, which
     /// other servers will get first.
     func beginNewCluster(in path: String) async throws -> LogIdentity {
-        let new = LogIdentity(
-            cluster: .random(),
-            node: identity.node,
-            incarnation: UInt64.random(in: .min ... .max)
-        )
-        var record = configuration.record(of: new.node) ?? MemberRecord(new.node)
-        record.incarnation = new.incarnation
-        let alone = Configuration(voters: [new.node], records: [record])
+        let record = configuration.record(of: identity.node) ?? MemberRecord(identity.node)
         let system = ActorSystem("recover")
         let failure = FailureNote()
+        let new: LogIdentity
         do {
-            let disk = try PosixDisk(directory: path, createIfMissing: true)
-            // Keep all intact entries, including those that the old cluster may not have committed.
-            let snapshot = try recovered.snapshot.map { try self.log.snapshotFiles.read($0) }
-            try WriteAheadLog.begin(
-                new,
-                on: disk,
-                term: recovered.hardState.term,
-                snapshot: snapshot,
-                entries: recovered.intactEntries,
-                configuration: alone
-            )
+            new = try data.beginCluster(.random(), of: record, in: .directory(path))
+            let disk = try PosixDisk(directory: path, createIfMissing: false)
             let (log, found) = try WriteAheadLog.open(disk: disk, identity: new, ifMissing: .refuse)
             let server = try RaftServer(
-                RaftServerConfiguration(id: new.node, founders: alone, seed: 1, process: new.incarnation),
+                RaftServerConfiguration(id: new.node, voters: [new.node], seed: 1, process: new.incarnation),
                 machine: KeyValueMachine(),
                 log: log,
                 recovered: found,
@@ -228,8 +196,8 @@ private struct Survivor {
 
     /// Waits until all entries are applied, then takes a snapshot.
     private func takeSnapshot(_ server: RaftServer<KeyValueMachine>, _ failure: FailureNote) async throws {
-        // The new leader appends one more entry.
-        while server.status.current.appliedIndex <= last {
+        // The new configuration and the new leader's first entry follow the old entries.
+        while server.status.current.appliedIndex <= last.next {
             if let reason = failure.reason.withLock({ $0 }) {
                 throw CommandFailure(code: .dataError, message: "\(reason)")
             }

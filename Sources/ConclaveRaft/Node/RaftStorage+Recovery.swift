@@ -21,7 +21,8 @@ extension RaftStorage {
             let (source, name) = try PosixDisk.containing(path, opensReadOnly: true)
             let backup = try SnapshotReader(copy: name, on: source)
             try backup.verify()
-            try begin(cluster, id, term: backup.info.position.term, snapshot: backup, entries: [])
+            let term = backup.info.position.term
+            try begin(ClusterID(name: cluster), of: MemberRecord(id), term: term, snapshot: backup, entries: [])
         } catch {
             throw RaftNodeError(.storage, error)
         }
@@ -41,32 +42,26 @@ extension RaftStorage {
     ///   is not empty or cannot be written.
     public func recover(from survivor: RaftStorage, cluster: String, id: NodeID) throws(RaftNodeError) {
         do {
-            let source = try survivor.completeDisk(createIfMissing: false)
-            let empty = Unusable("\(source.location) has no data. Pass the storage of a node")
-            guard let identity = try WriteAheadLog.identity(on: source) else { throw empty }
-            guard identity.cluster != ClusterID(name: cluster) else {
+            let (old, new) = (try Survivor(survivor), ClusterID(name: cluster))
+            defer { old.close() }
+            guard old.identity.cluster != new else {
                 throw Unusable("the old cluster is named '\(cluster)' too. Choose a new name")
             }
-            let (log, found) = try WriteAheadLog.open(
-                disk: source,
-                identity: identity,
-                ifMissing: .refuse,
-                ifDamaged: .quarantine,
-                options: survivor.logOptions
-            )
-            defer { log.close() }
-            guard found.snapshot != nil || !found.intactEntries.isEmpty else { throw empty }
-            let snapshot = try found.snapshot.map { try log.snapshotFiles.read($0) }
-            try begin(cluster, id, term: found.hardState.term, snapshot: snapshot, entries: found.intactEntries)
+            try old.beginCluster(new, of: MemberRecord(id), in: self)
         } catch {
             throw RaftNodeError(.storage, error)
         }
     }
 
-    private func begin(_ cluster: String, _ id: NodeID, term: Term, snapshot: SnapshotReader?, entries: [Entry]) throws
+    @discardableResult
+    func begin(_ cluster: ClusterID, of member: MemberRecord, term: Term, snapshot: SnapshotReader?, entries: [Entry])
+        throws -> LogIdentity
     {
-        let identity = LogIdentity(cluster: ClusterID(name: cluster), node: id, incarnation: .random(in: .min ... .max))
-        let alone = Configuration(voters: [id], records: [MemberRecord(id, incarnation: identity.incarnation)])
+        let identity = LogIdentity(cluster: cluster, node: member.id, incarnation: .random(in: .min ... .max))
+        var record = member
+        record.incarnation = identity.incarnation
+        record.isToBePromoted = false
+        let alone = Configuration(voters: [record.id], records: [record])
         // A log may have no configuration yet. With this entry, the membership never depends on the node's options.
         let last = max(entries.last?.index ?? .zero, snapshot?.info.position.index ?? .zero)
         let members = Entry(term: term, index: last.next, kind: .configuration, payload: alone.encoded())
@@ -82,6 +77,7 @@ extension RaftStorage {
         )
         try disk.remove(Self.incompleteName)
         try disk.syncDirectory()
+        return identity
     }
 
     /// Leaves only the mark on a disk that is empty or already has the mark.

@@ -1,0 +1,65 @@
+package import RaftCore
+package import RaftLog
+
+/// The data of a stopped server, from which a new cluster starts. No other process can use it until `close`.
+package struct Survivor {
+    /// The storage has nothing to recover.
+    package struct NoData: Error, CustomStringConvertible {
+        let location: String
+        /// Whether a server has used the storage, but has no entries.
+        package let hasLog: Bool
+
+        package var description: String { "\(location) has no data. Pass the storage of a node" }
+    }
+
+    package let identity: LogIdentity
+    private let log: WriteAheadLog
+    private let recovered: Recovered
+
+    /// Accepts a damaged log, and keeps the entries before the damage.
+    ///
+    /// - Throws: `NoData`, `LogError` or `DiskError`.
+    package init(_ storage: RaftStorage) throws {
+        let disk = try storage.completeDisk(createIfMissing: false)
+        guard let identity = try WriteAheadLog.identity(on: disk) else {
+            throw NoData(location: disk.location, hasLog: false)
+        }
+        self.identity = identity
+        (log, recovered) = try WriteAheadLog.open(
+            disk: disk,
+            identity: identity,
+            ifMissing: .refuse,
+            ifDamaged: .quarantine,
+            options: storage.logOptions
+        )
+        guard last > .zero else { throw NoData(location: disk.location, hasLog: true) }
+    }
+
+    package func close() { log.close() }
+
+    /// The last entry that is kept.
+    package var last: LogIndex {
+        max(recovered.intactEntries.last?.index ?? .zero, recovered.snapshot?.position.index ?? .zero)
+    }
+
+    /// Entries that the server had, and has lost.
+    package var missing: ClosedRange<LogIndex>? { recovered.missing }
+
+    /// The last configuration of the old cluster, committed or not.
+    package func configuration() throws -> Configuration {
+        let entry = recovered.intactEntries.last { $0.kind == .configuration }
+        return try (entry?.payload ?? snapshot()?.configuration()).flatMap { Configuration(decoding: $0) } ?? .unknown
+    }
+
+    /// Fills empty storage with a cluster whose only member is `member`, under a new incarnation. Keeps all intact
+    /// entries, including those that the old cluster may not have committed.
+    @discardableResult
+    package func beginCluster(_ cluster: ClusterID, of member: MemberRecord, in storage: RaftStorage) throws
+        -> LogIdentity
+    {
+        let (term, entries) = (recovered.hardState.term, recovered.intactEntries)
+        return try storage.begin(cluster, of: member, term: term, snapshot: snapshot(), entries: entries)
+    }
+
+    private func snapshot() throws -> SnapshotReader? { try recovered.snapshot.map { try log.snapshotFiles.read($0) } }
+}
