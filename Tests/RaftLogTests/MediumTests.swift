@@ -13,11 +13,11 @@ import Testing
         }
     }
 
-    /// A log with three entries in one sector, as release 0.1.0 wrote it.
-    private func oldLog(on medium: DiskMedium) throws -> MemoryDisk {
+    /// A log whose entries share sectors, as release 0.1.0 wrote it.
+    private func oldLog(on medium: DiskMedium, entries count: Int = 3) throws -> MemoryDisk {
         let (old, disk) = (MemoryDisk(), MemoryDisk(medium: medium))
         var acknowledged = 0
-        try write(1...3, to: open(old, options: options).log, acknowledged: &acknowledged)
+        try write(1...count, to: open(old, options: options).log, acknowledged: &acknowledged)
         for name in try old.list() {
             let sizeBytes = name.hasSuffix(".wal") ? options.segmentSizeBytes : nil
             disk.install(name, old.contents(of: name) ?? [], sizeBytes: sizeBytes)
@@ -67,6 +67,20 @@ import Testing
         log.close()
         disk.crash { _ in false }
         #expect(try recover(disk, options: options).entries == entries(1...5))
+    }
+
+    @Test("an old log that reaches into the reserve for votes takes entries on a full disk")
+    func oldLogNearItsEnd() throws {
+        let (probe, _) = try open(MemoryDisk(), options: options)
+        var count = 0
+        while probe.sizeBytes < 50 << 10 { try write(count + 1...count + 1, to: probe, acknowledged: &count) }
+        let disk = try oldLog(on: DiskMedium(sectorBytes: 4096), entries: count)
+        disk.setFaults { operation, _, _ in operation == .reserve ? .noSpace : nil }
+        let (log, _) = try open(disk, options: options)
+        try write(count + 1...count + 2, to: log, acknowledged: &count)
+        #expect(log.segmentCount == 1)
+        log.close()
+        #expect(try recover(disk, options: options).entries == entries(1...count))
     }
 
     @Test("after a torn batch, a full disk that copies on write needs a new segment")

@@ -16,6 +16,8 @@ struct SegmentFiles {
     private var activeInode: UInt64?
     /// A torn batch at the end of the active segment that was not erased. No batch may follow it in this segment.
     var tornTail: TornTail?
+    /// The id of the segment that an earlier release has ended within a sector.
+    private let unpaddedSegment: UInt64?
     private var sealed: [SealedSegment]
     private var sealedBytes: Int
     private var spares: SpareSegments
@@ -69,6 +71,7 @@ struct SegmentFiles {
         self.options = options
         self.active = active
         activeInode = try? disk.inode(of: active.file.name)
+        unpaddedSegment = active.end.isMultiple(of: sectorBytes) ? nil : active.id
         self.sealed = sealed
         self.spares = spares
         sealedBytes = sealed.reduce(0) { $0 + $1.usedBytes }
@@ -81,10 +84,11 @@ struct SegmentFiles {
     }
 
     /// The offset limit for batches with payload. The rest of a 64 MiB segment holds 512 hard state changes, so that a
-    /// server with a full disk can still follow a new leader.
+    /// server with a full disk can still follow a new leader. A segment of an earlier release keeps its smaller
+    /// reserve, because its batches may already reach into the larger one.
     private var payloadEnd: Int {
-        let size = active.sizeBytes
-        let reserve = sectorBytes > 1 ? max(size / 32, min(16 * sectorBytes, size / 4)) : size / 256
+        let (size, isPadded) = (active.sizeBytes, sectorBytes > 1 && active.id != unpaddedSegment)
+        let reserve = isPadded ? max(size / 32, min(16 * sectorBytes, size / 4)) : size / 256
         return size - (reserve & ~1023)
     }
 
