@@ -19,12 +19,11 @@ func startNode(
     }
     let clientPort = clientSocket.localAddress?.port ?? options.clientPort
     // A directory that cannot be used is reported before a peer port that is taken, as in release 0.1.0.
-    _ = try PosixDisk(directory: options.dataDirectory, createIfMissing: true)
+    var raft = options.raftOptions(cluster: try options.findClusterID())
     let peerPort = try RaftPort(on: HostAddress(options.access.host.with(port: options.peerPort)))
     let reporter = try NodeReporter.start(in: system, id: options.id) {
         $0.print(json: options.json, host: options.access.host)
     }
-    var raft = options.raftOptions(cluster: try options.findClusterID())
     raft.internals.clientAddress = options.access.advertisedHost.with(port: clientPort)
     raft.internals.observer = ReportingObserver(id: options.id, reporter: reporter, onFailure: onFailure)
     raft.internals.probe = probe
