@@ -13,7 +13,7 @@ import Testing
             ActorClock.self, ActorInfo.self, ActorRef<Int>.self, ActorSnapshot.self, ActorSystem.self,
             ActorThreads.self,
             ActorTimer.self, ActorTrap.self, Agent<Int>.self, AgentError.self, AskError.self,
-            AutoShutdown.self, BackgroundWork.self, BlockedWorker.self, BlockingError.self, Channel<Int>.self,
+            AutoShutdown.self, BackgroundWork.self, BlockedWorker.self, Channel<Int>.self,
             ChannelError.self, DeadLetter.self, EventCounts.self, Exit.self, ExitReason.self, FailureOutput.self,
             Mailbox.self, MailboxOverflow.self, Monitor.self, OnRestart.self, OnStop.self, OverdueHandler.self,
             PendingAsk.self, PoolError.self, PoolOptions.self, Probe<Int>.self, ProbeError.self, Registry.self,
