@@ -54,10 +54,6 @@ class Host:
         for entrance, device in (([], self._link), (self.entrance, "eth0")):
             call(*entrance, "tc", "qdisc", "replace" if megabits else "delete", "dev", device, *rule.split())
 
-    def limit_input(self, rate: str) -> None:
-        """Limits the bandwidth towards this host, for example to "8mbit"."""
-        call("tc", "qdisc", "replace", "dev", self._link, "root", "tbf", "rate", rate, "burst", "16kb", "limit", "64kb")
-
     def unplug(self) -> None:
         """Its peers get no answer and no reset, as after a power failure."""
         ip(f"link set {self._link} down")
