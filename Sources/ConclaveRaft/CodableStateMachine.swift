@@ -34,12 +34,16 @@ extension CodableStateMachine {
 
     /// Decodes the command and returns the version that it needs.
     public static func requiredVersion(of command: ArraySlice<UInt8>) -> Int {
-        guard let decoded = try? MachineJSON.decode(Command.self, Data(command)) else { return machineVersion }
+        let known: Command? = EncodedCommand.value(of: command)
+        guard let decoded = known ?? (try? MachineJSON.decode(Command.self, Data(command))) else {
+            return machineVersion
+        }
         return requiredVersion(of: decoded)
     }
 
     /// Whether the command can be decoded, and has no key that this build does not know.
     public static func canApply(_ command: ArraySlice<UInt8>) -> Bool {
+        if let _: Command = EncodedCommand.value(of: command) { return true }
         let result = Result { try MachineJSON.decodeMarked(Command.self, Data(command)) }
         return if case .success = result { true } else { false }
     }
@@ -89,6 +93,22 @@ extension RaftClient where Machine: CodableStateMachine {
     /// - Throws: `NotDone`, `OutcomeUnknown` or `AnswerLost`, like the overload that takes bytes. If the command
     ///   cannot be encoded and decoded, throws that error and submits nothing.
     public func submit(_ command: Machine.Command, timeout: Duration = .seconds(5)) async throws -> Machine.Response {
-        try await submit(Machine.encode(command: command), timeout: timeout)
+        let encoded = EncodedCommand(bytes: try Machine.encode(command: command), value: command)
+        let version = try EncodedCommand.current.withValue(encoded) { try Self.check(encoded.bytes) }
+        return try await submit(checked: encoded.bytes, version: version, timeout: timeout)
+    }
+}
+
+/// The command that the current task has just encoded and read back. The default `canApply` and `requiredVersion` then
+/// need not decode it again. The client cannot skip these calls, because a machine may have its own implementations.
+private struct EncodedCommand {
+    static let current = TaskLocal<EncodedCommand?>(wrappedValue: nil)
+
+    let bytes: [UInt8]
+    let value: any Sendable
+
+    static func value<Command>(of bytes: ArraySlice<UInt8>) -> Command? {
+        guard let known = current.get(), known.bytes[...] == bytes else { return nil }
+        return known.value as? Command
     }
 }

@@ -1,7 +1,7 @@
 import Conclave
 
 enum ClientMessage<Machine: StateMachine>: Sendable {
-    case command(ClientRequests.ID, [UInt8], timeout: Duration, ClientCompletion<Machine.Response>)
+    case command(ClientRequests.ID, [UInt8], version: UInt32, timeout: Duration, ClientCompletion<Machine.Response>)
     case query(ClientRequests.ID, Machine.Query, timeout: Duration, ClientCompletion<Machine.Response>)
     case answered(ClientRequests.Attempt, Result<Machine.Response, RaftError>)
     case registered(Result<SessionID, RaftError>)
@@ -42,6 +42,8 @@ struct ClientActor<Machine: StateMachine>: Behavior {
         let attemptNanoseconds: UInt64
         /// Fires at the deadline, or earlier if the current attempt has taken too long.
         var timer: ActorTimer
+        /// The version of the state machine that a command needs.
+        var version: UInt32 = 0
     }
 
     /// The per-attempt timeout, in case the node is disconnected. Longer than an election, and 1 s more for each MB: on
@@ -60,8 +62,9 @@ struct ClientActor<Machine: StateMachine>: Behavior {
 
     mutating func receive(_ message: consuming ClientMessage<Machine>, _ context: borrowing Context<Message>) {
         switch consume message {
-        case .command(let id, let command, let timeout, let completion):
+        case .command(let id, let command, let version, let timeout, let completion):
             wait(id, query: nil, sizeBytes: command.count, timeout, completion, context)
+            waiting[id]?.version = version
             perform(requests.submit(id, .command(command)), context)
         case .query(let id, let query, let timeout, let completion):
             wait(id, query: query, timeout, completion, context)
@@ -156,7 +159,10 @@ struct ClientActor<Machine: StateMachine>: Behavior {
                 servers[node].registerSession(SessionCompletion { myself.send(.registered($0)) })
             case .propose(let attempt, let label, let command, let node):
                 let completion = CommandCompletion<Machine> { myself.send(.answered(attempt, $0)) }
-                servers[node].propose(label, command, completion)
+                guard let version = waiting[attempt.request]?.version else {
+                    preconditionFailure("\(attempt) is of no command")
+                }
+                servers[node].propose(label, command, version: version, completion)
             case .read(let attempt, let node):
                 guard let query = waiting[attempt.request]?.query else {
                     preconditionFailure("\(attempt) is of no query")

@@ -38,8 +38,17 @@ public final class RaftClient<Machine: StateMachine>: Sendable {
     ///   early enough; `OutcomeUnknown` if it may have been applied; `AnswerLost` if it was applied but its response is
     ///   lost.
     public func submit(_ command: [UInt8], timeout: Duration = .seconds(5)) async throws -> Machine.Response {
+        try await submit(checked: command, version: Self.check(command), timeout: timeout)
+    }
+
+    /// Returns the version of the state machine that the command needs.
+    static func check(_ command: [UInt8]) throws(NotDone) -> UInt32 {
         guard Machine.canApply(command[...]) else { throw NotDone(.unreadable) }
-        return try await request { .command($0, command, timeout: timeout, $1) }
+        return Machine.storedVersion(of: command)
+    }
+
+    func submit(checked command: [UInt8], version: UInt32, timeout: Duration) async throws -> Machine.Response {
+        try await request { .command($0, command, version: version, timeout: timeout, $1) }
     }
 
     /// Runs a linearizable query, which sees every command that completed before the query started.

@@ -245,7 +245,12 @@ package final class RaftServer<Machine: StateMachine>: Sendable {
 
     /// Proposes a command of a session. It is applied once, even if it is repeated on any server.
     package func propose(_ label: SessionCommand, _ command: [UInt8], _ completion: CommandCompletion<Machine>) {
-        let version = Machine.storedVersion(of: command)
+        propose(label, command, version: Machine.storedVersion(of: command), completion)
+    }
+
+    /// For a caller that knows the version that the command needs.
+    func propose(_ label: SessionCommand, _ command: [UInt8], version: UInt32, _ completion: CommandCompletion<Machine>)
+    {
         consensus.send(.propose(.sessionCommand(label), command, completion, version: version))
     }
 
