@@ -35,6 +35,27 @@ private struct Scores: StateMachine {
     }
 }
 
+private struct Leases: CodableStateMachine {
+    struct Command: Codable { let name: String, time: Duration }
+
+    var now = Duration.zero
+    var ends: [String: Duration] = [:]
+
+    mutating func apply(_ command: Command) -> Bool {
+        now = max(now, command.time)  // commands can overtake each other
+        if let end = ends[command.name], end > now { return false }
+        ends[command.name] = now + .seconds(30)
+        return true
+    }
+
+    func answer(_ name: String) -> Bool { ends[name] != nil }
+}
+
+private func lease(_ client: RaftClient<Leases>, _ node: RaftNode<Leases>) async throws -> Bool {
+    let isGranted = try await client.submit(Leases.Command(name: "printer", time: node.agreedTime()))
+    return isGranted
+}
+
 private func startNode(
     _ id: NodeID,
     on port: RaftPort,
@@ -118,6 +139,21 @@ private func restore(
 
         await client.stop()
         for system in systems + [fourth] { await system.shutdown() }
+    }
+
+    @Test("the example of time in commands runs")
+    func timeInCommands() async throws { try await withPauselessClock(runLeases) }
+
+    private func runLeases() async throws {
+        var options = RaftNodeOptions(cluster: "leases", id: NodeID(1), members: [NodeID(1)])
+        options.isNewCluster = true
+        let (system, transport) = (ActorSystem("leases"), RaftTransport.inMemory(RaftNetwork()))
+        let node = try RaftNode(options, machine: Leases(), storage: .memory(), transport: transport, in: system)
+        let client = try RaftClient([node], in: system)
+        #expect(try await !client.query("printer", timeout: .seconds(30)))
+        #expect(try await lease(client, node))
+        #expect(try await !client.submit(Leases.Command(name: "printer", time: .zero)))
+        await system.shutdown()
     }
 
     @Test("a node with a directory and a port resumes with its data")

@@ -20,6 +20,8 @@ package final class AgreedClock: Sendable {
     private let lowest = Atomic(ClockComparison.Bounds().lowest)
     private let highest = Atomic(ClockComparison.Bounds().highest)
     private let reportedError = Atomic<Int64>(0)
+    /// Release and acquire: a thread that reads true sees bounds that a majority has set.
+    private let isCompared = Atomic(false)
 
     package init(timeOfDay: @escaping Reading = systemTimeOfDay, monotonic: @escaping Reading = systemMonotonic) {
         self.timeOfDay = timeOfDay
@@ -52,9 +54,16 @@ package final class AgreedClock: Sendable {
             """
     }
 
-    func set(_ bounds: ClockComparison.Bounds) {
-        lowest.store(bounds.lowest, ordering: .relaxed)
-        highest.store(bounds.highest, ordering: .relaxed)
+    /// Like `now`, but nil until this server knows the clocks of a majority.
+    var comparedNow: Int64? { isCompared.load(ordering: .acquiring) ? now : nil }
+
+    func set(_ bounds: ClockComparison.Bounds, isCompared: Bool) {
+        // Bounds from too few clocks would be seen by a thread that has just read `isCompared`.
+        if isCompared {
+            lowest.store(bounds.lowest, ordering: .relaxed)
+            highest.store(bounds.highest, ordering: .relaxed)
+        }
+        self.isCompared.store(isCompared, ordering: .releasing)
     }
 
     /// Returns whether the clock has become wrong or right.

@@ -1,11 +1,13 @@
 import ConclaveNet
 import RaftCore
 
-/// The comparison of clocks on a server whose state machine stamps the time of day.
+/// The comparison of a server's clock with those of the voters.
 struct ClockExchange {
     static let interval = Duration.seconds(1)
 
     let clock: AgreedClock
+    /// Whether the leader writes this clock's time into commands.
+    let isStamped: Bool
     var comparison = ClockComparison()
     /// When the next round of questions is due, in ticks.
     var roundDueAt: UInt64 = 0
@@ -68,10 +70,12 @@ extension Consensus {
     private mutating func changeClocks(_ change: (inout ClockComparison) -> Void) {
         guard var changed = clocks else { return }
         change(&changed.comparison)
-        changed.clock.set(changed.comparison.bounds)
+        // A server that waits to be added knows no voters, and is not a majority by itself.
+        let isCompared = changed.comparison.hasMajority && !core.configuration.voters.isEmpty
+        changed.clock.set(changed.comparison.bounds, isCompared: isCompared)
         clocks = changed
         let knewTime = knowsTime
-        knowsTime = changed.comparison.hasMajority
+        knowsTime = changed.comparison.hasMajority || !changed.isStamped
         if knowsTime, !knewTime, core.role == .leader { submitWaiting() }
     }
 }

@@ -17,6 +17,8 @@ package struct NodeInternals: Sendable {
     package var maximumConnections: Int?
     /// A fault proxy for all links.
     package var proxy: SocketAddress?
+    /// Replaces the system's clock, for tests.
+    package var clock: AgreedClock?
     /// Only for tests.
     package var probe: (any ServerProbe)?
 }

@@ -185,6 +185,7 @@ public struct RaftNodeError: Error, Sendable, CustomStringConvertible {
 public struct RaftNode<Machine: StateMachine>: Sendable {
     package let server: RaftServer<Machine>
     package let identity: LogIdentity
+    let clock: AgreedClock
     /// Problems found in the log at startup, such as a torn last batch or damaged entries; empty if it is intact.
     public let recoveryNotes: [String]
     /// The node's events. Subscriptions end when the node stops. To see startup events too, use `ActorSystem.onLog`.
@@ -225,6 +226,8 @@ public struct RaftNode<Machine: StateMachine>: Sendable {
         )
         configuration.options = consensus
         configuration.isNewCluster = options.isNewCluster
+        clock = (machine as? any CommandStamper)?.clock ?? options.internals.clock ?? AgreedClock()
+        configuration.clock = clock
         configuration.own = transport.record(of: identity, clientAddress: options.internals.clientAddress)
         configuration.onEvent = { observer.note($0) }
         configuration.onStanding = { observer.note($0) }

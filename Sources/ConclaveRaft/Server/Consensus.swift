@@ -84,6 +84,7 @@ struct Consensus: Behavior {
         disk: DiskGauge,
         codec: RequestCodec,
         stamper: (any CommandStamper)?,
+        clock: AgreedClock?,
         onEvent: @escaping @Sendable (RaftEvent) -> Void,
         onStanding: @escaping @Sendable (MemberStanding) -> Void
     ) {
@@ -103,7 +104,7 @@ struct Consensus: Behavior {
         self.disk = disk
         self.codec = codec
         self.stamper = stamper
-        clocks = stamper?.clock.map { ClockExchange(clock: $0) }
+        clocks = (stamper?.clock ?? clock).map { ClockExchange(clock: $0, isStamped: stamper?.clock != nil) }
         self.onEvent = onEvent
         self.onStanding = onStanding
     }

@@ -16,6 +16,8 @@ package struct RaftServerConfiguration: Sendable {
     package var seed: UInt64
     /// A random number for this start of the process.
     package var process: UInt64
+    /// Compared with the other servers' clocks, unless the machine is a `CommandStamper` with a clock of its own.
+    package var clock: AgreedClock?
     /// Called for each event. Must return quickly and never block.
     package var onEvent: @Sendable (RaftEvent) -> Void = { _ in }
     /// Called at the start and when this server's standing changes. Must return quickly and never block.

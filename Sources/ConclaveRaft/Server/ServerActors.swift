@@ -110,6 +110,7 @@ struct ServerActors<Machine: StateMachine>: Sendable {
                 disk: disk,
                 codec: RequestCodec(Machine.self),
                 stamper: machine as? any CommandStamper,
+                clock: configuration.clock,
                 onEvent: configuration.onEvent,
                 onStanding: configuration.onStanding
             )

@@ -31,8 +31,10 @@ public struct RaftStatus: Hashable, Sendable {
     public package(set) var awaitsFounding = false
     /// Whether a write to the storage has been waiting for longer than two election timeouts.
     public package(set) var isDiskStalled = false
-    package var logSizeBytes = 0
-    package var snapshotIndex = LogIndex.zero
+    /// The size of the log on the storage, without snapshots and space that is only reserved.
+    public package(set) var logSizeBytes = 0
+    /// The last entry in the server's snapshot. Zero if it has none.
+    public package(set) var snapshotIndex = LogIndex.zero
 
     package init(id: NodeID, configuration: Configuration) {
         self.id = id

@@ -1,0 +1,35 @@
+public import RaftCore
+
+extension RaftNode {
+    /// The time since 1970 that the clocks of a majority of the voters have reached.
+    ///
+    /// `apply` must not read a clock. So put this time into the commands that need one. It is this node's own time of
+    /// day, unless that differs from the majority's by more than 0.5 s. One wrong clock never moves it ahead.
+    ///
+    /// The time can go back, and commands can overtake each other. Keep the highest time in your state, and use that.
+    /// Nodes of release 0.1.0 compare no clocks, and count as agreeing.
+    ///
+    /// - Parameter timeout: how long to wait for the clocks of a majority, after a start or a change of the voters.
+    /// - Throws: `NotDone` after the timeout; `CancellationError`.
+    public func agreedTime(timeout: Duration = .seconds(5)) async throws -> Duration {
+        let deadline = ContinuousClock.now + timeout
+        while true {
+            if let microseconds = clock.comparedNow { return .microseconds(microseconds) }
+            guard .now < deadline else { throw NotDone(.noLeader) }
+            try await Task.sleep(for: .milliseconds(10))
+        }
+    }
+
+    /// For each other member, the last entry that it is known to have synced. Nil unless this node leads.
+    ///
+    /// A member lags by the difference to `RaftStatus.lastIndex`. A new leader reports zero until a member answers.
+    public func followerProgress() async -> [NodeID: LogIndex]? {
+        let inspection: ConsensusInspection? = await withCheckedContinuation { continuation in
+            // A stopped node releases the completion, which then fails.
+            let completion = EntryCompletion<ConsensusInspection> { continuation.resume(returning: try? $0.get()) }
+            server.inspect(isTracing: false) { completion.succeed($0) }
+        }
+        guard let inspection, inspection.leader == inspection.id else { return nil }
+        return Dictionary(uniqueKeysWithValues: inspection.followers.map { (NodeID($0.id), LogIndex($0.match)) })
+    }
+}
