@@ -61,8 +61,8 @@ let package = Package(
         .target(
             name: "ConclaveSimulation",
             dependencies: [
-                "Conclave", "ConclaveActorSimulation", "ConclaveLinearizability", "ConclaveNet", "ConclaveRaft",
-                "ConclaveText", "PlantedBugs", "RaftCore", "RaftLog",
+                "Conclave", "ConclaveActorSimulation", "ConclaveCluster", "ConclaveLinearizability", "ConclaveNet",
+                "ConclaveRaft", "ConclaveRemote", "ConclaveText", "PlantedBugs", "RaftCore", "RaftLog",
             ]
         ),
         // Known bugs that `conclave sim --planted` and the tests inject.
@@ -221,8 +221,8 @@ let package = Package(
         .testTarget(
             name: "ConclaveClusterTests",
             dependencies: [
-                "Conclave", "ConclaveActorSimulation", "ConclaveCoding", "ConclaveNet", "ConclaveRaft",
-                "ConclaveRemote", "RaftCore", "SocketTestSupport", "TestSupport",
+                "Conclave", "ConclaveActorSimulation", "ConclaveCluster", "ConclaveCoding", "ConclaveNet",
+                "ConclaveRaft", "ConclaveRemote", "ConclaveSimulation", "RaftCore", "SocketTestSupport", "TestSupport",
             ]
         ),
         .testTarget(name: "KeyValueTests", dependencies: ["KeyValue", "TestSupport"]),

@@ -98,8 +98,12 @@ public final class ActorCluster: Sendable {
     /// - Throws: the same errors as `add`.
     public func remove(_ server: NodeID, timeout: Duration = .seconds(10)) async throws {
         guard server == id else { return try await client.remove(server, timeout: timeout) }
-        guard parts.server.status.current.configuration.members != [id] else {
-            throw ClusterError(.invalid, "the only server of a cluster cannot be removed. Stop it instead")
+        let raft = parts.server.status.current
+        if raft.voters == [id] {
+            guard let successor = raft.learners.first else {
+                throw ClusterError(.invalid, "the only server of a cluster cannot be removed. Stop it instead")
+            }
+            try await client.promote(successor, timeout: timeout)
         }
         await stopActors()
         do {

@@ -36,7 +36,7 @@ struct Steward: Behavior {
     private var singletons: Singletons
     private var watch: LeaderWatch
     private var log: ClusterLog
-    /// As of the last tick.
+    /// As of the last tick or check.
     private var raft: RaftStatus
     /// The members that `remote` knows.
     private var followed: Configuration?
@@ -79,7 +79,7 @@ struct Steward: Behavior {
             context.every(.nanoseconds(parts.times.tick)) { .tick }
             tick(at: now, context)
         case .tick: tick(at: now, context)
-        case .check: break
+        case .check: followRaft(context)
         case .renewed(let answer, let askedAt): renewed(answer, askedAt: askedAt, now: now)
         case .silence(let silence):
             let suspects = watch.suspects(in: parts.board.content.ownership.tenures, silence: silence, at: now)
@@ -142,14 +142,18 @@ struct Steward: Behavior {
 
     private mutating func tick(at now: UInt64, _ context: borrowing Context<Message>) {
         let myself = context.myself
-        raft = parts.server.status.current
-        followPeers()
+        followRaft(context)
         if !proposed.isEmpty { proposed = proposed.filter { $0.value > now } }
         if now >= renewsAt || lease.epoch == nil { renew(at: now, context) }
         log.tick(raft, at: now)
-        guard raft.role == .leader else { return }
-        parts.server.reportSilence { myself.send(.silence($0)) }
-        guard !isChangingVoters, stop == nil,
+        if raft.role == .leader { parts.server.reportSilence { myself.send(.silence($0)) } }
+    }
+
+    private mutating func followRaft(_ context: borrowing Context<Message>) {
+        let myself = context.myself
+        raft = parts.server.status.current
+        followPeers()
+        guard raft.role == .leader, !isChangingVoters, stop == nil,
             let step = raft.configuration.voterChange(leader: parts.id, parts.board.content.ownership)
         else { return }
         isChangingVoters = true
@@ -259,6 +263,9 @@ struct Steward: Behavior {
     private mutating func reportDrained(_ ownership: Ownership) {
         for tenure in ownership.tenures where tenure.phase == .retiring && drainedFor[tenure.server] != tenure.epoch {
             guard !singletons.isDraining, parts.reaches(tenure.server, process: tenure.process) else { continue }
+            // It could overtake a message that travels in pieces. Such a message alone would exceed this size.
+            let queuedBytes = parts.remote.traffic.first { $0.server == tenure.server }?.queuedBytes ?? 0
+            guard queuedBytes < 32 << 10 else { continue }
             let report = PeerMessage.drained(server: parts.id.rawValue, epoch: tenure.epoch)
             if tenure.server == parts.id {
                 drainedBy[parts.id] = tenure.epoch

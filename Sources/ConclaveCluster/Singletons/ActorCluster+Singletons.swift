@@ -11,7 +11,7 @@ extension ActorCluster {
     /// The reference is a local router, which lives until this server stops. Its `stop`, `kill` and monitors concern
     /// only the router. While no instance is reachable, up to 10,000 messages wait in it; beyond that it is a full
     /// mailbox with the rule `suspendSender`. Each message arrives at most once. A failure loses those on their way. A
-    /// graceful stop loses none of up to 64 KiB, if the routers drain within half a lease.
+    /// graceful stop loses none from other servers, if they reach the instance's mailbox within half a lease.
     ///
     /// - Parameters:
     ///   - name: 1 to 255 bytes.

@@ -12,16 +12,16 @@ package final class ClusterBoard: Sendable {
 
     static let listedNameLimit = 100
 
-    /// Published when tenures or singletons may have changed.
+    /// Published when tenures, singletons or Raft's members may have changed.
     let changes = Topic<Void>()
     private let latest = Mutex(Content())
 
     var content: Content { latest.withLock { $0 } }
 
     /// Never keeps all names: the next command would have to copy them.
-    func publish(_ state: ClusterState, hasMovedOwnership: Bool) {
+    func publish(_ state: ClusterState, isOnlyNames: Bool) {
         let someNames = Array(state.names.prefix(Self.listedNameLimit))
         latest.withLock { $0 = Content(ownership: state.ownership, nameCount: state.names.count, someNames: someNames) }
-        if hasMovedOwnership { changes.publish(()) }
+        if !isOnlyNames { changes.publish(()) }
     }
 }

@@ -8,22 +8,22 @@ package struct ClusterMachine: StateMachine {
     private(set) var state = ClusterState()
     /// Belongs to one start of one server.
     package let board = ClusterBoard()
-    /// Whether the batch has a command that may have changed more than names.
-    private var hasMovedOwnership = false
+    /// Whether all commands of this batch concern names. Nil if it has none, as after an election.
+    private var isOnlyNames: Bool?
 
     package init() {}
 
     package mutating func apply(_ command: ArraySlice<UInt8>, wantsResponse: Bool) throws -> ClusterAnswer {
         let command = try ClusterCommand(decoding: command)
         switch command {
-        case .register, .release: break
-        default: hasMovedOwnership = true
+        case .register, .release: isOnlyNames = isOnlyNames ?? true
+        default: isOnlyNames = false
         }
         return state.apply(command)
     }
 
     package mutating func batchEnded() {
-        board.publish(state, hasMovedOwnership: exchange(&hasMovedOwnership, with: false))
+        board.publish(state, isOnlyNames: isOnlyNames.take() ?? false)
     }
 
     package func answer(_ query: ClusterQuery) -> ClusterAnswer { state.answer(query) }
@@ -40,7 +40,7 @@ package struct ClusterMachine: StateMachine {
         var bytes: [UInt8] = []
         try read { bytes.append(contentsOf: $0) }
         state = try ClusterState(decoding: bytes)
-        board.publish(state, hasMovedOwnership: true)
+        board.publish(state, isOnlyNames: false)
     }
 
     package var memoryBytes: Int { state.nameBytes }

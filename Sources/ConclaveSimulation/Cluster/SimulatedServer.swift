@@ -35,11 +35,13 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
     private let firstIncarnation: UInt64
     private let configure: @Sendable (inout RaftServerConfiguration, _ incarnation: UInt64) -> Void
     private let makeMachine: @Sendable () -> Machine
+    private let onStart: @Sendable (RaftServer<Machine>, ActorSystem) throws -> Void
     private let onRefusal: (@Sendable (any Error) -> Void)?
     private let state: Mutex<State>
 
     /// Starts a server on a new machine with an empty disk. Each start uses `founders`, `configure` and an empty state
-    /// machine from `makeMachine`. A permanent startup failure calls `onRefusal`, or fails the simulation if it is nil.
+    /// machine from `makeMachine`, then calls `onStart`. A permanent startup failure calls `onRefusal`, or fails the
+    /// simulation if it is nil.
     init(
         _ id: NodeID,
         incarnation: UInt64,
@@ -49,6 +51,7 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
         clockPartsPerMillion: Int = 0,
         configure: @escaping @Sendable (inout RaftServerConfiguration, _ incarnation: UInt64) -> Void,
         makeMachine: @escaping @Sendable () -> Machine,
+        onStart: @escaping @Sendable (RaftServer<Machine>, ActorSystem) throws -> Void = { _, _ in },
         onRefusal: (@Sendable (any Error) -> Void)? = nil
     ) throws {
         self.id = id
@@ -57,6 +60,7 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
         self.site = site
         self.configure = configure
         self.makeMachine = makeMachine
+        self.onStart = onStart
         self.onRefusal = onRefusal
         state = Mutex(
             State(incarnation: incarnation, disk: MemoryDisk(location: "disk of \(id)", medium: Self.medium(of: id)))
@@ -94,6 +98,7 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
             onFailure: { [weak self] in self?.failed(start: start, $0) }
         )
         state.withLock { $0.server = server }
+        try onStart(server, machine.system)
     }
 
     private func configuration(seed: UInt64, process: UInt64, _ incarnation: UInt64) -> RaftServerConfiguration {

@@ -1,0 +1,127 @@
+internal import Conclave
+internal import ConclaveActorSimulation
+internal import ConclaveCluster
+internal import ConclaveRaft
+internal import ConclaveRemote
+internal import RaftCore
+internal import Synchronization
+
+/// What the servers of a `SimulatedActorCluster` share.
+struct ActorWorld<Program: Sendable>: Sendable {
+    let site: ClusterSite
+    /// Carries the actors' messages. `site` has Raft's network.
+    let network: SimulatedNetwork
+    let options: ActorClusterOptions
+    let consensus: ConsensusOptions
+    let setUp: @Sendable (ActorCluster) async throws -> Program
+
+    init(
+        _ simulation: Simulation,
+        _ options: ActorClusterOptions,
+        _ setUp: @escaping @Sendable (ActorCluster) async throws -> Program
+    ) throws {
+        var raft = try options.raftOptions()
+        // Short runs should take and send snapshots too.
+        (raft.snapshotAfterEntries, raft.logTailEntries) = (100, 20)
+        consensus = raft.consensus
+        site = ClusterSite(simulation, linkPatience: consensus.linkPatience)
+        network = SimulatedNetwork(simulation, linkPatience: options.remote.patience) { _ in false }
+        self.options = options
+        self.setUp = setUp
+    }
+
+    var networks: [SimulatedNetwork] { [site.network, network] }
+}
+
+/// A simulated Raft server that starts an `ActorCluster` and the user's program each time it starts.
+final class ActorHost<Program: Sendable>: Sendable {
+    private struct State {
+        var server: SimulatedServer<ClusterMachine>?
+        /// Of the state machine of the current start.
+        var board: ClusterBoard?
+        var cluster: ActorCluster?
+        var task: Task<Void, Never>?
+        var program: Program?
+    }
+
+    let id: NodeID
+    private let world: ActorWorld<Program>
+    private let state = Mutex(State())
+
+    /// Only stored in the membership. The simulated networks find servers by id.
+    static func address(of id: NodeID) -> String { "127.0.0.1:\(10_000 + id.rawValue)" }
+
+    init(_ id: NodeID, founders: Configuration, in world: ActorWorld<Program>) throws {
+        self.id = id
+        self.world = world
+        let address = Self.address(of: id)
+        let server = try SimulatedServer<ClusterMachine>(
+            id,
+            incarnation: id.rawValue,
+            founders: founders,
+            at: world.site,
+            on: "server-\(id.rawValue)",
+            configure: { [consensus = world.consensus] configuration, incarnation in
+                configuration.options = consensus
+                configuration.own = MemberRecord(id, peerAddress: address, clientAddress: address, incarnation: incarnation)
+            },
+            makeMachine: { [weak self] in
+                let machine = ClusterMachine()
+                self?.state.withLock { $0.board = machine.board }
+                return machine
+            },
+            onStart: { [weak self] _, _ in try self?.startProgram() }
+        )
+        // The first start ran before the server was known.
+        state.withLock { $0.server = server }
+        try startProgram()
+    }
+
+    var cluster: ActorCluster? { state.withLock { $0.cluster } }
+
+    var program: Program? { state.withLock { $0.program } }
+
+    var machine: SimulatedMachine {
+        guard let machine = server?.machine else { preconditionFailure("\(id) is still starting") }
+        return machine
+    }
+
+    private var server: SimulatedServer<ClusterMachine>? { state.withLock { $0.server } }
+
+    func restart() throws { try server?.restart() }
+
+    func end(cutsPower: Bool) {
+        guard let server, server.isUp else { return }
+        let ended = state.withLock { ($0.cluster.take(), $0.task.take(), $0.program.take()) }
+        world.network.closeConnections(of: id)
+        ended.1?.cancel()
+        if cutsPower { server.cutPower() } else { server.kill() }
+        withExtendedLifetime(ended) {}
+    }
+
+    private func startProgram() throws {
+        guard let raft = server?.running, let board = state.withLock({ $0.board }) else { return }
+        var options = world.options
+        options.id = id
+        let cluster = try ActorCluster(
+            options,
+            address: Self.address(of: id),
+            server: raft,
+            board: board,
+            transport: world.network.transport(of: id, on: machine),
+            process: world.site.draw { $0.next() },
+            in: machine.system
+        )
+        let task = Task(executorPreference: machine.system.taskExecutor) { [weak self, setUp = world.setUp] in
+            guard !Task.isCancelled else { return }
+            do {
+                let program = try await setUp(cluster)
+                self?.state.withLock { if $0.cluster === cluster { $0.program = program } }
+            } catch {
+                guard let self, !Task.isCancelled, (error as? ClusterError)?.reason != .stopped else { return }
+                world.site.simulation.fail("the set-up of \(id) failed: \(error)")
+            }
+        }
+        state.withLock { ($0.cluster, $0.task, $0.program) = (cluster, task, nil) }
+    }
+}

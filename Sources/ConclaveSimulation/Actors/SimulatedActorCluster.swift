@@ -1,0 +1,138 @@
+public import ConclaveActorSimulation
+public import ConclaveCluster
+internal import ConclaveNet
+internal import ConclaveRaft
+public import RaftCore
+internal import Synchronization
+
+/// A real `ActorCluster` that runs your program, with each server on a simulated machine and disk.
+///
+///     let simulation = Simulation(seed: 7)
+///     let shop = try SimulatedActorCluster(simulation, servers: 3) { cluster in
+///         try cluster.singleton("billing") { token in Billing(token: token) }
+///     }
+///     try simulation.advance(by: .seconds(2))
+///     shop.kill(shop.servers[0])
+///
+/// Faults affect both Raft's links and the actors' links. Raft's invariants are checked after every step.
+public final class SimulatedActorCluster<Program: Sendable>: Sendable {
+    private let world: ActorWorld<Program>
+    private let hosts = Mutex<[ActorHost<Program>]>([])
+
+    /// Creates a cluster and starts its servers.
+    ///
+    /// - Parameters:
+    ///   - simulation: the simulation to run in.
+    ///   - count: the number of founders, 1 to 9. Their ids begin at 1.
+    ///   - options: changes the options of all servers. Only `lease` and `messageLimitBytes` have an effect.
+    ///   - setUp: your program. Runs as a task on a server's machine at each start, and is cancelled by a crash. Any
+    ///     other error fails the simulation. `program(on:)` returns its result.
+    /// - Throws: `ClusterError` for invalid options; any error from starting a server.
+    public init(
+        _ simulation: Simulation,
+        servers count: Int,
+        options: (inout ActorClusterOptions) -> Void = { _ in },
+        setUp: @escaping @Sendable (ActorCluster) async throws -> Program
+    ) throws {
+        precondition((1...9).contains(count), "a cluster has 1 to 9 servers, not \(count)")
+        var common = ActorClusterOptions(directory: "")
+        options(&common)
+        world = try ActorWorld(simulation, common, setUp)
+        let ids = (1...count).map { NodeID(UInt64($0)) }
+        let records = ids.map { MemberRecord($0, peerAddress: ActorHost<Program>.address(of: $0)) }
+        for id in ids { try start(id, founders: Configuration(voters: ids, records: records)) }
+    }
+
+    /// All servers that were ever started, including those that are down or removed.
+    public var servers: [NodeID] { hosts.withLock { $0.map(\.id) } }
+
+    /// The server's cluster since its last start; nil while it is down.
+    public func cluster(on server: NodeID) -> ActorCluster? { host(server).cluster }
+
+    /// What `setUp` returned at the server's last start; nil while it is down or `setUp` runs.
+    public func program(on server: NodeID) -> Program? { host(server).program }
+
+    /// The machine of a server, to pause it, slow its disk or change its clock. To crash it, use `kill` or `cutPower`.
+    public func machine(of server: NodeID) -> SimulatedMachine { host(server).machine }
+
+    /// Starts a new server with the next id and an empty disk. It waits until `ActorCluster.add` adds it.
+    ///
+    /// - Throws: any error from starting the server.
+    public func startJoiningServer() throws -> ActorCluster {
+        let id = NodeID(UInt64(servers.count + 1))
+        try start(id, founders: .unknown)
+        guard let cluster = cluster(on: id) else { preconditionFailure("\(id) has not started") }
+        return cluster
+    }
+
+    private func start(_ id: NodeID, founders: Configuration) throws {
+        let host = try ActorHost(id, founders: founders, in: world)
+        hosts.withLock { $0.append(host) }
+    }
+
+    private func host(_ id: NodeID) -> ActorHost<Program> {
+        guard let host = hosts.withLock({ $0.first { $0.id == id } }) else {
+            preconditionFailure("\(id) is not a server of this cluster")
+        }
+        return host
+    }
+
+    // MARK: Processes
+
+    /// Kills a server's process if it is running, keeping all its disk writes.
+    public func kill(_ server: NodeID) { host(server).end(cutsPower: false) }
+
+    /// Cuts a server's power if it is running, which may lose any unsynced write.
+    public func cutPower(_ server: NodeID) { host(server).end(cutsPower: true) }
+
+    /// Stops a server gracefully if it is running, and then ends its process. Call this in the body of `Simulation.run`.
+    public func stop(_ server: NodeID) async {
+        guard let cluster = cluster(on: server) else { return }
+        await cluster.stop()
+        if self.cluster(on: server) === cluster { kill(server) }
+    }
+
+    /// Restarts a server from its disk, unless it is already running.
+    ///
+    /// - Throws: any error from starting the server.
+    public func restart(_ server: NodeID) throws { try host(server).restart() }
+
+    /// Runs nothing on a server for this much virtual time, if it is running.
+    public func pause(_ server: NodeID, for duration: Duration) {
+        if machine(of: server).isUp { machine(of: server).pause(for: duration) }
+    }
+
+    // MARK: The network
+
+    /// Sets the faults that apply to subsequent frames. A lost or reordered frame ends the actors' connection.
+    public func setNetworkFaults(_ faults: NetworkFaults) { for network in world.networks { network.setFaults(faults) } }
+
+    /// Discards all traffic from one server to another until ``heal()``.
+    public func cut(from: NodeID, to: NodeID) { for network in world.networks { network.cut(from: from, to: to) } }
+
+    /// Discards all traffic between these servers and all others until ``heal()``.
+    public func partition(_ side: Set<NodeID>) {
+        for inside in side.sorted() {
+            for outside in servers where !side.contains(outside) {
+                cut(from: inside, to: outside)
+                cut(from: outside, to: inside)
+            }
+        }
+    }
+
+    /// Closes the connections between two servers. Both notice, and connect again.
+    public func disconnect(_ one: NodeID, _ other: NodeID) {
+        for network in world.networks { network.disconnect(one, other) }
+    }
+
+    /// Limits the bandwidth from one server to another until ``heal()``. Raft and the actors each get this much.
+    ///
+    /// - Precondition: `bitsPerSecond` is at least 1,000.
+    public func limitBandwidth(from: NodeID, to: NodeID, bitsPerSecond: Int) {
+        precondition(bitsPerSecond >= 1000, "a link carries at least 1,000 bits per second, not \(bitsPerSecond)")
+        for network in world.networks { network.limitBandwidth(from: from, to: to, bitsPerSecond: bitsPerSecond) }
+    }
+
+    /// Repairs all links.
+    public func heal() { for network in world.networks { network.healLinks() } }
+}

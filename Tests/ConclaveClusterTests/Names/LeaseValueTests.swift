@@ -1,0 +1,98 @@
+import RaftCore
+import Testing
+
+@testable import ConclaveCluster
+
+@Suite struct LeaseValueTests {
+    private let times = LeaseTimes(lease: 2_000_000_000)
+
+    private func ms(_ milliseconds: UInt64) -> UInt64 { milliseconds * 1_000_000 }
+
+    private func tenure(_ server: UInt64, epoch: UInt64? = nil, _ phase: Tenure.Phase = .active) -> Tenure {
+        Tenure(server: NodeID(server), process: 7, epoch: epoch ?? server, leaseNanoseconds: times.lease, phase: phase)
+    }
+
+    @Test("a lease counts from the start of its query, and an ended epoch never returns")
+    func lease() {
+        var lease = Lease(process: 7)
+        lease.renew(tenure(1), askedAt: ms(100), now: ms(900))
+        lease.renew(tenure(1), askedAt: ms(50), now: ms(950))
+        #expect(lease.epoch(at: ms(2099)) == 1)
+        lease.renew(tenure(1), askedAt: ms(2000), now: ms(2100))
+        #expect(lease.epoch(at: ms(2100)) == nil)
+        lease.renew(tenure(1, epoch: 5), askedAt: ms(2200), now: ms(2300))
+        #expect(lease.epoch(at: ms(2300)) == 5)
+        lease.renew(tenure(1, epoch: 5, .suspended), askedAt: ms(2400), now: ms(2500))
+        lease.renew(tenure(1, epoch: 5), askedAt: ms(2350), now: ms(2500))
+        #expect(lease.epoch(at: ms(2500)) == nil)
+    }
+
+    @Test("another process's tenure, a late answer and a surrender give no lease")
+    func noLease() {
+        var (other, late, surrendered) = (Lease(process: 8), Lease(process: 7), Lease(process: 7))
+        surrendered.surrender()
+        other.renew(tenure(1), askedAt: 0, now: 1)
+        late.renew(tenure(1), askedAt: 0, now: ms(2000))
+        surrendered.renew(tenure(1), askedAt: 0, now: 1)
+        for lease in [other, late, surrendered] { #expect(lease.deadline == nil) }
+    }
+
+    @Test("an eviction waits for the evicted server's own lease plus a tenth")
+    func eviction() {
+        let tenures = [tenure(1), tenure(2, .suspended)]
+        var watch = LeaderWatch(id: NodeID(1), times: LeaseTimes(lease: ms(500)))
+        #expect(watch.evictions(in: tenures, at: ms(1000)).next == ms(3200))
+        #expect(watch.evictions(in: tenures, at: ms(3199)).due.isEmpty)
+        #expect(watch.evictions(in: tenures, at: ms(3200)).due == [2])
+        var restarted = LeaderWatch(id: NodeID(1), times: times)
+        #expect(restarted.evictions(in: tenures, at: ms(9000)).due.isEmpty)
+    }
+
+    /// When server 2 is first suspected, if it was last heard at `silentSince` and reports begin at 5 s.
+    private func suspicion(_ watch: inout LeaderWatch, silentSince: UInt64) -> UInt64? {
+        stride(from: UInt64(5000), to: 8000, by: 100).first { time in
+            let silence = [NodeID(2): ms(time - silentSince), NodeID(3): 0]
+            return watch.suspects(in: [tenure(1), tenure(2), tenure(3)], silence: silence, at: ms(time)) == [2]
+        }
+    }
+
+    @Test("a server is suspended after 1 s of silence that the leader was awake for")
+    func suspension() {
+        var (watch, paused, elected) = (
+            LeaderWatch(id: NodeID(1), times: times), LeaderWatch(id: NodeID(1), times: times),
+            LeaderWatch(id: NodeID(1), times: times)
+        )
+        #expect(suspicion(&watch, silentSince: 5000) == 6000)
+        _ = paused.suspects(in: [], silence: [:], at: 0)
+        #expect(suspicion(&paused, silentSince: 0) == 6000)
+        elected.heard(from: NodeID(2), at: ms(4200))
+        #expect(suspicion(&elected, silentSince: 5000) == 5400)
+    }
+
+    @Test("the leader promotes active learners up to five voters, and demotes beyond")
+    func voters() {
+        func change(voters: UInt64, learners: [UInt64] = [], active: [UInt64]) -> ConfigurationStep? {
+            let ids = (1...voters).map { NodeID($0) }
+            return Configuration(voters: ids, learners: learners.map { NodeID($0) })
+                .voterChange(leader: NodeID(voters), Ownership(tenures: active.map { tenure($0) }))
+        }
+        #expect(change(voters: 4, learners: [5, 6], active: [6]) == .promote(NodeID(6)))
+        #expect(change(voters: 5, learners: [6], active: [6]) == nil)
+        #expect(change(voters: 6, active: [1, 3, 4, 5, 6]) == .demote(NodeID(2)))
+        #expect(change(voters: 6, active: [1, 2, 3, 4, 5, 6]) == .demote(NodeID(5)))
+    }
+
+    @Test("each step of a graceful stop has a deadline, but leaving waits for singletons")
+    func gracefulStop() {
+        var stop = GracefulStop(times: times, at: 0)
+        var facts = GracefulStop.Facts(phase: .retiring, runsSingletons: true, shouldPassLeadership: true)
+        #expect(stop.advance(facts, at: ms(999)) == nil)
+        #expect(stop.advance(facts, at: ms(1000)) == .stoppingSingletons)
+        #expect(stop.advance(facts, at: ms(5000)) == nil)
+        facts.runsSingletons = false
+        #expect(stop.advance(facts, at: ms(5000)) == .leaving)
+        #expect(stop.advance(facts, at: ms(5999)) == nil)
+        #expect(stop.advance(facts, at: ms(6000)) == .passingLeadership)
+        #expect(stop.advance(facts, at: ms(7000)) == .done)
+    }
+}
