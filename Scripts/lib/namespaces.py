@@ -21,7 +21,9 @@ def enter_private_machine() -> str | None:
         return f"no mount namespace here: {os.strerror(ctypes.get_errno())}"
     try:
         call("mount", "--make-rprivate", "/")
-        ip("link add name switch type bridge", "address add 10.0.0.254/24 dev switch", "link set switch up")
+        # Otherwise the bridge takes the lowest address of its ports, and a new host stalls the open connections.
+        ip("link add name switch address 02:00:00:00:00:fe type bridge",
+           "address add 10.0.0.254/24 dev switch", "link set switch up")
     except subprocess.CalledProcessError as error:
         return f"no virtual network here: {error.stderr.strip()}"
     return None
