@@ -5,7 +5,9 @@ extension Draft {
         let size = try measure()
         guard size <= limit else { throw CodingFailure.tooLarge(limit: limit) }
         let start = output.count
-        output.append(contentsOf: repeatElement(0, count: size))
+        // Filling the bytes first would take half a second for each megabyte in a debug build.
+        let room = [UInt8](unsafeUninitializedCapacity: size) { _, count in count = size }
+        if output.capacity == 0 { output = consume room } else { output.append(contentsOf: room) }
         parts[Self.root].cursor = start
         // SAFETY: `place` writes the `size` bytes that `measure` counted.
         output.withUnsafeMutableBytes { place(UnsafeRawBufferPointer(bytes.elements), in: $0) }
