@@ -40,8 +40,31 @@ import Testing
             await world.pass()
             #expect(world.log.lines == ["1", "blob", "2", "blob", "3", "blob", "4"])
             let fetched = try await desk.ask { .fetch(bytes: 2 << 20, $0) }
-            let isWhole = fetched == RemoteDesk.pattern(2 << 20)
+            let isWhole = fetched.count == 2 << 20 && RemoteDesk.isPattern(fetched)
             #expect(isWhole)
+        }
+    }
+
+    private struct Awaiting: AsyncBehavior {
+        let desk: ActorRef<RemoteDesk.Message>
+
+        mutating func receive(_ message: consuming Void, _ context: borrowing Context<Void>) async throws {
+            try await desk.sendWhenRoom(.blob(RemoteDesk.pattern(200_000)))
+            desk.send(.note(1))
+            desk.send(.blob(RemoteDesk.pattern(200_000)))
+            try await desk.sendWhenRoom(.note(2))
+            desk.send(.blob(RemoteDesk.pattern(200_000)))
+            desk.send(.note(try await desk.ask { .tell(desk, [.note(3), .echo(4, $0)]) }))
+        }
+    }
+
+    @Test("an asynchronous handler is one sender, whichever way it sends")
+    func asynchronousSender() throws {
+        try RemoteWorld.run { world in
+            let desk = try world.desk()
+            try world.system(1).spawn { Awaiting(desk: desk) }.send(())
+            await world.pass()
+            #expect(world.log.lines == ["blob", "1", "blob", "2", "blob", "3", "4"])
         }
     }
 

@@ -87,6 +87,18 @@ import Testing
         }
     }
 
+    @Test("a reference or reply is Codable only if what it carries is")
+    func conformance() {
+        // The compiler chooses between the two.
+        func travels<Value>(_: Value.Type) -> Bool { false }
+        func travels<Value: Codable>(_: Value.Type) -> Bool { true }
+        let answers = [
+            travels(ActorRef<Message>.self), travels(Reply<Done>.self), travels(ActorRef<RemoteScript.Message>.self),
+            travels(Reply<Void>.self),
+        ]
+        #expect(answers == [true, true, false, false])
+    }
+
     @Test("other coders reject references and replies")
     func otherCoders() throws {
         try RemoteWorld.run { world in

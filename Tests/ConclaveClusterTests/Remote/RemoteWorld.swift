@@ -1,6 +1,7 @@
 import ConclaveActorSimulation
 import ConclaveNet
 import ConclaveRaft
+import Foundation
 import RaftCore
 import Synchronization
 
@@ -166,7 +167,7 @@ struct RemoteDesk: AsyncBehavior {
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) async throws {
         switch consume message {
         case .note(let number): log.add("\(number)")
-        case .blob(let bytes): log.add(bytes == Self.pattern(bytes.count) ? "blob" : "damaged")
+        case .blob(let bytes): log.add(Self.isPattern(bytes) ? "blob" : "damaged")
         case .nap(let seconds): try await context.sleep(for: .seconds(seconds))
         case .echo(let number, let reply): reply(number)
         case .ping(let reply): reply()
@@ -181,6 +182,8 @@ struct RemoteDesk: AsyncBehavior {
         case .mirror(let actor, let reply): reply(actor)
         }
     }
+
+    static func isPattern(_ bytes: [UInt8]) -> Bool { memcmp(bytes, pattern(bytes.count), bytes.count) == 0 }
 
     /// Bytes whose period is no divisor of a piece.
     static func pattern(_ count: Int) -> [UInt8] {
