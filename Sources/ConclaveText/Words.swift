@@ -31,6 +31,7 @@ extension String {
 
     /// The text without the spaces around it.
     package var trimmed: String {
+        if utf8.allSatisfy({ $0 > 0x20 && $0 < 0x80 }) { return self }
         var scalars = unicodeScalars.drop(while: \.isSpace)
         while scalars.last?.isSpace == true { scalars.removeLast() }
         return String(scalars)

@@ -66,7 +66,7 @@ private func torture(_ options: TortureOptions, _ proxy: FaultProxy, _ interrupt
 
         """
     )
-    return isWritten ? verdict.exitCode : .ioError
+    return isWritten && run.archive.failure == nil ? verdict.exitCode : .ioError
 }
 
 /// Always creates a new directory, so that a run never uses or deletes other files.

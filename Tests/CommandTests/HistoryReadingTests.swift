@@ -40,6 +40,12 @@ struct HistoryReadingTests {
         #expect(try check(text.uppercased().replacing("\"X\"", with: "\"x\"").utf8).text == clean.text)
     }
 
+    @Test("a log may begin with a comment or a bracket")
+    func logStart() throws {
+        #expect(try check(("# first run\n" + Self.log).utf8).code == .violation)
+        #expect(try check(("[12:00:00] " + Self.log).utf8).code == .violation)
+    }
+
     @Test("the library parses what the command parses")
     func library() throws {
         let text = "\u{FEFF}" + Self.own.replacing("\n", with: "\r\n").replacing("client", with: "Client")
@@ -80,6 +86,7 @@ struct HistoryReadingTests {
             (own, #""returned":6,"answer""#, #""end":6,"reply""#, "line 4: returned is missing, and the field end"),
             (own, #""returned":6"#, #""end":6"#, "line 4: returned is missing; the line has the unknown fields end"),
             (own, #""invoked":5"#, #""invoked":5.5"#, "line 4: invoked is not a whole number: 5.5"),
+            (own, #""register""#, #""register","call":"read""#, "line 1: a header and an operation share"),
             (own, "conclave-history", "history", "line 1: the header is missing"),
             (own, #"{"conclave"#, #"[{"conclave"#, "without an array"),
             (own, #"{"conclave"#, "My history\n{\"conclave", "line 1: 'My history' is neither"),
@@ -87,6 +94,7 @@ struct HistoryReadingTests {
             (edn, ":value 6", ":value 6 :value 5", "line 4: :value appears twice"),
             (edn, ":read,", ":read, :key 1,", "line 3 has a :key"),
             (edn, ":f", ":kye 1 :f", "line 1: :key is missing"),
+            (log, "1 :ok", "1.0 :ok", "line 4: the process must be a number"),
             (log, "1 :ok", "1 :okay", "line 4: :type must be"),
         ]
     )

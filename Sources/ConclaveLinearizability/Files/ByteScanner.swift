@@ -19,10 +19,22 @@ struct ByteScanner {
     var peek: UInt8? { position < bytes.endIndex ? bytes[position] : nil }
 
     mutating func skip(while isSkipped: (UInt8) -> Bool) {
-        while let byte = peek, isSkipped(byte) {
+        var (position, line) = (position, line)
+        let end = bytes.endIndex
+        while position < end, case let byte = bytes[position], isSkipped(byte) {
             if byte == UInt8(ascii: "\n") { line += 1 }
             position += 1
         }
+        (self.position, self.line) = (position, line)
+    }
+
+    /// Takes the bytes up to the first that `isEnd` accepts, but only if they are one of the keywords.
+    mutating func take<Word>(_ keywords: Keywords<Word>, until isEnd: (UInt8) -> Bool) -> Word? {
+        var end = position
+        while end < bytes.endIndex, !isEnd(bytes[end]) { end += 1 }
+        guard let word = keywords[bytes[position..<end]] else { return nil }
+        position = end
+        return word
     }
 
     mutating func take(_ character: Unicode.Scalar) -> Bool {

@@ -61,18 +61,31 @@ struct EDNParser {
         }
     }
 
-    /// Passes each entry of a map to `body`. Returns false if the next value is not a map.
-    mutating func entries(_ body: (EDN, EDN) throws(TextError) -> Void) throws(TextError) -> Bool {
-        let first = line
+    /// Takes the start of a map. Returns false if the next value is something else.
+    mutating func beginMap() throws(TextError) -> Bool {
         if input.take("#") { _ = try atom() }
         try skipSpace(depth: 0)
-        guard input.take("{") else { return false }
-        while try hasItem(before: "}", depth: 0, since: first) {
-            let key = try value(depth: 1)
-            guard try hasItem(before: "}", depth: 0, since: first) else { throw keyWithoutValue }
-            try body(key, try value(depth: 1))
-        }
-        return true
+        return input.take("{")
+    }
+
+    /// Whether the map that began in `line` has another key. If not, takes its end.
+    mutating func hasEntry(since line: Int) throws(TextError) -> Bool {
+        try hasItem(before: "}", depth: 0, since: line)
+    }
+
+    /// Takes the next word if it is one of `keywords`.
+    mutating func take<Word>(_ keywords: Keywords<Word>) -> Word? { input.take(keywords, until: Self.endsAtom) }
+
+    /// Takes the value after a key of the map that began in `line`.
+    mutating func entry(since line: Int) throws(TextError) -> EDN {
+        guard try hasEntry(since: line) else { throw keyWithoutValue }
+        return try value(depth: 1)
+    }
+
+    /// Whether more than spaces is left.
+    mutating func hasMore() -> Bool {
+        input.skip { $0.isSpace }
+        return input.peek != nil
     }
 
     mutating func value(depth: Int = 0) throws(TextError) -> EDN {
@@ -113,19 +126,21 @@ struct EDNParser {
         let start = input.position
         // A character such as \" may be a delimiter.
         if input.take("\\"), input.peek?.isSpace == false { input.position += 1 }
-        input.skip { byte in
-            switch Unicode.Scalar(byte) {
-            case ",", "(", ")", "[", "]", "{", "}", "\"", ";": false
-            default: !byte.isSpace
-            }
-        }
+        input.skip { !Self.endsAtom($0) }
         guard input.position > start else { throw input.error("a value was expected") }
         let (first, last) = (input.bytes[start], input.bytes[input.position - 1])
         let text = input.text(from: start)
-        if first.folded == UInt8(ascii: "n"), text.folded == "nil" { return .null }
+        if first.folded == UInt8(ascii: "n"), text == "nil" || text.folded == "nil" { return .null }
         // +5 and 5N are 5.
         guard first == UInt8(ascii: "+") || last == UInt8(ascii: "N") else { return .atom(text) }
         return .atom(Int128(last.isDigit ? text[...] : text.dropLast()).map { String($0) } ?? text)
+    }
+
+    private static func endsAtom(_ byte: UInt8) -> Bool {
+        switch Unicode.Scalar(byte) {
+        case ",", "(", ")", "[", "]", "{", "}", "\"", ";": true
+        default: byte.isSpace
+        }
     }
 
     /// Also skips the values after `#_`, which are comments.

@@ -35,16 +35,16 @@ struct EDNLines {
 
     /// Counts the braces of a line. Returns where its comment begins, or else its end.
     private mutating func scan(_ line: ArraySlice<UInt8>) -> Int {
-        var isEscaped = false
+        var (isEscaped, isInString, openBraces) = (false, isInString, openBraces)
+        defer { (self.isInString, self.openBraces) = (isInString, openBraces) }
         for place in line.indices {
             switch Unicode.Scalar(line[place]) {
             case _ where isEscaped: isEscaped = false
             case "\\": isEscaped = true
             case "\"": isInString.toggle()
-            case _ where isInString: break
-            case ";": return place
-            case "{": openBraces += 1
-            case "}": openBraces -= 1
+            case ";" where !isInString: return place
+            case "{" where !isInString: openBraces += 1
+            case "}" where !isInString: openBraces -= 1
             default: break
             }
         }

@@ -59,6 +59,7 @@ public enum HistoryFile<Model: RecordableModel> {
                 guard model == Model.modelName.trimmed.folded else {
                     throw line.error("the history has the model \(model.excerpt), not \(Model.modelName)")
                 }
+                try line.noteExtras(&notes)
                 isHeaderRead = true
             } else if line.isHeader {
                 throw line.error("a second header; parse each section on its own")
@@ -71,6 +72,10 @@ public enum HistoryFile<Model: RecordableModel> {
         return history
     }
 
+    // The caller knows the model only at run time. Without these, each line would look up type metadata.
+    @_specialize(where Model == RegisterModel)
+    @_specialize(where Model == CounterModel)
+    @_specialize(where Model == ListModel)
     static func append(_ line: HistoryLine, to history: inout History<Model>, _ notes: inout HistoryNotes)
         throws(TextError)
     {

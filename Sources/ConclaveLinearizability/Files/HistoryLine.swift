@@ -2,10 +2,12 @@ internal import ConclaveText
 
 /// A header or an operation in Conclave's format.
 struct HistoryLine {
-    enum Field: String {
+    enum Field: String, CaseIterable {
         case client, key, invoked, call, returned, answer, model
         case version = "conclave-history"
     }
+
+    private static let fields = Keywords<Field>()
 
     private let line: Int
     private var client, key, invoked, call, returned, answer, model, version: JSONValue?
@@ -14,13 +16,26 @@ struct HistoryLine {
 
     init(_ text: TextLine) throws(TextError) {
         line = text.number
-        try JSONParser.members(of: text) { (name, value) throws(TextError) in
-            guard let field = Field(rawValue: name) ?? Field(rawValue: name.trimmed.folded) else {
-                return extras.append(name)
-            }
+        var parser = try JSONParser(text)
+        var isFirst = true
+        while try parser.nextMember(isFirst: isFirst) {
+            isFirst = false
+            var field = try parser.name(in: Self.fields)
+            if field == nil { field = unusualField(named: try parser.name()) }
+            let value = try parser.member()
+            guard let field else { continue }
             guard self[field] == nil else { throw error("\(field.rawValue) appears twice") }
             self[field] = value
         }
+        try parser.finish()
+    }
+
+    /// Finds a field whose name is long, or has spaces or escapes. Notes any other name.
+    private mutating func unusualField(named name: String) -> Field? {
+        let plain = name.trimmed.folded
+        let field = plain == Field.version.rawValue ? .version : Self.fields[plain.utf8]
+        if field == nil { extras.append(name) }
+        return field
     }
 
     var isHeader: Bool { version != nil }
@@ -33,6 +48,12 @@ struct HistoryLine {
         let version: UInt64 = try number(.version)
         guard version == 1 else { throw error("version \(version) of the format is not supported") }
         return try string(.model).trimmed.folded
+    }
+
+    /// Notes the fields of a header that have no meaning.
+    func noteExtras(_ notes: inout HistoryNotes) throws(TextError) {
+        guard call == nil else { throw error("a header and an operation share this line; give each its own") }
+        try notes.add(extras, absent: nil, isComplete: false, line: line)
     }
 
     func operation<Model: RecordableModel>(_ notes: inout HistoryNotes) throws(TextError) -> RecordedOperation<Model> {

@@ -14,24 +14,39 @@ enum JSONValue {
 struct JSONParser {
     private var input: ByteScanner
 
-    /// Passes each member of the object to `body`.
-    static func members(of line: TextLine, _ body: (String, JSONValue) throws(TextError) -> Void) throws(TextError) {
-        var parser = JSONParser(input: ByteScanner(line.bytes, line: line.number))
-        try parser.expect("{")
-        try parser.members(depth: 0, body)
-        parser.input.skip { $0.isSpace }
-        guard parser.input.peek == nil else { throw parser.error("there is more after the object") }
+    /// Takes the opening brace.
+    init(_ line: TextLine) throws(TextError) {
+        input = ByteScanner(line.bytes, line: line.number)
+        try expect("{")
     }
 
-    private mutating func members(depth: Int, _ body: (String, JSONValue) throws(TextError) -> Void) throws(TextError) {
-        if take("}") { return }
-        repeat {
-            try expect("\"")
-            let name = try input.string(isStrict: true)
-            try expect(":")
-            try body(name, try value(depth: depth + 1))
-        } while take(",")
-        try expect("}")
+    /// Takes the opening quote of the next member's name. Returns false after the last member.
+    mutating func nextMember(isFirst: Bool) throws(TextError) -> Bool {
+        if take("}") { return false }
+        if !isFirst { try expect(",") }
+        try expect("\"")
+        return true
+    }
+
+    /// Takes the member's name if it is one of `keywords`.
+    mutating func name<Word>(in keywords: Keywords<Word>) throws(TextError) -> Word? {
+        guard let word = input.take(keywords, until: { $0 == UInt8(ascii: "\"") }) else { return nil }
+        try expect("\"")
+        return word
+    }
+
+    mutating func name() throws(TextError) -> String { try input.string(isStrict: true) }
+
+    /// Takes the value after a name.
+    mutating func member(depth: Int = 0) throws(TextError) -> JSONValue {
+        try expect(":")
+        return try value(depth: depth + 1)
+    }
+
+    /// Call this after the last member.
+    mutating func finish() throws(TextError) {
+        input.skip { $0.isSpace }
+        guard input.peek == nil else { throw error("there is more after the object") }
     }
 
     private mutating func value(depth: Int) throws(TextError) -> JSONValue {
@@ -39,7 +54,11 @@ struct JSONParser {
         if let byte = input.peek, byte.isDigit || byte == UInt8(ascii: "-") { return number() }
         try input.check(depth: depth)
         if take("{") {
-            try members(depth: depth) { _, _ in }
+            var isFirst = true
+            while try nextMember(isFirst: isFirst) {
+                _ = (try name(), try member(depth: depth))
+                isFirst = false
+            }
         } else if take("[") {
             if take("]") { return .other }
             repeat { _ = try value(depth: depth + 1) } while take(",")

@@ -5,14 +5,14 @@ internal import ConclaveText
 ///     {:process 3, :type :invoke, :f :write, :value 5}
 ///     INFO  jepsen.util - 3   :ok   :write   5
 struct JepsenEvent {
-    enum Kind: String {
+    enum Kind: String, CaseIterable {
         case invoke = ":invoke"
         case ok = ":ok"
         case fail = ":fail"
         case info = ":info"
     }
 
-    enum Function: String {
+    enum Function: String, CaseIterable {
         case read = ":read"
         case write = ":write"
         case cas = ":cas"
@@ -20,6 +20,21 @@ struct JepsenEvent {
         case put = ":put"
         case append = ":append"
     }
+
+    private enum Field: String, CaseIterable {
+        case process = ":process"
+        case type = ":type"
+        case function = ":f"
+        case value = ":value"
+        case key = ":key"
+        case time = ":time"
+        case index = ":index"
+        case error = ":error"
+    }
+
+    private static let kinds = Keywords<Kind>()
+    private static let functions = Keywords<Function>()
+    private static let fields = Keywords<Field>()
 
     let line: Int
     let client: Int
@@ -29,14 +44,16 @@ struct JepsenEvent {
     var key: EDN?
     /// The keys of the map that Jepsen does not define.
     var extras: [String] = []
+    /// Whether the line of a log has more text after the value.
+    var hasTrailer = false
 
     func error(_ problem: String) -> TextError { TextError(line: line, problem) }
 
     private init(line: Int, client: Int, type: String, function: String) throws(TextError) {
-        guard let kind = Kind(rawValue: type.folded) else {
+        guard let kind = Self.kinds[type.utf8] else {
             throw TextError(line: line, ":type must be :invoke, :ok, :fail or :info, not \(type.excerpt)")
         }
-        guard let known = Function(rawValue: function.folded) else {
+        guard let known = Self.functions[function.utf8] else {
             let others = ":read, :write, :cas, :get, :put or :append"
             throw TextError(line: line, "\(function.excerpt) is not supported; use \(others)")
         }
@@ -48,24 +65,28 @@ struct JepsenEvent {
         let line = parser.line
         var process, type, function, value, key: EDN?
         var extras: [String] = []
-        let isMap = try parser.entries { (name, entry) throws(TextError) in
-            func store(in field: inout EDN?) throws(TextError) {
-                guard field == nil else { throw TextError(line: line, "\(name.text) appears twice") }
-                field = entry
+        let isMap = try parser.beginMap()
+        while isMap, try parser.hasEntry(since: line) {
+            guard let field = parser.take(fields) else {
+                let (name, entry) = (try parser.value(depth: 1), try parser.entry(since: line))
+                guard !isJSON(name, entry) else {
+                    throw TextError(line: line, "JSON must have one object in each line, without an array around them")
+                }
+                if name.text != ":exception" { extras.append(name.text) }
+                continue
             }
-            switch name.text.folded {
-            case ":process": try store(in: &process)
-            case ":type": try store(in: &type)
-            case ":f": try store(in: &function)
-            case ":value": try store(in: &value)
-            case ":key": try store(in: &key)
-            case ":time", ":index", ":error", ":exception": break
-            case _ where isJSON(name, entry):
-                throw TextError(line: line, "JSON must have one object in each line, without an array around them")
-            default: extras.append(name.text)
+            var entry: EDN? = try parser.entry(since: line)
+            switch field {
+            case .process: swap(&process, &entry)
+            case .type: swap(&type, &entry)
+            case .function: swap(&function, &entry)
+            case .value: swap(&value, &entry)
+            case .key: swap(&key, &entry)
+            case .time, .index, .error: continue
             }
+            guard entry == nil else { throw TextError(line: line, "\(field.rawValue) appears twice") }
         }
-        guard isMap, let process = process?.text, let type, let function else {
+        guard let process = process?.text, let type, let function else {
             throw TextError(line: line, "a map with :process, :type and :f was expected")
         }
         guard let client = Int(process) else {
@@ -85,29 +106,31 @@ struct JepsenEvent {
         return word.utf8.dropFirst().allSatisfy(\.isDigit)
     }
 
-    /// Parses a line of a log. Returns nil unless it has a number before a type, or before a misspelled type.
+    /// Parses a line of a log. Returns nil unless it has two of a process, a type and a function, in this order.
     static func logged(in line: TextLine) throws(TextError) -> JepsenEvent? {
         var input = ByteScanner(line.bytes, line: line.number)
-        func word(_ input: inout ByteScanner) -> Range<Int> {
+        func word() -> Range<Int> {
             input.skip { $0.isSpace }
             let start = input.position
             input.skip { !$0.isSpace }
             return start..<input.position
         }
-        func text(_ word: Range<Int>) -> String { String(exactly: line.bytes[word]) }
-        var previous = word(&input)
-        while case let type = word(&input), !type.isEmpty {
-            defer { previous = type }
-            guard line.bytes[type.lowerBound] == UInt8(ascii: ":"), let client = Int(text(previous)) else { continue }
-            var ahead = input
-            guard Kind(rawValue: text(type).folded) != nil || Function(rawValue: text(word(&ahead)).folded) != nil
-            else {
-                continue
+        var (process, type, function) = (word(), word(), word())
+        while !type.isEmpty {
+            defer { (process, type, function) = (type, function, word()) }
+            guard line.bytes[type.lowerBound] == UInt8(ascii: ":") else { continue }
+            let (hasKind, hasFunction) = (kinds[line.bytes[type]] != nil, functions[line.bytes[function]] != nil)
+            guard hasKind || hasFunction else { continue }
+            let name = String(exactly: line.bytes[process])
+            guard let client = Int(name) else {
+                guard hasKind, hasFunction, name.folded != ":nemesis" else { continue }
+                throw line.error("the process must be a number or :nemesis, not \(name.excerpt)")
             }
             var parser = EDNParser(line.bytes[type.upperBound...], line: line.number)
-            let function = try parser.value().text
-            var event = try JepsenEvent(line: line.number, client: client, type: text(type), function: function)
+            let (kind, called) = (String(exactly: line.bytes[type]), try parser.value().text)
+            var event = try JepsenEvent(line: line.number, client: client, type: kind, function: called)
             event.value = try parser.value()
+            event.hasTrailer = parser.hasMore()
             return event
         }
         return nil

@@ -20,8 +20,15 @@ struct JepsenHistory {
     init?(firstLine: TextLine) {
         let start = Array(firstLine.bytes.lazy.filter { !$0.isSpace }.prefix(2))
         if start.elementsEqual("{\"".utf8) { return nil }
-        isLog = !"{[(#;".utf8.contains(start.first ?? 0)
+        isLog = !Self.beginsEDN(firstLine.text)
         self.firstLine = firstLine
+    }
+
+    /// A log may also begin with a bracket or a `#`, as in `[12:00:00] INFO` or `# first run`.
+    private static func beginsEDN(_ line: String) -> Bool {
+        let rest = line.utf8.drop { $0.isSpace || "[(".utf8.contains($0) }
+        guard let first = rest.first, first != UInt8(ascii: "#") else { return rest.dropFirst().first?.isSpace != true }
+        return "{;])".utf8.contains(first)
     }
 
     mutating func read(_ line: TextLine, _ notes: inout HistoryNotes) throws(TextError) {
@@ -66,6 +73,9 @@ struct JepsenHistory {
             isComplete: event.value != nil,
             line: event.line
         )
+        if event.hasTrailer, event.kind == .invoke || event.kind == .ok {
+            notes.remark("the text after the value is ignored", line: event.line)
+        }
         if event.kind == .invoke { try invoke(event) } else { try complete(event) }
     }
 

@@ -47,6 +47,10 @@ extension FaultPlan {
                     "there is no server \(place.rawValue); the servers are 1 to \(options.nodes)"
                 )
             }
+            // The seed of a single server has no other one to choose.
+            guard options.nodes == 1 || Set(fault.places).count == fault.places.count else {
+                throw TextError(line: line, "'\(fault)' names one server twice, so it would have no effect")
+            }
             guard time <= options.faultPhase + RaftRunOptions.overtime else {
                 throw TextError(line: line, "the run ends before \(timeText); make it longer")
             }
