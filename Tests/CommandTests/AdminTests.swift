@@ -272,7 +272,7 @@ struct AdminTests {
             ("add 4 nowhere", "the address"), ("add 4 127.0.0.1:99999", "the address"), ("remove 0", "the id: '0'"),
             ("promote -3", "no option -3"), ("transfer 99999999999", "the id: '99999999999'"),
             ("remove é", "the id: 'é'"), ("status --learner", "no option --learner"),
-            ("status --endpoints", "needs a value"), ("status --endpoints 127.0.0.1:1,", "--endpoints"),
+            ("status --endpoints", "needs a value"), ("status --endpoints ,", "--endpoints"),
             ("status --endpoints 127.0.0.1:1 --port 1", "pass only one"), ("health --port 0", "from 1 to 65535"),
             ("hash --json=yes", "takes no value"), ("promote 1 --json --json", "given twice"),
         ]
