@@ -28,7 +28,8 @@ package struct InputFile {
 
     package var isRegular: Bool { status.map { $0.st_mode & S_IFMT == S_IFREG } ?? false }
 
-    package var isReadableByAll: Bool { status.map { $0.st_mode & S_IROTH != 0 } ?? false }
+    /// False for standard input, whose permissions say nothing about its source.
+    package var isReadableByAll: Bool { !isStandardInput && (status?.st_mode ?? 0) & S_IROTH != 0 }
 
     /// Whether writing to `output` would replace this file, under any of its names.
     package func isReplaced(by output: String) -> Bool {
