@@ -11,7 +11,7 @@
 /// command or snapshot with a key that this build does not know is unreadable. See <doc:UpgradingYourStateMachine>.
 ///
 /// A snapshot is encoded in memory as a whole. For a large state, implement `writeSnapshot` and `restoreSnapshot`.
-/// Implement `contentHash` to compare replicas in simulations, and `memoryBytes` to apply the memory limit.
+/// Implement `memoryBytes` to apply the memory limit. Simulations compare replicas even without a `contentHash`.
 public protocol CodableStateMachine: StateMachine, Codable where Response: Codable, Query: Codable {
     /// A request that may change the state.
     associatedtype Command: Codable, Sendable

@@ -20,9 +20,17 @@ package struct ReplicaStateChecker {
             return nil
         }
         if first.hash == hash { return nil }
-        let other = first.server == server ? "it had before its restart" : "server \(first.server) had"
-        return
-            "replicated state: after \(count) commands server \(server) has a different state than \(other): does `apply`, "
-            + "`batchEnded` or a snapshot depend on random numbers, a clock, the order of a dictionary or a set, or the size of a batch?"
+        return Self.complaint(after: count, server, differsFrom: first.server)
+    }
+
+    /// - Parameter place: the part of the state that differs, if it is known.
+    static func complaint(after count: Int, _ server: NodeID, differsFrom first: NodeID, in place: String = "")
+        -> String
+    {
+        let other = first == server ? "it had before its restart" : "server \(first) had"
+        return "replicated state: after \(count) commands server \(server) has a different state than \(other)"
+            + (place.isEmpty ? "" : ", in `\(place)`")
+            + ": does `apply`, `batchEnded` or a snapshot depend on random numbers, a clock, the order of a dictionary "
+            + "or a set, or the size of a batch?"
     }
 }

@@ -1,15 +1,15 @@
 internal import ConclaveRaft
 
-/// Wraps a user's state machine, and reports its `contentHash`, if it has one, after each batch.
+/// Wraps a user's state machine, and reports its state after batches and snapshots.
 struct ComparedMachine<Machine: StateMachine>: StateMachine {
     struct NoCount: Error {}
 
     private var machine: Machine
     /// Commands applied since the cluster was created. Part of the snapshots.
     private var count = 0
-    private let onState: @Sendable (_ hash: UInt64, _ count: Int) -> Void
+    private let onState: @Sendable (Machine, _ count: Int) -> Void
 
-    init(_ machine: Machine, onState: @escaping @Sendable (_ hash: UInt64, _ count: Int) -> Void) {
+    init(_ machine: Machine, onState: @escaping @Sendable (Machine, _ count: Int) -> Void) {
         self.machine = machine
         self.onState = onState
     }
@@ -25,8 +25,7 @@ struct ComparedMachine<Machine: StateMachine>: StateMachine {
     }
 
     private func report() {
-        guard ReplicaStateChecker.compares(after: count), let hash = machine.contentHash else { return }
-        onState(hash, count)
+        if ReplicaStateChecker.compares(after: count) { onState(machine, count) }
     }
 
     /// The count in 8 bytes, little endian, then the machine's snapshot.

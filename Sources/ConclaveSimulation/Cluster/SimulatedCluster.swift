@@ -12,9 +12,9 @@ internal import RaftLog
 ///     let sum = try simulation.run { try await cluster.submit([5], to: cluster.nodes[0]) }
 ///
 /// Raft's invariants are checked after every step, as in `conclave sim`. A violation fails the simulation. If your
-/// state machine has a `contentHash`, replicas are compared after the same commands, even across restarts and
-/// snapshots. This finds an `apply` that uses random numbers, for example. Check everything else with `Simulation.fail`
-/// or `LinearizabilityChecker`.
+/// state machine is a `CodableStateMachine` or has a `contentHash`, replicas are compared after the same commands, even
+/// across restarts and snapshots. This finds an `apply` that uses random numbers, for example. Check everything else
+/// with `Simulation.fail` or `LinearizabilityChecker`.
 public final class SimulatedCluster<Machine: StateMachine>: Sendable {
     /// All nodes, each of which is a voter.
     public let nodes: [NodeID]
@@ -56,7 +56,7 @@ public final class SimulatedCluster<Machine: StateMachine>: Sendable {
         var options = ConsensusOptions()
         configure(&options)
         site = ClusterSite(simulation, linkPatience: options.linkPatience)
-        let watch = site.watch
+        let comparison = ReplicaComparison<Machine>(site)
         var servers: [NodeID: SimulatedServer<Replica>] = [:]
         for id in nodes {
             servers[id] = try SimulatedServer(
@@ -66,9 +66,7 @@ public final class SimulatedCluster<Machine: StateMachine>: Sendable {
                 at: site,
                 on: "node-\(id.rawValue)",
                 configure: { configuration, _ in configure(&configuration.options) },
-                makeMachine: {
-                    ComparedMachine(machine(id)) { [weak watch] in watch?.has(stateHash: $0, after: $1, of: id) }
-                }
+                makeMachine: { comparison.watch(machine(id), of: id) }
             )
         }
         self.servers = servers

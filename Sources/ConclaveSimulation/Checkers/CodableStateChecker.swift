@@ -1,0 +1,96 @@
+internal import ConclaveRaft
+internal import RaftCore
+
+#if canImport(FoundationEssentials)
+    internal import FoundationEssentials
+#else
+    internal import Foundation
+#endif
+
+/// The same commands give the same state on every server (Raft §2). For a `CodableStateMachine` without a hash.
+///
+/// Equal encodings prove equal states. Different ones prove nothing, because sets and dictionaries encode in any order,
+/// and a custom encoder may hide that they are sets. So the checker decodes both, and compares the values. Decoding
+/// also resets all properties that are not encoded.
+struct CodableStateChecker {
+    private struct Sample {
+        let server: NodeID
+        let json: Data
+        /// A custom snapshot may leave out properties that the JSON has.
+        let snapshotHash: Int
+    }
+
+    /// Comparisons thin out as the state grows, so that a server encodes about this much for each command.
+    private static let bytesPerCommand = 2_048
+    /// How often to decode two states that differ, to find the parts that decoding itself leaves to chance.
+    private static let confirmations = 32
+
+    private var samples: [Int: Sample] = [:]
+    private var latestSizeBytes = 0
+    private var firstEmptyState: Data?
+    /// The paths of parts that do not follow from the commands, such as a server's id.
+    private var localPaths: Set<String> = []
+
+    /// Takes an empty state machine. A part in which two of them differ is local.
+    mutating func started<Machine: CodableStateMachine>(_ machine: Machine) {
+        guard let json = try? MachineJSON.encode(machine) else { return }
+        let first = firstEmptyState ?? json
+        firstEmptyState = first
+        guard first != json, let one = Self.decode(Machine.self, first), let other = Self.decode(Machine.self, json)
+        else { return }
+        localPaths.formUnion(ValueDifference.paths(between: one, and: other))
+    }
+
+    /// `count` includes all commands since the cluster was created.
+    mutating func look<Machine: CodableStateMachine>(at machine: Machine, after count: Int, of server: NodeID)
+        -> String?
+    {
+        guard samples[count] != nil || isDue(count), let sample = Self.sample(machine, of: server) else { return nil }
+        guard let first = samples[count] else {
+            samples[count] = sample
+            latestSizeBytes = sample.json.count
+            return nil
+        }
+        guard first.json != sample.json, first.snapshotHash != sample.snapshotHash,
+            let path = difference(Machine.self, first.json, sample.json)
+        else { return nil }
+        return ReplicaStateChecker.complaint(after: count, server, differsFrom: first.server, in: path)
+    }
+
+    /// Counts that are a power of two are due whatever the size.
+    private func isDue(_ count: Int) -> Bool {
+        count.nonzeroBitCount <= 1 || latestSizeBytes >> count.trailingZeroBitCount <= Self.bytesPerCommand
+    }
+
+    private static func sample(_ machine: some CodableStateMachine, of server: NodeID) -> Sample? {
+        var hasher = Hasher()
+        do {
+            try machine.writeSnapshot { hasher.combine(bytes: $0) }
+            return Sample(server: server, json: try MachineJSON.encode(machine), snapshotHash: hasher.finalize())
+        } catch {
+            return nil
+        }
+    }
+
+    private static func decode<Machine: Codable>(_ type: Machine.Type, _ json: Data) -> Machine? {
+        try? MachineJSON.decodeWhole(type, json)
+    }
+
+    /// The path of a replicated part that differs.
+    private mutating func difference<Machine: Codable>(_ type: Machine.Type, _ first: Data, _ second: Data) -> String? {
+        guard let one = Self.decode(type, first), let other = Self.decode(type, second) else { return nil }
+        guard !ValueDifference.paths(between: one, and: other, except: localPaths).isEmpty else { return nil }
+        // The copies stay alive, because the order of a set depends on its address.
+        var copies: [Machine] = []
+        for (json, value) in [(first, one), (second, other)] {
+            for _ in 0..<Self.confirmations {
+                guard let copy = Self.decode(type, json) else { return nil }
+                copies.append(copy)
+                localPaths.formUnion(ValueDifference.paths(between: value, and: copy, except: localPaths))
+            }
+        }
+        return withExtendedLifetime(copies) {
+            ValueDifference.paths(between: one, and: other, except: localPaths).min()
+        }
+    }
+}
