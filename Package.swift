@@ -53,7 +53,7 @@ let package = Package(
             ]
         ),
         // C helpers that print a notice if the process crashes, and detect tasks that escape a simulation.
-        .target(name: "SimulationPlatform"),
+        .target(name: "SimulationPlatform", dependencies: ["ConclavePlatform"]),
         .target(name: "ConclaveActorSimulation", dependencies: ["Conclave", "SeededRandom", "SimulationPlatform"]),
         // It does not import ConclaveNet. Without the dependency it would start first and delay the longest chain of
         // the build: Conclave, ConclaveNet, ConclaveRaft, KeyValue.

@@ -33,9 +33,10 @@ package final class SimulatedWorld: @unchecked Sendable {
     private let messagesPerBatch: Int
     private let keepsTrace: Bool
 
-    static let start = WorldState.start
+    package static let start = WorldState.start
 
     init(seed: UInt64, _ configuration: Simulation.Configuration) {
+        EscapeCheck.start()
         let random = SimulationRandom(seed: seed)
         crashNotice = "seed \(seed). To repeat it, run the same test or program with Simulation(seed: \(seed))"
         guarded = Guarded(state: WorldState(configuration, random))

@@ -41,8 +41,17 @@ static SWIFT_CALL void count_job(void *job, enqueue_function original) {
     else original(job);
 }
 
+// Returns null if the runtime has no hook.
+#if defined(__APPLE__)
+static enqueue_hook *find_hook(void) { return dlsym(RTLD_DEFAULT, "swift_task_enqueueGlobal_hook"); }
+#else
+// A weak reference, because `dlsym` does not find the symbols of a runtime that is linked statically.
+extern enqueue_hook swift_task_enqueueGlobal_hook __attribute__((weak));
+static enqueue_hook *find_hook(void) { return &swift_task_enqueueGlobal_hook; }
+#endif
+
 static void install_hook(void) {
-    enqueue_hook *hook = dlsym(RTLD_DEFAULT, "swift_task_enqueueGlobal_hook");
+    enqueue_hook *hook = find_hook();
     if (!hook) return;
     // Release: a thread that calls our hook finds the previous one.
     enqueue_hook previous = __atomic_load_n(hook, __ATOMIC_RELAXED);

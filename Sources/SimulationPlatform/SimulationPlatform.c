@@ -2,7 +2,7 @@
 
 #include "SimulationPlatform.h"
 
-#include <dlfcn.h>
+#include <ConclaveTasks.h>
 #include <pthread.h>
 #include <signal.h>
 #include <string.h>
@@ -22,7 +22,8 @@ static struct {
 
 // This thread's slot, counted from 1. 0: it runs no simulation. -1: it runs one without a slot, because all were taken.
 static _Thread_local int own_slot;
-static _Thread_local int has_escaped;
+// The part of `conclave_global_jobs` that is no escape, or has been reported.
+static _Thread_local unsigned long known_jobs;
 static _Thread_local void *alternate_stack;
 
 // MARK: The notice before a crash
@@ -99,40 +100,12 @@ static void install(void) {
     }
 }
 
-// MARK: Tasks outside of the simulation
-
-// The Swift runtime calls this hook for each job that a task gives to the global threads (see its ConcurrencyHooks).
-#define SWIFT_CALL __attribute__((swiftcall))
-typedef SWIFT_CALL void (*enqueue_function)(void *job);
-typedef SWIFT_CALL void (*enqueue_hook)(void *job, enqueue_function original);
-
-static enqueue_hook previous_global;
-
-static SWIFT_CALL void on_global(void *job, enqueue_function original) {
-    if (own_slot != 0) has_escaped = 1;
-    // Acquire: pairs with `install_hooks`.
-    enqueue_hook previous = __atomic_load_n(&previous_global, __ATOMIC_ACQUIRE);
-    if (previous) previous(job, original);
-    else original(job);
-}
-
-static void install_hooks(void) {
-    enqueue_hook *global = dlsym(RTLD_DEFAULT, "swift_task_enqueueGlobal_hook");
-    if (!global) return;
-    // The actor library may add its hook meanwhile. Release: a thread that calls ours finds the previous one.
-    enqueue_hook previous = __atomic_load_n(global, __ATOMIC_RELAXED);
-    do __atomic_store_n(&previous_global, previous, __ATOMIC_RELEASE);
-    while (!__atomic_compare_exchange_n(global, &previous, on_global, 0, __ATOMIC_RELEASE, __ATOMIC_RELAXED));
-}
-
 // MARK: Starting and ending a simulation
 
 int simulation_enter(const char *text) {
     if (own_slot != 0) return 0;
-    static pthread_once_t once = PTHREAD_ONCE_INIT;
-    pthread_once(&once, install_hooks);
     install();
-    has_escaped = 0;
+    known_jobs = conclave_global_jobs();
     own_slot = -1;
     for (int slot = 0; slot < SLOTS; slot++) {
         int free_state = 0;
@@ -159,7 +132,6 @@ void simulation_leave(void) {
     // Release: the next owner writes the text after we have finished with it.
     if (own_slot > 0) __atomic_store_n(&slots[own_slot - 1].state, 0, __ATOMIC_RELEASE);
     own_slot = 0;
-    has_escaped = 0;
     if (!alternate_stack) return;
     stack_t none = {.ss_flags = SS_DISABLE, .ss_size = ALTERNATE_STACK_BYTES};
     sigaltstack(&none, NULL);
@@ -167,8 +139,19 @@ void simulation_leave(void) {
     alternate_stack = NULL;
 }
 
+// MARK: Tasks outside of the simulation
+
+int simulation_watch_tasks(void (*start_task)(void)) {
+    conclave_count_global_jobs();
+    unsigned long before = conclave_global_jobs();
+    start_task();
+    unsigned long added = conclave_global_jobs() - before;
+    known_jobs += added;
+    return added != 0;
+}
+
 int simulation_take_escape(void) {
-    int result = has_escaped;
-    has_escaped = 0;
-    return result;
+    unsigned long before = known_jobs;
+    known_jobs = conclave_global_jobs();
+    return own_slot != 0 && known_jobs != before;
 }

@@ -12,8 +12,12 @@ int simulation_enter(const char *text);
 // Ends the simulation on the calling thread.
 void simulation_leave(void);
 
+// Starts to watch Swift's global threads, and returns whether that works. `start_task` must give them a job, which does
+// not count as an escape.
+int simulation_watch_tasks(void (*start_task)(void));
+
 // Returns whether the calling thread has given a job to Swift's global threads since the last call, for example by
-// `Task { }`. Always 0 outside a simulation, or if the Swift runtime has no hook for it.
+// `Task { }`. Always 0 outside a simulation, or if `simulation_watch_tasks` has failed.
 int simulation_take_escape(void);
 
 #endif

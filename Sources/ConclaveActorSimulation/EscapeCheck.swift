@@ -1,0 +1,26 @@
+internal import SimulationPlatform
+internal import Synchronization
+
+#if canImport(Glibc)
+    internal import Glibc
+#elseif canImport(Darwin)
+    internal import Darwin
+#endif
+
+/// The check for Swift tasks that leave a simulation.
+enum EscapeCheck {
+    private static let warning = """
+        warning: simulations cannot detect tasks that escape them, because swift_task_enqueueGlobal_hook is missing, \
+        replaced or not called. If your program sets that hook, make it call the previous one.
+
+        """
+    /// Relaxed, because it guards no other data.
+    private static let hasWarned = Atomic(false)
+
+    /// Starts the check, and tries it with an empty task. Warns once per process if the task goes unseen.
+    static func start() {
+        let isWorking = simulation_watch_tasks { Task.detached {} } != 0
+        guard !isWorking, !hasWarned.exchange(true, ordering: .relaxed) else { return }
+        _ = write(STDERR_FILENO, warning, warning.utf8.count)
+    }
+}
