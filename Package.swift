@@ -68,6 +68,14 @@ let package = Package(
         // Known bugs that `conclave sim --planted` and the tests inject.
         .target(name: "PlantedBugs", dependencies: ["RaftCore"]),
         .target(name: "KeyValue", dependencies: ["Conclave", "ConclaveNet", "ConclaveRaft", "RaftCore"]),
+        // The store in a simulated cluster: its clients, and the models that check their replies.
+        .target(
+            name: "ConclaveStoreSimulation",
+            dependencies: [
+                "Conclave", "ConclaveActorSimulation", "ConclaveNet", "ConclaveRaft", "ConclaveSimulation", "KeyValue",
+                "PlantedBugs", "RaftCore",
+            ]
+        ),
         // The HTML, CSS and JavaScript of the live page, embedded by the C compiler.
         .target(name: "PageAssets", exclude: ["Web"]),
         .target(
@@ -115,7 +123,8 @@ let package = Package(
         .target(
             name: "ConclaveSimulator",
             dependencies: [
-                "Conclave", "ConclaveProgram", "ConclaveSimulation", "ConclaveText", "PlantedBugs", "RaftCore",
+                "Conclave", "ConclaveProgram", "ConclaveSimulation", "ConclaveStoreSimulation", "ConclaveText",
+                "PlantedBugs", "RaftCore",
             ]
         ),
         .target(
@@ -214,8 +223,8 @@ let package = Package(
             name: "ConclaveSimulationTests",
             dependencies: [
                 "ClockTestSupport", "Conclave", "ConclaveActorSimulation", "ConclaveLinearizability", "ConclaveNet",
-                "ConclaveRaft", "ConclaveSimulation", "ConclaveText", "PlantedBugs", "RaftCore", "RaftLog",
-                "TestSupport",
+                "ConclaveRaft", "ConclaveSimulation", "ConclaveStoreSimulation", "ConclaveText", "KeyValue",
+                "PlantedBugs", "RaftCore", "RaftLog", "TestSupport",
             ]
         ),
         .testTarget(

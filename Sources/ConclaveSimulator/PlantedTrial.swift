@@ -40,6 +40,7 @@ struct PlantedTrial: Sendable {
         self.bug = bug
         options.faultInjection = bug.faultInjection
         options.faultPhase = .seconds(20)
+        if bug.isInStore { options.use(.store) }
         switch bug {
         case .changesTooEarly:
             // Frequent changes of leader while operators replace servers.

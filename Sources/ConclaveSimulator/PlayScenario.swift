@@ -11,6 +11,9 @@ package func playScenario(_ file: String) throws -> ExitCode {
     if let planted = scenario.planted, scenario.bug == nil {
         throw CommandFailure(code: .dataError, message: "\(input.name): there is no bug \(planted.excerpt) to plant")
     }
+    if let bug = scenario.bug, bug.isInStore, scenario.workload != .store {
+        throw CommandFailure(code: .dataError, message: "\(input.name): \(bug.rawValue) needs '> workload store'")
+    }
     let failure = CrashNotice.during("seed \(scenario.seed). To repeat it: conclave sim --scenario \(file)") {
         scenario.play(traceCapacity: FailureFiles.traceCapacity)
     }
@@ -62,6 +65,7 @@ extension ClusterScenario {
     /// Runs the scenario. Returns nil if it does not fail.
     func play(traceCapacity: Int = 0) -> RaftRunFailure? {
         var options = options
+        options.use(workload)
         options.traceCapacity = traceCapacity
         if let bug { options.faultInjection = bug.faultInjection }
         do throws(RaftRunFailure) {

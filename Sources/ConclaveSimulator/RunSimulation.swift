@@ -74,6 +74,7 @@ private func simulate(_ seed: UInt64, _ options: SimulateOptions, _ plan: FaultP
 
 private func runOptions(_ options: SimulateOptions, _ plan: FaultPlan?) -> RaftRunOptions {
     var run = RaftRunOptions()
+    run.use(options.workload)
     run.nodes = options.nodes
     run.profile = options.profile
     run.faultPhase = .milliseconds(Int64(60_000 * options.minutes))

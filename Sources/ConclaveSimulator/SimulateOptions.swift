@@ -1,4 +1,5 @@
 package import ConclaveSimulation
+import ConclaveStoreSimulation
 
 package struct SimulateOptions: Equatable {
     package var firstSeed: UInt64 = 0
@@ -8,6 +9,7 @@ package struct SimulateOptions: Equatable {
     package var minutes = 1.0
     package var nodes = 3
     package var profile = FaultProfile.all
+    package var workload = WorkloadKind.store
     package var isRepeated = false
     /// A file with the faults of the run, instead of those of the seed.
     package var plan: String?
@@ -23,6 +25,15 @@ package struct SimulateOptions: Equatable {
         let minutes = minutes == minutes.rounded() ? "\(Int(minutes))" : "\(minutes)"
         return
             "conclave sim --seed \(seed) --runs 1 --minutes \(minutes) --nodes \(nodes) --profile \(profile.rawValue)"
-            + (plan.map { " --plan \($0)" } ?? "")
+            + (workload == .store ? "" : " --workload \(workload.rawValue)") + (plan.map { " --plan \($0)" } ?? "")
+    }
+}
+
+extension RaftRunOptions {
+    mutating func use(_ kind: WorkloadKind) {
+        switch kind {
+        case .store: workload = StoreWorkload.self
+        case .register: workload = RaftRunOptions().workload
+        }
     }
 }

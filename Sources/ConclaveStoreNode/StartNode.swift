@@ -54,10 +54,10 @@ func startNode(
         information: information,
         limits: limits,
         password: options.access.password,
-        events: try orFail { () throws(SocketError) in try system.socketEvents() },
         onEvent: { reporter.send(.client($0)) }
     )
-    try service.listen(on: clientSocket, in: system)
+    let events = try orFail { () throws(SocketError) in try system.socketEvents() }
+    try service.listen(on: clientSocket, events: events, in: system)
     try NodePage(server: server, service: service, store: store, reporter: reporter).start(options, in: system)
     reporter.send(.tell(.ready(id: options.id, clientPort: clientPort, peerPort: peerPort.number)))
     return service

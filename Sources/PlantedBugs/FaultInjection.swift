@@ -23,6 +23,8 @@ package struct FaultInjection: Sendable {
     package var forgetsEffect: @Sendable (NodeID, _ place: Int) -> Bool = { _, _ in false }
     /// Changes the first configuration that a server is started with.
     package var firstConfiguration: @Sendable (NodeID, Configuration) -> Configuration = { $1 }
+    /// A bug for which `isInStore` is true. The simulated store plants it.
+    package var storeBug: PlantedBug?
 
     /// Plants nothing.
     package init() {}

@@ -1,7 +1,7 @@
 internal import RaftCore
 
-/// Bugs that real Raft implementations had. Tests plant them through `FaultInjection` to prove that the checkers find
-/// them.
+/// Bugs that real Raft implementations had, and bugs of a key-value store. Tests plant them through `FaultInjection` to
+/// prove that the checkers find them.
 package enum PlantedBug: String, CaseIterable, Sendable {
     case commitsOldTerms
     case changesTooEarly
@@ -24,6 +24,14 @@ package enum PlantedBug: String, CaseIterable, Sendable {
     case believesInFewerVoters
     case ignoresOutgoingVoters
     case appliesByChance
+    case revivesExpiredKeys
+    case expiresByOwnClock
+    case tearsTransactions
+    case losesWatches
+    case skipsMessages
+
+    /// Whether the bug is in the key-value store, and not in Raft.
+    package var isInStore: Bool { faultInjection.storeBug != nil }
 
     /// What goes wrong, in one sentence.
     package var summary: String {
@@ -51,10 +59,15 @@ package enum PlantedBug: String, CaseIterable, Sendable {
         case .believesInFewerVoters: "One server starts with a smaller configuration, and so with smaller quorums."
         case .ignoresOutgoingVoters: "A joint configuration needs a quorum of the new voters only."
         case .appliesByChance: "Some commands have no effect on one server."
+        case .revivesExpiredKeys: "APPEND to a key that has expired brings its old value back."
+        case .expiresByOwnClock: "A read hides a key that is overdue by its server's clock, without asking the log."
+        case .tearsTransactions: "Only the first four commands of a transaction are applied."
+        case .losesWatches: "EXEC overlooks that a watched key was created and deleted again."
+        case .skipsMessages: "A server that catches up from a snapshot keeps its subscribers."
         }
     }
 
-    /// The broken rule in *Raft's pitfalls*, or the section in Raft's paper or dissertation.
+    /// The broken rule in *Raft's pitfalls*, the section in Raft's paper or dissertation, or the store's command.
     package var rule: String {
         switch self {
         case .commitsOldTerms: "P1"
@@ -74,6 +87,10 @@ package enum PlantedBug: String, CaseIterable, Sendable {
         case .votesForAnyLog: "§5.4.1"
         case .ignoresOutgoingVoters: "§4.3"
         case .appliesByChance: "§2"
+        case .revivesExpiredKeys, .expiresByOwnClock: "EXPIRE"
+        case .tearsTransactions: "MULTI"
+        case .losesWatches: "WATCH"
+        case .skipsMessages: "PUBSUB"
         }
     }
 
@@ -81,6 +98,8 @@ package enum PlantedBug: String, CaseIterable, Sendable {
     package var faultInjection: FaultInjection {
         var faultInjection = FaultInjection()
         switch self {
+        case .revivesExpiredKeys, .expiresByOwnClock, .tearsTransactions, .losesWatches, .skipsMessages:
+            faultInjection.storeBug = self
         case .promisesBeforeDisk:
             faultInjection.sendsBeforePersist = { _ in true }
         case .asksForVotesBeforeDisk:

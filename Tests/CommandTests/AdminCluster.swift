@@ -125,14 +125,13 @@ final class AdminCluster: Sendable {
             clusterID: "\(cluster)",
             incarnation: incarnation
         )
-        let service = try KeyValueService(
+        let service = KeyValueService(
             server,
             information: information,
             limits: clientLimits,
-            password: password,
-            events: system.socketEvents()
+            password: password
         )
-        try service.listen(on: sockets.clients, in: system)
+        try service.listen(on: sockets.clients, events: system.socketEvents(), in: system)
         nodes.withLock { $0[id] = Node(system: system, server: server, service: service) }
     }
 

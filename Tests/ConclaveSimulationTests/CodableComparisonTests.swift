@@ -59,7 +59,7 @@ import Testing
         mutating func add(_ number: Int) { lists["all"] = Array(numbers) }
     }
 
-    @Test("a machine that depends on the order of a set fails, and the complaint names the part")
+    @Test("a machine that depends on a set's order fails, and the complaint names the part")
     func diverging() throws {
         #expect(try run(Popping.self)?.contains(", in `state.free`") == true)
         #expect(try run(Listing.self)?.contains(", in `state.lists[][]`") == true)

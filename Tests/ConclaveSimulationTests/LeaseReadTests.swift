@@ -16,7 +16,7 @@ import Testing
     /// Three servers, the first of which leads. By default its clock is as slow as leases allow.
     private struct Cluster: Sendable {
         let simulation: Simulation
-        let world: RaftWorld
+        let world: RaftWorld<RegisterWorkload>
         /// When reads at the first server were sent and answered.
         let answers = Answers()
         let old = NodeID(1)

@@ -26,6 +26,12 @@ extension SimulateOptions {
             }
             profile = known
         }
+        if let name = arguments.values["--workload"] {
+            guard let known = WorkloadKind(rawValue: name) else {
+                throw UsageError(message: "--workload: there is no '\(name)'; choose store or register", verb: .sim)
+            }
+            workload = known
+        }
         plan = arguments.values["--plan"]
         isRepeated = arguments.has("--twice")
         scenario = arguments.values["--scenario"]

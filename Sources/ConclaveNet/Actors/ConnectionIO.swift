@@ -54,7 +54,9 @@ package final class ConnectionIO {
     /// The owner wants no input for now, for example because too many requests are in progress.
     package private(set) var isPaused = false
 
-    private let socket: Socket
+    private let stream: any ByteStream
+    /// Nil in a simulation.
+    private var socket: Socket? { stream as? Socket }
     private var watch: (any SocketWatch)?
     /// The address being connected to. Nil once connected.
     private var connectingTo: SocketAddress?
@@ -74,7 +76,7 @@ package final class ConnectionIO {
         events: any SocketEvents,
         notify: @escaping @Sendable () -> Void
     ) throws(SocketError) {
-        self.socket = socket
+        stream = socket
         self.limits = limits
         outgoing = SendBuffer(limitBytes: limits.sendBytes)
         watch = try events.watch(socket, for: .readable, notify: notify)
@@ -87,27 +89,36 @@ package final class ConnectionIO {
         events: any SocketEvents,
         notify: @escaping @Sendable () -> Void
     ) throws(SocketError) {
-        socket = try Socket.connect(to: address)
+        let socket = try Socket.connect(to: address)
+        stream = socket
         self.limits = limits
         outgoing = SendBuffer(limitBytes: limits.sendBytes)
         connectingTo = address
         watch = try events.watch(socket, for: .writable, notify: notify)
     }
 
+    /// For a simulated connection. `watch` notifies the owner.
+    package init(_ stream: any ByteStream, watch: any SocketWatch) {
+        self.stream = stream
+        self.watch = watch
+        limits = ConnectionLimits()
+        outgoing = SendBuffer(limitBytes: limits.sendBytes)
+    }
+
     deinit { close() }
 
     package var isConnected: Bool { connectingTo == nil }
 
-    package func setUserTimeout(_ patience: Duration) throws(SocketError) { try socket.setUserTimeout(patience) }
+    package func setUserTimeout(_ patience: Duration) throws(SocketError) { try socket?.setUserTimeout(patience) }
 
-    package var remoteAddress: SocketAddress? { socket.remoteAddress }
-    package var localAddress: SocketAddress? { socket.localAddress }
+    package var remoteAddress: SocketAddress? { socket?.remoteAddress }
+    package var localAddress: SocketAddress? { socket?.localAddress }
 
     /// Ends the connection. Bytes that were not flushed are lost. Idempotent.
     package func close() {
         guard let watch else { return }
         self.watch = nil
-        socket.shutdown()
+        stream.shutdown()
         watch.cancel()
     }
 }
@@ -123,7 +134,7 @@ extension ConnectionIO {
         if readiness.contains(.readable) { inputWaits = true }
         if let address = connectingTo {
             guard !readiness.isDisjoint(with: [.writable, .hangUp]) else { return .open(newBytes: 0) }
-            do { try socket.finishConnecting(to: address) } catch { return .failed(error) }
+            do { try socket?.finishConnecting(to: address) } catch { return .failed(error) }
             connectingTo = nil
             // Input may have arrived together with the connection.
             inputWaits = true
@@ -156,7 +167,7 @@ extension ConnectionIO {
         var total = 0
         while total < limits.readPerTurnBytes {
             let memory = received.reserve(Self.readAtLeastBytes)
-            switch socket.receive(into: memory) {
+            switch stream.receive(into: memory) {
             case .bytes(let count):
                 received.commit(count)
                 total += count
@@ -217,7 +228,7 @@ extension ConnectionIO {
     }
 
     private func write() -> SocketError? {
-        switch outgoing.flush(to: socket) {
+        switch outgoing.flush(to: stream) {
         case .drained:
             break
         case .pending:

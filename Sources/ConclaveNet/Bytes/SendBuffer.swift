@@ -63,7 +63,7 @@ package struct SendBuffer: ~Copyable {
     }
 
     /// Writes until the buffer is empty or the kernel takes no more.
-    package mutating func flush(to socket: Socket) -> Flush {
+    package mutating func flush(to socket: some ByteStream) -> Flush {
         while !queue.isEmpty {
             switch socket.send(queue.bytes) {
             case .bytes(let count): queue.removeFirst(count)

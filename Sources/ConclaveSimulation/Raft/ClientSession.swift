@@ -7,7 +7,7 @@ struct ClientSession: Sendable {
     private var firstUnanswered: UInt64 = 1
 
     /// Nil if the registration failed. The cluster may still have registered a session, which expires.
-    static func register(at server: RaftWorld.Server) async -> ClientSession? {
+    static func register(at server: RaftServer<RegisterMachine>) async -> ClientSession? {
         let result: Result<SessionID, RaftError> = await withCheckedContinuation { continuation in
             server.registerSession(SessionCompletion { continuation.resume(returning: $0) })
         }

@@ -17,6 +17,8 @@ package struct ClusterScenario: Hashable, Sendable {
     package var nodes: Int
     package var faultPhase: Duration
     package var clients: Int
+    /// The text names it unless it is `register`.
+    package var workload: WorkloadKind
     /// The name of the bug planted in the servers.
     package var planted: String?
     package var plan: FaultPlan
@@ -28,12 +30,13 @@ package struct ClusterScenario: Hashable, Sendable {
         nodes = options.nodes
         faultPhase = options.faultPhase
         clients = options.clients
+        workload = options.workload.kind
         self.planted = planted
         plan = options.plan ?? RaftSimulation.plan(seed: seed, options)
         self.verdict = verdict
     }
 
-    /// Options that repeat the run, without the planted bug.
+    /// Options that repeat the run, without the workload and the planted bug.
     package var options: RaftRunOptions {
         var options = RaftRunOptions()
         options.nodes = nodes
@@ -51,6 +54,7 @@ extension ClusterScenario: CustomStringConvertible {
         var text = verdict.map { "# \($0)\n" } ?? ""
         text += "> cluster \(nodes) seed=\(seed) milliseconds=\(faultPhase.milliseconds)"
         text += (clients == RaftRunOptions().clients ? "" : " clients=\(clients)") + "\n"
+        if workload != .register { text += "> workload \(workload.rawValue)\n" }
         if let planted { text += "> plant \(planted)\n" }
         for step in plan.steps { text += "> at \(step.time.milliseconds) \(step.fault)\n" }
         return text + "> run\n" + (verdict.map { "\($0)\n" } ?? "")
@@ -86,6 +90,11 @@ extension ClusterScenario: CustomStringConvertible {
     private mutating func readCommand(_ words: [String], line: Int) throws(TextError) {
         switch (words.first, words.count) {
         case ("cluster", _): try readCluster(words.dropFirst(), line: line)
+        case ("workload", 2) where workload == .register:
+            guard let kind = WorkloadKind(rawValue: words[1]) else {
+                throw TextError(line: line, "there is no workload '\(words[1].excerpt)'; use store or register")
+            }
+            workload = kind
         case ("plant", 2) where planted == nil:
             planted = PlantedBug.allCases.first { $0.rawValue.folded == words[1] }?.rawValue ?? words[1]
         case ("at", 2...): try plan.append(Array(words.dropFirst()), line: line, for: options)

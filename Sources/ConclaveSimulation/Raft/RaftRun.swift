@@ -18,6 +18,7 @@ package enum FaultProfile: String, CaseIterable, Sendable {
 package struct RaftRunOptions: Sendable {
     /// The number of servers, which are all voters; 3 by default.
     package var nodes = 3
+    package var workload: any ClusterWorkload.Type = RegisterWorkload.self
     package var profile = FaultProfile.all
     /// Overrides the faults derived from the seed.
     package var plan: FaultPlan?

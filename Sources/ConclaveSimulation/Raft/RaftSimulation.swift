@@ -1,20 +1,12 @@
 internal import Conclave
 internal import ConclaveActorSimulation
-internal import ConclaveLinearizability
 internal import ConclaveNet
 internal import ConclaveRaft
 internal import RaftCore
 
 /// Runs one seed in three phases: runs clients under faults, repairs the faults and checks for progress, then checks
 /// the clients' history.
-package struct RaftSimulation: Sendable {
-    private let seed: UInt64
-    private let options: RaftRunOptions
-    private let simulation: Simulation
-    private let world: RaftWorld
-    private let plan: FaultPlan
-    private let recorder = HistoryRecorder<RegisterModel>()
-
+package enum RaftSimulation {
     /// Seeds divisible by this use one message per batch, so that actors interleave more.
     package static let oneMessageSeeds: UInt64 = 4
 
@@ -45,7 +37,7 @@ package struct RaftSimulation: Sendable {
         configuration.messagesPerBatch = seed.isMultiple(of: oneMessageSeeds) ? 1 : 16
         let simulation = Simulation(seed: seed, configuration)
         do {
-            return try RaftSimulation(seed, options, simulation).run()
+            return try options.workload.run(simulation, options)
         } catch let failure as RaftRunFailure {
             throw failure
         } catch {
@@ -59,14 +51,6 @@ package struct RaftSimulation: Sendable {
                 trace: simulation.trace.withOlderNotes
             )
         }
-    }
-
-    private init(_ seed: UInt64, _ options: RaftRunOptions, _ simulation: Simulation) throws {
-        self.seed = seed
-        self.options = options
-        self.simulation = simulation
-        plan = options.plan ?? Self.plan(seed: seed, options)
-        world = try RaftWorld(simulation, options, hasWrongClocks: plan.hasWrongClocks)
     }
 
     package static func plan(seed: UInt64, _ options: RaftRunOptions) -> FaultPlan {
@@ -84,13 +68,37 @@ package struct RaftSimulation: Sendable {
         }
         return plan
     }
+}
 
-    private func run() throws -> RaftRunReport {
+extension ClusterWorkload {
+    fileprivate static func run(_ simulation: Simulation, _ options: RaftRunOptions) throws -> RaftRunReport {
+        try ClusterRun<Self>(simulation, options).run()
+    }
+}
+
+private struct ClusterRun<Workload: ClusterWorkload>: Sendable {
+    private let options: RaftRunOptions
+    private let simulation: Simulation
+    private let world: RaftWorld<Workload>
+    private let plan: FaultPlan
+
+    private var seed: UInt64 { simulation.seed }
+    private var workload: Workload { world.workload }
+    private var servers: RunningServers<Workload.Machine> {
+        RunningServers(ids: { [world] in world.ids }, server: { [world] in world.server($0) })
+    }
+
+    init(_ simulation: Simulation, _ options: RaftRunOptions) throws {
+        self.options = options
+        self.simulation = simulation
+        plan = options.plan ?? RaftSimulation.plan(seed: simulation.seed, options)
+        world = try RaftWorld(simulation, options, plan: plan)
+    }
+
+    func run() throws -> RaftRunReport {
         do { return try live() } catch SimulationError.violation(let complaint) where options.traceCapacity > 0 {
             // With a trace, the clients' history up to the failure is useful, too.
-            var timeline: String?
-            if case .violation(let violation) = verdict { timeline = violation.timelineHTML }
-            throw failure(.correctness, complaint, timeline: timeline)
+            throw failure(.correctness, complaint, timeline: workload.timeline)
         }
     }
 
@@ -101,7 +109,7 @@ package struct RaftSimulation: Sendable {
         try simulation.run(deadline: options.faultPhase + RaftRunOptions.overtime) {
             await withTaskGroup { group in
                 for (client, random) in clientRandoms.enumerated() {
-                    group.addTask { await work(as: client, random, until: end) }
+                    group.addTask { await workload.work(as: client, on: servers, random, until: end) }
                 }
                 group.addTask { await injectFaults() }
                 group.addTask {
@@ -118,15 +126,17 @@ package struct RaftSimulation: Sendable {
             }
         }
         try checkLiveness()
-        try judge()
-        let history = recorder.history.operations
+        do { try workload.finish(on: servers) } catch let error as WorkloadFailure {
+            throw failure(error.kind, error.complaint, timeline: error.timeline)
+        }
+        let calls = workload.calls
         let counts = world.counts
         return RaftRunReport(
             seed: seed,
             signature: simulation.signature,
             virtualTime: simulation.time,
-            operations: history.count,
-            answered: history.count { $0.returned != nil },
+            operations: calls.made,
+            answered: calls.answered,
             commits: counts.commits,
             elections: counts.elections,
             faults: counts.faults,
@@ -156,34 +166,7 @@ package struct RaftSimulation: Sendable {
         )
     }
 
-    // MARK: Clients
-
-    private func work(as client: Int, _ random: SimulationRandom, until end: Duration) async {
-        var random = random
-        var number = 0
-        var session: ClientSession?
-        while simulation.time < end {
-            await simulation.sleep(for: .milliseconds(Int64.random(in: 1...60, using: &random)))
-            guard let server = world.server(world.ids.randomElement(using: &random) ?? NodeID(1)) else { continue }
-            if client % 2 == 1, session == nil {
-                session = await ClientSession.register(at: server)
-                if session == nil { continue }
-            }
-            number += 1
-            let key = "key-\(Int.random(in: 0..<options.keys, using: &random))"
-            let call: RegisterModel.Call =
-                switch Int.random(in: 0..<10, using: &random) {
-                case 0..<5: .read
-                case 5..<9: .write("\(client)-\(number)")
-                default: .compareAndSet(expected: nil, new: "\(client)-\(number)")
-                }
-            if call != .read, var open = session {
-                session = await perform(call, key: key, client: client, in: &open, &random, until: end) ? open : nil
-            } else {
-                _ = await perform(call, key: key, client: client, on: server)
-            }
-        }
-    }
+    // MARK: Faults
 
     private func handOver(_ random: SimulationRandom, within pause: Duration, until end: Duration) async {
         var random = random
@@ -196,82 +179,6 @@ package struct RaftSimulation: Sendable {
             }
         }
     }
-
-    /// Makes and records one call. Returns whether it was answered.
-    private func perform(
-        _ call: RegisterModel.Call,
-        key: String,
-        client: Int,
-        on server: RaftWorld.Server
-    ) async -> Bool {
-        let open = recorder.invoke(client: client, key: key, call, at: now)
-        let floor = world.watch.floor(of: key)
-        let result: Result<RegisterModel.Answer, RaftError> = await withCheckedContinuation { continuation in
-            if call == .read {
-                server.read(QueryCompletion<RegisterMachine>(key) { continuation.resume(returning: $0) })
-            } else {
-                server.propose(
-                    RegisterMachine.command(call, key: key),
-                    CommandCompletion<RegisterMachine> { continuation.resume(returning: $0) }
-                )
-            }
-        }
-        switch result {
-        case .success(let answer):
-            recorder.answered(open, answer, at: now)
-            world.watch.answered(answer, to: call, of: key, floor: floor)
-            return true
-        case .failure(.unknown) where call != .read: return false
-        case .failure:
-            recorder.failed(open, at: now)
-            return false
-        }
-    }
-
-    /// Retries a session command on random servers, recorded as one call. Returns false if the session is unusable.
-    private func perform(
-        _ call: RegisterModel.Call,
-        key: String,
-        client: Int,
-        in session: inout ClientSession,
-        _ random: inout SimulationRandom,
-        until end: Duration
-    ) async -> Bool {
-        let command = RegisterMachine.command(call, key: key)
-        let label = session.next()
-        let open = recorder.invoke(client: client, key: key, call, at: now)
-        let floor = world.watch.floor(of: key)
-        while simulation.time < end {
-            if let server = world.server(world.ids.randomElement(using: &random) ?? NodeID(1)) {
-                let result: Result<RegisterModel.Answer, RaftError> = await withCheckedContinuation { continuation in
-                    server.propose(
-                        label,
-                        command,
-                        CommandCompletion<RegisterMachine> { continuation.resume(returning: $0) }
-                    )
-                }
-                switch result {
-                case .success(let answer):
-                    recorder.answered(open, answer, at: now)
-                    world.watch.answered(answer, to: call, of: key, floor: floor)
-                    session.answered(label)
-                    return true
-                // Earlier attempts may have been applied, so the outcome stays unknown.
-                case .failure(.session(.unknownSession)): return false
-                case .failure(.session(let refusal)):
-                    simulation.fail("sessions: \(label) was refused with \(refusal)")
-                    return false
-                case .failure: break
-                }
-            }
-            await simulation.sleep(for: .milliseconds(Int64.random(in: 1...100, using: &random)))
-        }
-        return false
-    }
-
-    private var now: UInt64 { simulation.time.nanoseconds }
-
-    // MARK: Faults
 
     private func injectFaults() async {
         for step in plan.steps {
@@ -293,7 +200,7 @@ package struct RaftSimulation: Sendable {
                 for id in world.ids {
                     guard let server = world.server(id) else { continue }
                     number += 1
-                    if await perform(.write("alive-\(number)"), key: "key-0", client: -1, on: server) { return true }
+                    if await workload.write("alive-\(number)", on: server, id) { return true }
                     await simulation.sleep(for: .milliseconds(20))
                 }
                 // All servers may be about to restart.
@@ -348,19 +255,5 @@ package struct RaftSimulation: Sendable {
             .liveness,
             "server \(server) did not catch up with \(goal) within \(options.livenessBound): \(progress)"
         )
-    }
-
-    private var verdict: LinearizabilityVerdict<RegisterModel> {
-        LinearizabilityChecker(RegisterModel()).check(recorder.history)
-    }
-
-    private func judge() throws {
-        switch verdict {
-        case .linearizable: break
-        case .violation(let violation):
-            throw failure(.correctness, "\(violation)", timeline: violation.timelineHTML)
-        case .undecided(let keys):
-            throw failure(.broken, "the linearizability check of \(keys) reached its limit: the result is unknown")
-        }
     }
 }

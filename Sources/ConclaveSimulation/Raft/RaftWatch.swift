@@ -264,6 +264,11 @@ final class RaftWatch: Sendable {
         }
     }
 
+    /// For commands that need not be unique.
+    func applied(_ command: ArraySlice<UInt8>, at place: Int, by id: NodeID) {
+        check { $0.applied.applied(command, at: place, by: id) }
+    }
+
     func has(stateHash: UInt64, after count: Int, of id: NodeID) {
         check { $0.states.look(at: stateHash, after: count, of: id) }
     }

@@ -7,7 +7,7 @@ internal import RaftCore
 
 extension RaftWorld {
     /// Maximum queued tasks. Further tasks are ignored.
-    private static let mostTasks = 4
+    private static var mostTasks: Int { 4 }
 
     func addTask(_ task: OperatorTask) {
         guard hasRoomForTask else { return }
@@ -150,7 +150,7 @@ extension RaftWorld {
     // MARK: Votes
 
     /// How long a request may still take effect after it failed, for example on a paused machine.
-    private static let longestRequest = Duration.seconds(10)
+    private static var longestRequest: Duration { .seconds(10) }
 
     private func demote(_ id: NodeID, _ demotion: OperatorTask.Demotion, _ random: inout SimulationRandom) async {
         var demotion = demotion

@@ -8,9 +8,9 @@ internal import RaftLog
 internal import Synchronization
 
 /// A cluster of real Raft servers on simulated machines, networks and disks.
-final class RaftWorld: Sendable {
-    typealias Server = RaftServer<RegisterMachine>
-    typealias Host = SimulatedServer<RegisterMachine>
+final class RaftWorld<Workload: ClusterWorkload>: Sendable {
+    typealias Server = RaftServer<Workload.Machine>
+    typealias Host = SimulatedServer<Workload.Machine>
 
     struct State {
         var hosts: [NodeID: Host] = [:]
@@ -40,19 +40,32 @@ final class RaftWorld: Sendable {
     let site: ClusterSite
     /// Nil unless the plan has a wrong clock. Other runs compare no clocks.
     let clocks: WrongClocks?
-    private let comparesClocks: Bool
+    let workload: Workload
     private let leaseDriftPercent: Int?
     private let state: Mutex<State>
 
-    init(_ simulation: Simulation, _ options: RaftRunOptions, hasWrongClocks: Bool = false) throws {
+    convenience init(_ simulation: Simulation, _ options: RaftRunOptions) throws where Workload == RegisterWorkload {
+        try self.init(simulation, options, plan: FaultPlan())
+    }
+
+    /// The caller injects the faults of `plan`.
+    init(_ simulation: Simulation, _ options: RaftRunOptions, plan: FaultPlan) throws {
         site = ClusterSite(
             simulation,
             linkPatience: options.linkPatience,
             faultInjection: options.faultInjection,
             wrapDisk: options.wrapDisk
         )
-        clocks = hasWrongClocks ? WrongClocks(simulation, nodes: options.nodes) : nil
-        comparesClocks = options.comparesClocks
+        clocks = plan.hasWrongClocks ? WrongClocks(simulation, nodes: options.nodes) : nil
+        workload = Workload(
+            WorkloadSetting(
+                simulation: simulation,
+                options: options,
+                hasFaults: !plan.steps.isEmpty,
+                watch: site.watch,
+                clocks: clocks
+            )
+        )
         leaseDriftPercent = options.leaseDriftPercent
         let ids = (1...options.nodes).map { NodeID(UInt64($0)) }
         let founders = Configuration(
@@ -96,19 +109,8 @@ final class RaftWorld: Sendable {
                 if id.rawValue.isMultiple(of: 3) { configuration.options.limits.bulkBytes = 200 }
                 configuration.onEvent = { [weak self] in self?.count($0) }
             },
-            makeMachine: { [watch, clocks, comparesClocks] in
-                var machine = RegisterMachine(
-                    forgets: { watch.faultInjection.forgetsEffect(id, $0) },
-                    onState: { watch.has(stateHash: $0, after: $1, of: id) },
-                    onApply: { watch.applied($0, by: id) }
-                )
-                if let clocks {
-                    let clock = clocks.clock(of: id)
-                    machine.clock = comparesClocks ? clock : nil
-                    machine.onStamp = { clocks.check(stamp: clock.now, of: id) }
-                }
-                return machine
-            },
+            makeMachine: { [workload] in workload.makeMachine(for: id) },
+            onStart: { [workload] in try workload.started($0, id, in: $1) },
             onRefusal: { [weak self] in self?.refusesToStart(id, $0) }
         )
         withState { $0.hosts[id] = host }

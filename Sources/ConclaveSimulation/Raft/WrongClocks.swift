@@ -7,7 +7,7 @@ internal import Synchronization
 /// The servers' times of day, of which a minority may be wrong. Checks that no leader stamps a time that is ahead.
 final class WrongClocks: Sendable {
     /// In microseconds, as all times here.
-    private static let allowedLead: Int64 = 500_000
+    static let allowedLead: Int64 = 500_000
 
     private let bound: Int
     private let trueTime: @Sendable () -> Int64

@@ -62,7 +62,8 @@ struct ClientConnection: Behavior {
     private static let sentPerTurnBytes = 256 << 10
 
     let service: KeyValueService
-    private var acceptedSocket: Socket?
+    /// Nil once the actor has started.
+    private var endpoint: ClientEndpoint?
     private(set) var io: ConnectionIO?
     var parser = RESPParser()
     var state: ConnectionState
@@ -96,27 +97,26 @@ struct ClientConnection: Behavior {
         didSet { client?.facts.withLock { [waiter] in $0.waiter = waiter } }
     }
 
-    init(_ socket: Socket, service: KeyValueService) {
+    init(_ endpoint: ClientEndpoint, service: KeyValueService) {
         self.service = service
-        acceptedSocket = socket
+        self.endpoint = endpoint
         state = ConnectionState(
             id: service.nextConnectionID(),
-            address: socket.remoteAddress.map { "\($0)" } ?? "?",
-            localAddress: socket.localAddress.map { "\($0)" } ?? "?",
+            address: endpoint.socket?.remoteAddress.map { "\($0)" } ?? "?",
+            localAddress: endpoint.socket?.localAddress.map { "\($0)" } ?? "?",
             password: service.password
         )
     }
 
     mutating func started(_ context: borrowing Context<Message>) throws {
-        guard let socket = acceptedSocket.take() else { preconditionFailure("a client connection is never restarted") }
+        guard let endpoint = endpoint.take() else { preconditionFailure("a client connection is never restarted") }
         let myself = context.myself
-        try socket.probeWhenIdle(ClientLimits.probing)
-        io = try ConnectionIO(socket, events: service.events) { myself.send(.socketReady) }
+        io = try endpoint.open { myself.send(.socketReady) }
         let facts = ClientFacts(
             id: state.id,
             address: state.address,
             localAddress: state.localAddress,
-            descriptor: socket.descriptor,
+            descriptor: endpoint.socket?.descriptor ?? -1,
             connectedAt: .now,
             activity: activity
         )

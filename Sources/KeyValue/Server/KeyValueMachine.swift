@@ -27,6 +27,7 @@ package struct KeyValueMachine: StateMachine, CommandStamper {
 
     package mutating func apply(_ command: ArraySlice<UInt8>, wantsResponse: Bool) throws -> [RESPReply] {
         if store.listener == nil { store.listener = board.listener }
+        if let probe = board.probe { return try probe.apply(command, to: &store, wantsReplies: wantsResponse) }
         return try store.apply(batch: command, wantsReplies: wantsResponse)
     }
 
@@ -91,7 +92,8 @@ package struct KeyValueMachine: StateMachine, CommandStamper {
         var reader = StoreSnapshotReader()
         try read { try reader.take($0) }
         store = try reader.finish()
-        board.listener?.eventsWereSkipped()
+        board.probe?.restored(store)
+        if board.probe?.reportsSkippedEvents != false { board.listener?.eventsWereSkipped() }
         board.publish(store)
     }
 
@@ -132,6 +134,7 @@ package struct KeyValueMachine: StateMachine, CommandStamper {
         answers.reserveCapacity(query.count)
         var sizeBytes = 0
         let now = store.pairs.deadlines.count == 0 ? nil : board.clock.now
+        if let now, let planted = board.probe?.answer(query, from: store, now: now) { return planted }
         for read in query {
             if let now, store.dependsOnExpiry(read, now: now) { break }
             let answer = store.answer(read, now: now ?? 0)

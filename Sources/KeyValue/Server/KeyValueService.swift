@@ -10,7 +10,6 @@ import Synchronization
 package final class KeyValueService: Sendable {
     let server: RaftServer<KeyValueMachine>
     let information: ServerInformation
-    let events: any SocketEvents
     let onEvent: @Sendable (ClientEvent) -> Void
     let limits: ClientLimits
     /// If set, clients must authenticate.
@@ -42,7 +41,6 @@ package final class KeyValueService: Sendable {
         information: ServerInformation,
         limits: ClientLimits = ClientLimits(),
         password: Secret? = nil,
-        events: any SocketEvents,
         onEvent: @escaping @Sendable (ClientEvent) -> Void = { _ in }
     ) {
         self.server = server
@@ -51,9 +49,11 @@ package final class KeyValueService: Sendable {
         self.password = password
         unreadBytes = ClientLimits.unreadBytes(within: server.memoryLimit)
         maximumInputBytes = limits.inputBytes ?? server.memoryLimit.map { $0.totalBytes / 8 } ?? .max
-        self.events = events
         self.onEvent = onEvent
-        hub = MessageHub(totalLimitBytes: ClientLimits.subscriberBytes(within: server.memoryLimit))
+        hub = MessageHub(
+            totalLimitBytes: ClientLimits.subscriberBytes(within: server.memoryLimit),
+            isRepeatable: information.store.probe != nil
+        )
         var settings = information.settings
         settings.maximumClients = limits.maximumClients
         currentSettings = Mutex(settings)
@@ -61,9 +61,19 @@ package final class KeyValueService: Sendable {
         information.store.listen(hub)
     }
 
-    package func listen(on socket: Socket, in system: ActorSystem) throws {
+    /// Starts the actors that serve no single client. `listen` calls this.
+    package func start(in system: ActorSystem) throws {
         try system.spawn("expirer", options: .permanent) { [self] in Expirer(server, board: information.store) }
         try system.spawn("subscriber-watchdog", options: .permanent) { [self] in SubscriberWatchdog(self) }
+    }
+
+    /// Serves the client of a simulation.
+    package func serve(_ stream: any SimulatedClientStream, in system: ActorSystem) throws {
+        try system.spawn { [self] in ClientConnection(.simulated(stream), service: self) }
+    }
+
+    package func listen(on socket: Socket, events: any SocketEvents, in system: ActorSystem) throws {
+        try start(in: system)
         var refusal = RESPWriter()
         refusal.write(.error("ERR", "max number of clients reached"))
         try system.spawn("clients", options: .permanent) { [self, refusal] in
@@ -73,7 +83,7 @@ package final class KeyValueService: Sendable {
                 refusal: refusal.bytes,
                 events: events,
                 onEvent: { [onEvent] in onEvent(.listener($0)) },
-                makeActor: { ClientConnection($0, service: self) }
+                makeActor: { ClientConnection(.socket($0, events), service: self) }
             )
         }
     }

@@ -19,9 +19,14 @@ package final class StoreBoard: Sendable {
     }
 
     let clock: LogClock
+    /// Nil outside a simulation.
+    let probe: (any StoreProbe)?
     private let state = Mutex(State())
 
-    package init(clock: AgreedClock = AgreedClock()) { self.clock = LogClock(clock) }
+    package init(clock: AgreedClock = AgreedClock(), probe: (any StoreProbe)? = nil) {
+        self.clock = LogClock(clock)
+        self.probe = probe
+    }
 
     /// What is wrong with this server's clock or with the store's time, for operators.
     package var timeProblems: [String] {

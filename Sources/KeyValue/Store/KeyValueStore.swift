@@ -38,6 +38,9 @@ package struct KeyValueStore: Sendable {
     /// Includes overdue keys that are not removed yet.
     package var count: Int { pairs.count }
 
+    /// The number of batches so far. See `WriteHistory.revision`.
+    package var revision: UInt64 { history.revision }
+
     package var memoryBytes: Int { pairs.memoryBytes }
 
     /// Applies the writes of an encoded batch in order, up to the first `requireUnchanged` that fails.

@@ -21,6 +21,8 @@ package struct WriteBatchReader: Sendable {
     /// Nil in a batch of version 1.
     let stamp: BatchStamp?
 
+    package var time: UnixMilliseconds? { stamp?.time }
+
     /// - Throws: `unknownVersion` if the payload has another layout.
     package init(_ bytes: Bytes) throws(WriteBatchError) {
         guard bytes.first == WriteBatch.version || bytes.first == 1 else { throw .unknownVersion(bytes.first) }

@@ -19,7 +19,15 @@ final class MessageHub: StoreListener {
     /// Relaxed, because a write that follows a subscription reaches the applier through a mailbox, which orders them.
     private let isWatchingKeys = Atomic(false)
 
-    init(totalLimitBytes: Int) { state = Mutex(State(table: SubscriptionTable(totalLimitBytes: totalLimitBytes))) }
+    private let isRepeatable: Bool
+
+    /// - Parameters:
+    ///   - totalLimitBytes: see `SubscriptionTable`.
+    ///   - isRepeatable: whether to notify clients in the order of their IDs, as a simulation needs.
+    init(totalLimitBytes: Int, isRepeatable: Bool) {
+        state = Mutex(State(table: SubscriptionTable(totalLimitBytes: totalLimitBytes)))
+        self.isRepeatable = isRepeatable
+    }
 
     // MARK: For the store
 
@@ -100,7 +108,8 @@ final class MessageHub: StoreListener {
         let value = state.withLock { state in
             let value = change(&state)
             isWatchingKeys.store(state.table.hasSubscriptions && state.keyEvents.selectsChannels, ordering: .relaxed)
-            for action in state.table.takeActions() {
+            let actions = state.table.takeActions()
+            for action in isRepeatable ? actions.sorted() : actions {
                 switch action {
                 case .wake(let client): sends.append((state.actors[client], .messagesWaiting))
                 case .disconnect(let client): sends.append((state.actors[client], .disconnect))

@@ -4,7 +4,7 @@
 /// more and cannot subscribe again, so a connection never has a gap in its messages.
 struct SubscriptionTable: Sendable {
     /// What the caller must do after a change.
-    enum Action: Hashable, Sendable {
+    enum Action: Hashable, Comparable, Sendable {
         /// Make the client's connection call `takeMessages` until the result is empty.
         case wake(UInt64)
         case disconnect(UInt64)
