@@ -92,8 +92,8 @@ import Testing
         init(_ node: NodeID) {}
 
         init(from decoder: any Decoder) throws {
-            numbers = Set(try String(from: decoder).split(separator: ",").compactMap { Int($0) })
-            cache = Array(numbers)
+            cache = try String(from: decoder).split(separator: ",").compactMap { Int($0) }
+            numbers = Set(cache)
         }
 
         func encode(to encoder: any Encoder) throws {

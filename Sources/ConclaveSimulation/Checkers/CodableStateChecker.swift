@@ -22,7 +22,7 @@ struct CodableStateChecker {
 
     /// Comparisons thin out as the state grows, so that a server encodes about this much for each command.
     private static let bytesPerCommand = 2_048
-    /// How often to decode two states that differ, to find the parts that decoding itself leaves to chance.
+    /// How often to encode and decode two states that differ, to find the parts that this alone changes.
     private static let confirmations = 32
 
     private var samples: [Int: Sample] = [:]
@@ -82,9 +82,11 @@ struct CodableStateChecker {
         guard !ValueDifference.paths(between: one, and: other, except: localPaths).isEmpty else { return nil }
         // The copies stay alive, because the order of a set depends on its address.
         var copies: [Machine] = []
-        for (json, value) in [(first, one), (second, other)] {
+        for value in [one, other] {
+            var copy = value
             for _ in 0..<Self.confirmations {
-                guard let copy = Self.decode(type, json) else { return nil }
+                guard let json = try? MachineJSON.encode(copy), let next = Self.decode(type, json) else { return nil }
+                copy = next
                 copies.append(copy)
                 localPaths.formUnion(ValueDifference.paths(between: value, and: copy, except: localPaths))
             }
