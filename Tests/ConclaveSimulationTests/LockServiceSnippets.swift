@@ -145,7 +145,7 @@ private func runThreeNodes() async throws {
         let failure = #expect(throws: SimulationError.self) {
             for seed: UInt64 in 1...100 { try checkTokens(of: ForgetfulLocks(), seed: seed) }
         }
-        #expect("\(try #require(failure))".contains("was granted after token"))
+        #expect("\(try #require(failure))".contains("replicated state"))
     }
 
     @Test("a simulated cluster uses the times in its options")
