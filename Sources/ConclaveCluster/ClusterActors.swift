@@ -11,10 +11,13 @@ struct ClusterActors: Sendable {
 
     init(_ parts: ClusterParts) throws {
         let (supervisor, children) = try parts.system.spawnSupervisor("cluster") { context in
-            let names = try context.spawn("names") { NameKeeper(parts) }
-            let groups = try context.spawn("groups") { GroupKeeper(parts) }
-            let steward = try context.spawn("steward") { Steward(parts, names: names) }
-            let inbox = try context.spawn("inbox") { PeerInbox(groups: groups, steward: steward) }
+            // Otherwise the log would warn of their dropped messages at each shutdown.
+            var options = SpawnOptions()
+            options.stopsAfterMail = true
+            let names = try context.spawn("names", options: options) { NameKeeper(parts) }
+            let groups = try context.spawn("groups", options: options) { GroupKeeper(parts) }
+            let steward = try context.spawn("steward", options: options) { Steward(parts, names: names) }
+            let inbox = try context.spawn("inbox", options: options) { PeerInbox(groups: groups, steward: steward) }
             // Children stop in reverse order, so the others still run while this one stops.
             try context.spawn("handover", options: SpawnOptions(shutdown: .infinite)) { Farewell(steward: steward) }
             context.link(names)

@@ -29,6 +29,8 @@ final class ClusterParts: Sendable {
     /// Subscribe before the first `setPeers`.
     let remoteEvents = Topic<RemoteEvent>()
     let shared: Mutex<Shared>
+    /// Only the `GroupKeeper` changes it.
+    let foreignMembers = Mutex(ForeignMembers())
 
     init(
         _ options: ActorClusterOptions,

@@ -13,16 +13,27 @@ extension ActorCluster {
     /// - Throws: `ClusterError`, with `nameTaken` if this server uses the group with another type.
     public func group<Message: Codable & Sendable>(_ name: String, of type: Message.Type) throws -> Group<Message> {
         guard !parts.isStopped else { throw ClusterError.stopped }
-        let (name, new) = (try ClusterName(name), TypedGroup<Message>())
-        let found: (any AnyGroup)? = groups.withLock { groups in
-            if groups[name] == nil, groups.count < GroupKeeper.groupLimit { groups[name] = new }
-            return groups[name]
+        let name = try ClusterName(name)
+        guard let found = groups.withLock({ $0[name] }) ?? addGroup(name, of: type) else {
+            throw ClusterError(.limit, "a server has at most 65,536 groups. Use fewer names")
         }
-        guard let found else { throw ClusterError(.limit, "a server has at most 65,536 groups. Use fewer names") }
-        guard let group = (found as? TypedGroup<Message>)?.group else {
+        guard let typed = found as? TypedGroup<Message> else {
             throw ClusterError(.nameTaken, "this server uses the group \(name) with another type of message")
         }
-        if group === new.group { actors.groups.send(.opened(name, new)) }
-        return group
+        return typed.group
+    }
+
+    /// Returns the group of the call that came first, or nil at the limit.
+    private func addGroup<Message: Codable & Sendable>(_ name: ClusterName, of type: Message.Type) -> (any AnyGroup)? {
+        // A broadcast may follow at once, and must reach the members that this server knows.
+        let (new, known) = (TypedGroup<Message>(), parts.foreignMembers.withLock { $0.members(of: name) })
+        for address in known { new.set(address, isMember: true, remote) }
+        let (found, isNew): ((any AnyGroup)?, Bool) = groups.withLock { groups in
+            let isNew = groups[name] == nil && groups.count < GroupKeeper.groupLimit
+            if isNew { groups[name] = new }
+            return (groups[name], isNew)
+        }
+        if isNew { actors.groups.send(.opened(name, new, joined: known)) }
+        return found
     }
 }

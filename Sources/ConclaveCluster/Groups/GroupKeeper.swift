@@ -1,6 +1,7 @@
 import Conclave
 import ConclaveRemote
 import RaftCore
+import Synchronization
 
 /// A change in the members that one server has in its groups.
 enum GroupUpdate: Codable, Sendable {
@@ -14,8 +15,7 @@ enum GroupUpdate: Codable, Sendable {
 protocol AnyGroup: Sendable {
     /// Sends `keeper` a `changed` for each member, and for each change from now on.
     func report(as name: ClusterName, to keeper: ActorRef<GroupKeeper.Message>)
-    /// Joins the actor at `address`, and returns what removes it again.
-    func join(_ address: RemoteAddress, _ remote: RemoteNode) -> @Sendable () -> Void
+    func set(_ address: RemoteAddress, isMember: Bool, _ remote: RemoteNode)
 }
 
 struct TypedGroup<Message: Codable & Sendable>: AnyGroup {
@@ -30,10 +30,9 @@ struct TypedGroup<Message: Codable & Sendable>: AnyGroup {
         for actor in group.members { keeper.send(.changed(name, GroupSeat(group: group, actor: actor))) }
     }
 
-    func join(_ address: RemoteAddress, _ remote: RemoteNode) -> @Sendable () -> Void {
+    func set(_ address: RemoteAddress, isMember: Bool, _ remote: RemoteNode) {
         let proxy = remote.resolve(address, of: Message.self)
-        group.join(proxy)
-        return { group.leave(proxy) }
+        if isMember { group.join(proxy) } else { group.leave(proxy) }
     }
 }
 
@@ -56,22 +55,15 @@ private struct GroupSeat<Message: Codable & Sendable>: AnyGroupSeat {
 /// Announces this server's members of groups to each peer, and joins the members that peers announce.
 struct GroupKeeper: Behavior {
     enum Message: Sendable {
-        case opened(ClusterName, any AnyGroup)
+        /// The group already has the members in `joined`, which may have left since.
+        case opened(ClusterName, any AnyGroup, joined: [RemoteAddress])
         case changed(ClusterName, any AnyGroupSeat)
         case announced(NodeID, [GroupUpdate])
         case remote(RemoteEvent)
         case retry
     }
 
-    private struct ForeignMember {
-        let address: RemoteAddress
-        /// Nil while this server has not opened the group.
-        var leave: (@Sendable () -> Void)?
-    }
-
     static let groupLimit = 1 << 16
-    /// The most memberships that this server records for one peer.
-    static let memberLimit = 1_000_000
     /// A message must fit within the lowest limit that the options allow.
     private static let updatesPerMessage = 8
     /// Beyond this many waiting updates, a peer gets all members again instead.
@@ -81,8 +73,6 @@ struct GroupKeeper: Behavior {
     private var groups: [ClusterName: any AnyGroup] = [:]
     private var own: [ClusterName: [AnyHashable: RemoteAddress]] = [:]
     private var ownCount = 0
-    /// By server, group and export number. A lost association ends the proxies, and the next one begins with `reset`.
-    private var foreign: [NodeID: (count: Int, groups: [ClusterName: [UInt64: ForeignMember]])] = [:]
     /// The updates that each associated peer has yet to get.
     private var backlogs: [NodeID: ArraySlice<GroupUpdate>] = [:]
     private var isRetryDue = false
@@ -93,7 +83,7 @@ struct GroupKeeper: Behavior {
 
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
         switch consume message {
-        case .opened(let name, let group): open(name, group, context)
+        case .opened(let name, let group, let joined): open(name, group, joined, context)
         case .changed(let name, let seat): look(at: seat, in: name)
         case .announced(let server, let updates): for update in updates { apply(update, of: server) }
         case .remote(.associated(let server, _)): backlogs[server] = allMembers
@@ -146,36 +136,23 @@ struct GroupKeeper: Behavior {
 
     // MARK: The peers' members
 
-    private mutating func open(_ name: ClusterName, _ group: any AnyGroup, _ context: borrowing Context<Message>) {
+    private mutating func open(
+        _ name: ClusterName,
+        _ group: any AnyGroup,
+        _ joined: [RemoteAddress],
+        _ context: borrowing Context<Message>
+    ) {
         groups[name] = group
         group.report(as: name, to: context.myself)
-        for server in foreign.keys.sorted() {
-            for (export, member) in (foreign[server]?.groups[name] ?? [:]).sorted(by: { $0.key < $1.key }) {
-                foreign[server]?.groups[name]?[export]?.leave = group.join(member.address, parts.remote)
-            }
-        }
+        let current = parts.foreignMembers.withLock { $0.members(of: name) }
+        let after = Set(current)
+        for address in joined where !after.contains(address) { group.set(address, isMember: false, parts.remote) }
+        for address in current { group.set(address, isMember: true, parts.remote) }
     }
 
-    private mutating func apply(_ update: GroupUpdate, of server: NodeID) {
-        switch update {
-        case .reset:
-            for (_, members) in (foreign.removeValue(forKey: server)?.groups ?? [:]).sorted(by: { $0.key < $1.key }) {
-                for (_, member) in members.sorted(by: { $0.key < $1.key }) { member.leave?() }
-            }
-        case .joined(let group, let address):
-            guard let name = ClusterName(bytes: group), address.server == server,
-                foreign[server]?.groups[name]?[address.export] == nil, foreign[server]?.count ?? 0 < Self.memberLimit
-            else { return }
-            let member = ForeignMember(address: address, leave: groups[name]?.join(address, parts.remote))
-            foreign[server, default: (0, [:])].groups[name, default: [:]][address.export] = member
-            foreign[server]?.count += 1
-        case .left(let group, let address):
-            guard let name = ClusterName(bytes: group),
-                let member = foreign[server]?.groups[name]?.removeValue(forKey: address.export)
-            else { return }
-            member.leave?()
-            foreign[server]?.count -= 1
-            if foreign[server]?.groups[name]?.isEmpty == true { foreign[server]?.groups[name] = nil }
+    private func apply(_ update: GroupUpdate, of server: NodeID) {
+        for change in parts.foreignMembers.withLock({ $0.apply(update, of: server) }) {
+            groups[change.group]?.set(change.address, isMember: change.isMember, parts.remote)
         }
     }
 }

@@ -6,9 +6,11 @@ import Synchronization
 extension ActorCluster {
     /// Gives an actor of this process a name that no other actor of the cluster has.
     ///
-    /// Returns when a majority has the name on disk. The actor keeps it across its restarts, until it ends or is
-    /// unregistered. If this server's lease ends, the actor is killed and loses the name. Registering the same actor
-    /// again changes nothing. A cluster holds at most 1,000,000 names.
+    /// Returns when a majority has the name on disk. The actor keeps it across its restarts, until it is
+    /// unregistered. The name is freed shortly after the actor ends. If this server's lease ends, the actor is killed
+    /// and loses the name. Registering the same actor again changes nothing.
+    ///
+    /// A cluster holds at most 1,000,000 names.
     ///
     /// - Parameters:
     ///   - actor: may have several names.

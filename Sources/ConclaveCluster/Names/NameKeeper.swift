@@ -7,12 +7,13 @@ import Synchronization
 protocol NamedActor: Sendable {
     func stop()
     func kill()
-    func watch(_ name: ClusterName, token: UInt64, _ context: borrowing Context<NameKeeper.Message>) -> Monitor
+    /// Returns what cancels the watch. A snapshot would list a monitor for each name.
+    func watch(_ ended: @escaping @Sendable () -> Void) -> @Sendable () -> Void
 }
 
 extension ActorRef: NamedActor {
-    func watch(_ name: ClusterName, token: UInt64, _ context: borrowing Context<NameKeeper.Message>) -> Monitor {
-        context.monitor(self) { _ in .actorEnded(name, token: token) }
+    func watch(_ ended: @escaping @Sendable () -> Void) -> @Sendable () -> Void {
+        ActorHandle(self).watch { _ in ended() }
     }
 }
 
@@ -35,7 +36,7 @@ struct NameKeeper: Behavior {
     private var claims = NameClaims()
     private var requests: [NameClaims.Request: (name: ClusterName, actor: (any NamedActor)?, reply: Reply<UInt64>)] =
         [:]
-    private var holders: [ClusterName: (actor: any NamedActor, monitor: Monitor)] = [:]
+    private var holders: [ClusterName: (actor: any NamedActor, unwatch: @Sendable () -> Void)] = [:]
     private var isRetryDue = false
 
     init(_ parts: ClusterParts) { self.parts = parts }
@@ -67,19 +68,19 @@ struct NameKeeper: Behavior {
         }
     }
 
-    mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) { endHolders(context) }
+    mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) { endHolders() }
 
     private mutating func followLease(_ context: borrowing Context<Message>) {
         let epoch = parts.epoch
         guard epoch != claims.epoch else { return }
-        endHolders(context)
+        endHolders()
         perform(claims.setEpoch(epoch), context)
     }
 
-    private mutating func endHolders(_ context: borrowing Context<Message>) {
+    private mutating func endHolders() {
         let isGraceful = parts.shared.withLock { $0.lease.isSurrendered }
         for (_, holder) in exchange(&holders, with: [:]).sorted(by: { $0.key < $1.key }) {
-            context.demonitor(holder.monitor)
+            holder.unwatch()
             if isGraceful { holder.actor.stop() } else { holder.actor.kill() }
         }
     }
@@ -89,11 +90,14 @@ struct NameKeeper: Behavior {
         for step in steps {
             switch step {
             case .propose(let ticket, let command):
-                parts.server.propose(command.encoded, EntryCompletion { myself.send(.answered(ticket: ticket, $0)) })
+                let completion = CommandCompletion<ClusterMachine> { [parts] in
+                    if !parts.isStopped { myself.send(.answered(ticket: ticket, $0)) }
+                }
+                parts.server.propose(command.encoded, completion)
             case .grant(let request, let name, let token):
                 guard let (_, actor, reply) = requests.removeValue(forKey: request), let actor else { continue }
                 if holders[name] == nil {
-                    holders[name] = (actor, actor.watch(name, token: token, context))
+                    holders[name] = (actor, actor.watch { myself.send(.actorEnded(name, token: token)) })
                     parts.log(.debug, "registered \(name)", ["name": name.text, "token": "\(token)"])
                 }
                 reply(token)
@@ -101,7 +105,7 @@ struct NameKeeper: Behavior {
                 guard let (name, _, reply) = requests.removeValue(forKey: request) else { continue }
                 if let error = Self.error(answer, name) { reply(throwing: error) } else { reply(0) }
             case .forget(let name):
-                if let holder = holders.removeValue(forKey: name) { context.demonitor(holder.monitor) }
+                holders.removeValue(forKey: name)?.unwatch()
                 parts.log(.debug, "freed \(name)", ["name": name.text])
             }
         }

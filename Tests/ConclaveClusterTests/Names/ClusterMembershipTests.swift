@@ -1,6 +1,5 @@
 import ConclaveCluster
 import ConclaveSimulation
-import TestSupport
 import Testing
 
 @Suite struct ClusterMembershipTests {
@@ -90,7 +89,7 @@ import Testing
         }
         try world.simulation.advance(by: .milliseconds(50))
         let late = try group(world, on: n3)
-        try world.wait(.milliseconds(50)) { late.count == 4 }
+        #expect(late.count == 4)
         late.broadcast(.add(7))
         try world.wait(.milliseconds(50)) { ledger.now.numbers == [7, 7, 7, 7] }
         try group(world, on: n2).leave(members[1])
@@ -106,15 +105,18 @@ import Testing
         #expect(clusterFailure { try world.cluster(n3).group("room", of: Int.self) } == .nameTaken)
     }
 
-    @Test("after a long cut, a server rejoins by itself")
+    @Test("after a cut of an hour, a server rejoins by itself")
     func longCut() throws {
-        // A long lease makes the time cheap.
-        let world = try CounterCluster { $0.lease = .seconds(60) }
+        // Rare heartbeats make an hour cheap.
+        let world = try CounterCluster {
+            $0.lease = .seconds(120)
+            ($0.remote.heartbeat, $0.remote.patience) = (.seconds(10), .seconds(30))
+        }
         let host = world.host
         world.servers.partition([host])
-        try world.simulation.advance(by: .seconds(testSize(quick: 200, full: 3600)))
+        try world.simulation.advance(by: .seconds(3600))
         world.servers.heal()
-        try world.wait(.seconds(60)) { world.isSettled }
+        try world.wait(.seconds(120)) { world.isSettled }
         #expect(try world.askToken(through: host) == world.token)
         world.expectOneAtATime()
     }

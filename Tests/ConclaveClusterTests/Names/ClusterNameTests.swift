@@ -122,7 +122,7 @@ import Testing
 
     @Test("members, names and traffic appear in the snapshot and in the log")
     func observed() throws {
-        let world = try CounterCluster()
+        let world = try CounterCluster { $0.lease = .seconds(20) }
         try world.register("carts/\n42", on: n1)
         _ = try world.owner(of: "carts/\n42", from: n2)
         let system = try world.cluster(n2).system

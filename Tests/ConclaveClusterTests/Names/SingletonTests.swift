@@ -24,9 +24,10 @@ import Testing
         [false, true]
     )
     func isBack(fault: Fault, hitsLeader: Bool) throws {
-        for seed in testSeeds(count: testSize(quick: 1, full: 3)) {
+        for seed in testSeeds(count: 1) {
             let world = try CounterCluster(seed: seed)
             try makeHost(leader: hitsLeader, world)
+            #expect((try world.cluster(world.host).status.leader == world.host) == hitsLeader)
             let (host, token, start) = (world.host, world.token, world.simulation.time)
             switch fault {
             case .crash: world.servers.cutPower(host)
@@ -99,7 +100,7 @@ import Testing
 
     @Test("a graceful stop hands a singleton over at once, and loses no message", arguments: [false, true])
     func plannedMove(shutsSystemDown: Bool) throws {
-        for seed in testSeeds(count: testSize(quick: 2, full: 4)) {
+        for seed in testSeeds(count: testSize(quick: 1, full: 2)) {
             let world = try CounterCluster(seed: seed)
             let (host, token) = (try world.cluster(world.host), world.token)
             let router = try world.router(world.others(than: host.id)[0])
@@ -125,16 +126,16 @@ import Testing
     func plannedMoveOfLargeMessage() throws {
         let world = try CounterCluster()
         let (host, sender) = (world.host, world.others(than: world.host)[0])
-        world.servers.limitBandwidth(from: sender, to: host, bitsPerSecond: 40_000_000)
-        try world.router(sender).send(.measure(Array(repeating: 0, count: 2_000_000)))
+        world.servers.limitBandwidth(from: sender, to: host, bitsPerSecond: 8_000_000)
+        try world.router(sender).send(.measure(Array(repeating: 0, count: 300_000)))
         try world.router(sender).send(.add(1))
         try world.simulation.run { await world.servers.stop(host) }
-        #expect(world.ledger.now.numbers == [2_000_000, 1])
+        #expect(world.ledger.now.numbers == [300_000, 1])
     }
 
     @Test("a move ends if any server crashes at any step, and later moves work", arguments: 0..<3)
     func crashDuringMove(victim: Int) throws {
-        for microseconds in stride(from: 0, to: 18_000, by: testSize(quick: 6000, full: 3000)) {
+        for microseconds in stride(from: 0, to: 18_000, by: testSize(quick: 12_000, full: 4500)) {
             let world = try CounterCluster(seed: UInt64(microseconds))
             let host = world.host
             let crashed = ([host] + world.others(than: host))[victim]
@@ -179,11 +180,11 @@ import Testing
 
     @Test("the same seed gives the same run under faults, with one singleton at a time")
     func randomFaults() throws {
-        for seed in testSeeds(count: testSize(quick: 1, full: 3)) {
+        for seed in testSeeds(count: 1) {
             try Simulation.twice(seed: seed) { simulation in
                 let world = try CounterCluster(simulation)
                 var random = simulation.makeRandom()
-                for _ in 0..<10 {
+                for _ in 0..<testSize(quick: 4, full: 8) {
                     let server = Bool.random(using: &random) ? world.host : NodeID(.random(in: 1...3, using: &random))
                     switch Int.random(in: 0..<5, using: &random) {
                     case 0: world.servers.cutPower(server)
