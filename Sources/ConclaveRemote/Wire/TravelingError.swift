@@ -1,6 +1,7 @@
 // Errors and exit reasons on the wire.
 
 import Conclave
+import ConclaveCoding
 
 /// An `AskError` keeps its case on another server. Every other error becomes a `RemoteError`.
 enum TravelingError {
@@ -20,7 +21,8 @@ enum TravelingError {
 extension RemoteError {
     /// Runs the error's `description`, so the caller must hold no lock.
     init(_ error: any Error) {
-        self = error as? RemoteError ?? RemoteError(typeName: "\(type(of: error))", text: "\(error)")
+        let own = ((error as? CodingFailure)?.underlying ?? error) as? RemoteError
+        self = own ?? RemoteError(typeName: "\(type(of: error))", text: "\(error)")
     }
 }
 
