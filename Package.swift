@@ -9,6 +9,7 @@ let package = Package(
         .library(name: "ConclaveNet", targets: ["ConclaveNet"]),
         .library(name: "ConclaveRaft", targets: ["ConclaveRaft", "RaftCore"]),
         .library(name: "ConclaveCluster", targets: ["ConclaveCluster"]),
+        .library(name: "ConclaveDistributed", targets: ["ConclaveDistributed"]),
         .library(name: "ConclaveActorSimulation", targets: ["ConclaveActorSimulation"]),
         .library(name: "ConclaveSimulation", targets: ["ConclaveSimulation"]),
         .executable(name: "conclave", targets: ["ConclaveMain"]),
@@ -22,6 +23,7 @@ let package = Package(
         .executable(name: "demo-simulated-bank", targets: ["SimulatedBank"]),
         .executable(name: "demo-job-service", targets: ["JobService"]),
         .executable(name: "demo-fenced-lock", targets: ["FencedLock"]),
+        .executable(name: "demo-cluster", targets: ["ConclaveClusterDemo"]),
         .executable(name: "tour", targets: ["ConcurrencyTour"]),
     ],
     dependencies: [],
@@ -51,6 +53,10 @@ let package = Package(
                 "Conclave", "ConclaveCoding", "ConclaveNet", "ConclaveRaft", "ConclaveRemote", "ConclaveText",
                 "RaftCore", "RaftLog",
             ]
+        ),
+        .target(
+            name: "ConclaveDistributed",
+            dependencies: ["Conclave", "ConclaveCluster", "ConclaveRemote", "ConclaveText", "RaftCore"]
         ),
         // C helpers that print a notice if the process crashes, and detect tasks that escape a simulation.
         .target(name: "SimulationPlatform", dependencies: ["ConclavePlatform"]),
@@ -176,6 +182,11 @@ let package = Package(
             dependencies: ["Conclave", "ConclaveNet", "DemoSupport"],
             path: "Demos/FencedLock"
         ),
+        .executableTarget(
+            name: "ConclaveClusterDemo",
+            dependencies: ["ConclaveCluster", "DemoSupport"],
+            path: "Demos/ConclaveClusterDemo"
+        ),
 
         .executableTarget(
             name: "ConcurrencyTour",
@@ -230,8 +241,9 @@ let package = Package(
         .testTarget(
             name: "ConclaveClusterTests",
             dependencies: [
-                "Conclave", "ConclaveActorSimulation", "ConclaveCluster", "ConclaveCoding", "ConclaveNet",
-                "ConclaveRaft", "ConclaveRemote", "ConclaveSimulation", "RaftCore", "SocketTestSupport", "TestSupport",
+                "Conclave", "ConclaveActorSimulation", "ConclaveCluster", "ConclaveCoding", "ConclaveDistributed",
+                "ConclaveNet", "ConclaveRaft", "ConclaveRemote", "ConclaveSimulation", "RaftCore", "SocketTestSupport",
+                "TestSupport",
             ]
         ),
         .testTarget(name: "KeyValueTests", dependencies: ["KeyValue", "TestSupport"]),
@@ -252,7 +264,7 @@ let package = Package(
             name: "DemoTests",
             dependencies: [
                 "Bank", "Agents", "WorkQueue", "ParallelSum", "ChatServer", "ReplicatedAgent", "SimulatedBank",
-                "JobService",
+                "JobService", "ConclaveClusterDemo",
             ]
         ),
     ],

@@ -6,7 +6,7 @@ struct WireDecoder: Decoder, SingleValueDecodingContainer {
     let place: Place
 
     var codingPath: [any CodingKey] { reading.path(to: place.offset) }
-    var userInfo: [CodingUserInfoKey: Any] { [:] }
+    var userInfo: [CodingUserInfoKey: Any] { (reading.context as? any DecodingContext)?.userInfo ?? [:] }
 
     func container<Key: CodingKey>(keyedBy type: Key.Type) throws -> KeyedDecodingContainer<Key> {
         KeyedDecodingContainer(RecordDecoder(reading: reading, record: try reading.openRecord(at: place)))

@@ -91,6 +91,11 @@ package func wireContext(of encoder: any Encoder) -> AnyObject? { (encoder as? W
 /// The context that was passed to ``WireFormat``, or nil if `decoder` belongs to another format.
 package func wireContext(of decoder: any Decoder) -> AnyObject? { (decoder as? WireDecoder)?.reading.context }
 
+/// A context that supplies `Decoder.userInfo`.
+package protocol DecodingContext: AnyObject {
+    var userInfo: [CodingUserInfoKey: Any] { get }
+}
+
 /// The first byte of a value. ``WireFormat`` has the table.
 enum Tag {
     static var positive: UInt8 { 0x80 }

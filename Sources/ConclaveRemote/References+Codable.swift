@@ -6,20 +6,25 @@ extension ActorRef: Codable where Message: Codable {
     ///
     /// - Throws: `DecodingError` with any other decoder, such as JSON's.
     public init(from decoder: any Decoder) throws {
-        let arrival = try Arrival.of(decoder, reading: Self.self)
+        let directory =
+            try (wireContext(of: decoder) as? PayloadCoder)?.directory
+            ?? Arrival.of(decoder, reading: Self.self).session.directory
         let address = try decoder.singleValueContainer().decode([UInt8].self).withUnsafeBytes { bytes in
             var reader = RecordReader(bytes)
             return try RemoteAddress(from: &reader)
         }
-        self = arrival.session.directory.resolve(address, of: Message.self)
+        self = directory.resolve(address, of: Message.self)
     }
 
     /// Writes the reference into a message for another server.
     ///
     /// - Throws: `EncodingError` with any other encoder, such as JSON's.
     public func encode(to encoder: any Encoder) throws {
+        let directory =
+            try (wireContext(of: encoder) as? PayloadCoder)?.directory
+            ?? Parcel.of(encoder, writing: Self.self).directory
         var bytes: [UInt8] = []
-        try Parcel.of(encoder, writing: Self.self).directory.export(self).write(to: &bytes)
+        directory.export(self).write(to: &bytes)
         var container = encoder.singleValueContainer()
         try container.encode(bytes)
     }

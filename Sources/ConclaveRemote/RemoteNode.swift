@@ -9,7 +9,7 @@ package import RaftCore
 /// peer's actor (`PeerBehavior`) packs what waits into frames. On the other server, the same actor decodes each message
 /// (`Arrival`) and sends it to the exported actor. `Association` decides which frames count.
 package final class RemoteNode: Sendable {
-    private let directory: Directory
+    let directory: Directory
     private let transport: any Transport
     private let supervisor: ActorRef<NodeBehavior.Message>
 

@@ -83,11 +83,32 @@ import Testing
         #expect(run.text.contains("✓ no job was lost or finished twice: 10 seeds"))
     }
 
+    @Test("Cluster: the counter moves when its process is killed, and the chat continues")
+    func cluster() throws {
+        let run = try Run("demo-cluster")
+        #expect(run.status == 0, "\(run.text)")
+        #expect(run.text.contains("✓ all 3 running servers heard it"))
+        #expect(run.text.contains("✓ the counter moved to"))
+        #expect(run.text.contains("✓ its token rose from"))
+        #expect(run.text.contains("✓ all 2 running servers heard it"))
+        #expect(run.text.contains("singleton \"counter\""))
+        #expect(run.text.contains("✓ no process and no file is left"))
+    }
+
+    @Test("Cluster: if the demo is killed, its servers end and remove their files")
+    func killedCluster() throws {
+        // The servers share the demo's output, so the run ends only when all of them have ended.
+        let run = try Run("demo-cluster", killedAfter: "to the group")
+        let rest = try #require(run.text.components(separatedBy: "their logs are in ").dropFirst().first)
+        let directory = String(rest.prefix { $0 != "\n" })
+        #expect(!FileManager.default.fileExists(atPath: directory), "\(run.text)")
+    }
+
     @Test("every demo has --help, and says how it is used after a wrong argument")
     func usage() throws {
         for demo in [
             "bank", "agents", "work-queue", "parallel-sum", "chat-server", "replicated-agent", "simulated-bank",
-            "job-service",
+            "job-service", "cluster",
         ] {
             let help = try Run("demo-\(demo)", "--help")
             #expect(help.status == 0)
@@ -104,7 +125,7 @@ private struct Run {
     let status: Int32
     let text: String
 
-    init(_ name: String, _ arguments: String...) throws {
+    init(_ name: String, _ arguments: String..., killedAfter mark: String? = nil) throws {
         let process = Process()
         let program = try #require(Self.program(name), "\(name) has not been built")
         process.executableURL = program
@@ -113,7 +134,16 @@ private struct Run {
         process.standardOutput = output
         process.standardError = output
         try process.run()
-        text = String(decoding: output.fileHandleForReading.readDataToEndOfFile(), as: UTF8.self)
+        var start = Data()
+        if let mark {
+            while !String(decoding: start, as: UTF8.self).contains(mark) {
+                let more = output.fileHandleForReading.availableData
+                if more.isEmpty { break }
+                start += more
+            }
+            if process.isRunning { kill(process.processIdentifier, SIGKILL) }
+        }
+        text = String(decoding: start + output.fileHandleForReading.readDataToEndOfFile(), as: UTF8.self)
         process.waitUntilExit()
         status = process.terminationStatus
     }

@@ -1,0 +1,32 @@
+import ConclaveCoding
+
+/// Codes a value that travels as bytes inside a message, because its receiver learns its type only later.
+///
+/// The value may hold references. It may not hold replies, which belong to the message itself.
+package final class PayloadCoder {
+    let directory: Directory
+    package let userInfo: [CodingUserInfoKey: Any]
+
+    package init(_ node: RemoteNode, userInfo: [CodingUserInfoKey: Any] = [:]) {
+        directory = node.directory
+        self.userInfo = userInfo
+    }
+
+    package func encode(_ value: some Encodable) throws(RemoteError) -> [UInt8] {
+        var bytes: [UInt8] = []
+        do {
+            try WireFormat.encode(value, into: &bytes, limit: directory.options.messageLimitBytes, context: self)
+        } catch {
+            throw RemoteError(error)
+        }
+        return bytes
+    }
+
+    package func decode<Value: Decodable>(_ type: Value.Type, from bytes: [UInt8]) throws(RemoteError) -> Value {
+        do { return try bytes.withUnsafeBytes { try WireFormat.decode(type, from: $0, context: self) } } catch {
+            throw RemoteError(error)
+        }
+    }
+}
+
+extension PayloadCoder: DecodingContext {}
