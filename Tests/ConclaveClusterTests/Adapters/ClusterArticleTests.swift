@@ -1,0 +1,143 @@
+// The examples of "Actors across machines", compiled and run.
+
+import ConclaveDistributed
+import ConclaveSimulation
+import Foundation
+import Testing
+
+private struct Cart: Behavior {
+    enum Message: Codable, Sendable {
+        case add(price: Int)
+        case total(Reply<Int>)
+    }
+    var sum = 0
+
+    mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
+        switch message {
+        case .add(let price): sum += price
+        case .total(let reply): reply(sum)
+        }
+    }
+}
+
+private struct Billing: Behavior {
+    enum Message: Codable, Sendable { case token(Reply<UInt64>) }
+    let token: UInt64
+
+    func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
+        if case .token(let reply) = message { reply(token) }
+    }
+}
+
+private struct Library: RemoteAgentState {
+    static let functions: [any AgentFunction<Library>.Type] = [Lend.self]
+    var readers: [String: String] = [:]
+}
+
+private struct Lend: AgentFunction {
+    static let name = "lend"
+    let book: String, reader: String
+
+    func callAsFunction(_ library: inout Library) -> Bool {
+        guard library.readers[book] == nil else { return false }
+        library.readers[book] = reader
+        return true
+    }
+}
+
+distributed actor Greeter {
+    typealias ActorSystem = ClusterActorSystem
+
+    distributed func greet(_ name: String) -> String { "Hello, \(name)" }
+}
+
+@Suite struct ClusterArticleTests {
+    /// Only compiled, because it names other hosts.
+    private func start(secretBytes: [UInt8]) async throws -> ActorCluster {
+        let system = ActorSystem("shop")
+        let options = ActorClusterOptions(
+            id: NodeID(1),
+            peers: [NodeID(1): "shop-1:7101", NodeID(2): "shop-2:7101", NodeID(3): "shop-3:7101"],
+            secret: Secret(secretBytes),
+            directory: "/var/lib/shop"
+        )
+        let cluster = try await ActorCluster(options, in: system)
+        return cluster
+    }
+
+    @Test("the examples of names, singletons, groups, agents and distributed actors run")
+    func examples() throws {
+        let pair = try ServerPair()
+        let (cluster, system) = (pair.home, pair.home.system)
+        try pair.simulation.run {
+            let cart = try system.spawn { Cart() }
+            try await cluster.register(cart, as: "carts/42")
+            do {
+                let cluster = pair.away
+                let found = try await cluster.find("carts/42", of: Cart.Message.self)
+                found.send(.add(price: 5))
+                let total = try await found.ask { .total($0) }
+                #expect(total == 5)
+            }
+
+            let billing = try cluster.singleton("billing") { token in Billing(token: token) }
+            #expect(try await billing.ask { .token($0) } > 0)
+
+            let carts = try cluster.group("carts", of: Cart.Message.self)
+            carts.join(cart)
+            carts.broadcast(.add(price: 1))
+            #expect(try await cart.ask { .total($0) } == 6)
+
+            let library = try cluster.singleton("library") { _ in RemoteAgent(Library()) }
+            let isLent = try await library.call(Lend(book: "Emma", reader: "Ann"))
+            #expect(isLent)
+
+            let actors = ClusterActorSystem(cluster)
+            let greeter = Greeter(actorSystem: actors)
+            try await actors.register(greeter, as: "greeter")
+            do {
+                let actors = ClusterActorSystem(pair.away)
+                let greeting = try await actors.find("greeter", of: Greeter.self).greet("Ann")
+                #expect(greeting == "Hello, Ann")
+            }
+            withExtendedLifetime(greeter) {}
+        }
+    }
+
+    @Test("the example of a simulated split runs")
+    func simulated() throws {
+        let simulation = Simulation(seed: 7)
+        let shop = try SimulatedActorCluster(simulation, servers: 3) { cluster in
+            try cluster.singleton("billing") { token in Billing(token: token) }
+        }
+        try simulation.advance(by: .seconds(3))
+        shop.partition([NodeID(1)])
+        try simulation.advance(by: .seconds(5))
+        let billing = try #require(shop.program(on: NodeID(2)))
+        let token = try simulation.run { try await billing.ask { .token($0) } }
+        #expect(token > 0)
+    }
+
+    @Test("each example in the cluster's articles is in this file, line by line")
+    func examplesAreCompiled() throws {
+        func lines(_ text: String) -> [String] {
+            text.split(separator: "\n").map { $0.trimmingCharacters(in: .whitespaces) }
+                .map { $0.hasPrefix("private ") ? String($0.dropFirst("private ".count)) : $0 }
+                .filter { !$0.isEmpty && !$0.hasPrefix("//") }
+        }
+        let file = URL(filePath: #filePath)
+        let root = (0..<4).reduce(file) { folder, _ in folder.deletingLastPathComponent() }
+        let article = root.appending(path: "Sources/ConclaveCluster/ConclaveCluster.docc/ActorsAcrossMachines.md")
+        let source = lines(try String(contentsOf: file, encoding: .utf8))
+        let examples = try String(contentsOf: article, encoding: .utf8).components(separatedBy: "```swift\n")
+            .dropFirst()
+        #expect(examples.count > 5)
+        for example in examples {
+            var rest = source[...]
+            for line in lines(example.components(separatedBy: "```")[0]) {
+                let place = try #require(rest.firstIndex(of: line), "not compiled: \(line)")
+                rest = rest[(place + 1)...]
+            }
+        }
+    }
+}
