@@ -32,9 +32,9 @@ extension RemoteCallTarget {
         let plain = full.after("(extension in ")?.drop { $0 != UInt8(ascii: ":") }.dropFirst()
         guard let member = full.after(owner + ".") ?? plain?.after(owner + ".") else { return false }
         // A member of a nested type has a further dot before its parameters, or starts with a private type's bracket.
-        let base = member.prefix { $0 != UInt8(ascii: "(") && $0 != UInt8(ascii: ".") }
+        let base = member.prefix { !"(<.".utf8.contains($0) }
         let rest = member.dropFirst(base.count)
-        return !base.isEmpty && (rest.first == UInt8(ascii: "(") || rest.after(".getter : ") != nil)
+        return !base.isEmpty && ["(", "<", ".getter : "].contains { rest.after($0) != nil }
     }
 
     /// The start of the readable name. Empty if demangling fails.
