@@ -11,9 +11,11 @@ package func runCheck(_ options: CheckOptions, write: (String) -> Void) throws -
     if let file = options.timelineFile, input.isReplaced(by: file) {
         throw CommandFailure(code: .usage, message: "the timeline would replace \(input.name). Pass another --timeline")
     }
-    var judge = HistoryJudge()
+    let display = CheckDisplay()
+    var judge = HistoryJudge(progress: display.show)
     let judgement: Judgement
     do {
+        defer { display.clear() }
         try input.readLines(.history) { (line) throws(TextError) in try judge.read(line) }
         do { judgement = try judge.finish() } catch { throw input.failure(error) }
     } catch let failure as CommandFailure where failure.code == .dataError {

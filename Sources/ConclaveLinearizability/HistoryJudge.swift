@@ -2,8 +2,8 @@ package import ConclaveText
 
 /// Reads a history line by line and checks it. The first line decides the format.
 ///
-/// Conclave's format is a sequence of sections, each a `HistoryFile` with its own model and its own keys. Only one
-/// section is in memory at a time. `JepsenHistory` describes the other formats.
+/// Conclave's format is a sequence of sections, each a `HistoryFile` with its own model and its own keys. Sections are
+/// checked while the file is read, and only hard keys wait for its end. `JepsenHistory` describes the other formats.
 package struct HistoryJudge {
     private var judgement = Judgement()
     private var lineNumber = 0
@@ -12,8 +12,12 @@ package struct HistoryJudge {
     /// The keys of earlier sections.
     private var closedKeys: Set<[UInt8]> = []
     private var notes = HistoryNotes()
+    private var queue: KeyQueue
 
-    package init() {}
+    /// - Parameter progress: called often during long checks, from any thread.
+    package init(progress: @escaping @Sendable (CheckProgress) -> Void = { _ in }) {
+        queue = KeyQueue(progress: progress)
+    }
 
     /// The number of lines in a Jepsen log that are not operations.
     package var skippedLines: Int { jepsen?.skippedLines ?? 0 }
@@ -43,8 +47,9 @@ package struct HistoryJudge {
     package mutating func finish() throws(TextError) -> Judgement {
         try jepsen?.finish(lastLine: lineNumber, &notes)
         try notes.finish()
-        section?.check(into: &judgement)
-        if let jepsen { judgement.check(jepsen.history, with: LinearizabilityChecker(JepsenModel())) }
+        section?.add(to: &judgement, &queue)
+        if let jepsen { judgement.add(jepsen.history, with: LinearizabilityChecker(JepsenModel()), to: &queue) }
+        judgement.record(queue.finish(), progress: queue.progress)
         guard judgement.keys > 0 else {
             throw TextError(line: max(lineNumber, 1), "the file ends without any operation")
         }
@@ -52,7 +57,8 @@ package struct HistoryJudge {
     }
 
     private mutating func beginSection(_ header: HistoryLine) throws(TextError) {
-        section?.check(into: &judgement)
+        section?.add(to: &judgement, &queue)
+        judgement.record(queue.advance(), progress: queue.progress)
         closedKeys.formUnion((section?.keys ?? []).lazy.map { Array($0.utf8) })
         switch try header.modelName() {
         case RegisterModel.modelName: section = Section(model: RegisterModel())
@@ -66,7 +72,7 @@ package struct HistoryJudge {
 private protocol HistorySection {
     var keys: [String] { get }
     mutating func append(_ line: HistoryLine, _ notes: inout HistoryNotes) throws(TextError)
-    func check(into judgement: inout Judgement)
+    func add(to judgement: inout Judgement, _ queue: inout KeyQueue)
 }
 
 private struct Section<Model: RecordableModel>: HistorySection {
@@ -79,5 +85,7 @@ private struct Section<Model: RecordableModel>: HistorySection {
         try HistoryFile.append(line, to: &history, &notes)
     }
 
-    func check(into judgement: inout Judgement) { judgement.check(history, with: LinearizabilityChecker(model)) }
+    func add(to judgement: inout Judgement, _ queue: inout KeyQueue) {
+        judgement.add(history, with: LinearizabilityChecker(model), to: &queue)
+    }
 }

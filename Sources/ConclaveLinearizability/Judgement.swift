@@ -22,6 +22,26 @@ package struct Judgement: Sendable {
         _ history: History<Model>,
         with checker: LinearizabilityChecker<Model>
     ) -> [String: Model.State] {
+        var queue = KeyQueue()
+        add(history, with: checker, to: &queue)
+        let results = queue.finish()
+        record(results) { _ in }
+        var states: [String: Model.State] = [:]
+        for case (let check as KeyCheck<Model>, .linearizable(let order)) in results {
+            states[check.key] = order.reduce(into: checker.model.initialState) {
+                _ = checker.model.apply(check.operations[$1].call, to: &$0)
+            }
+        }
+        return states
+    }
+
+    /// Counts a history's operations and keys, and queues the keys. One violation decides the verdict, so none are
+    /// queued after it.
+    mutating func add<Model>(
+        _ history: History<Model>,
+        with checker: LinearizabilityChecker<Model>,
+        to queue: inout KeyQueue
+    ) {
         for operation in history.operations {
             switch operation.outcome {
             case .answered: answered += 1
@@ -29,26 +49,24 @@ package struct Judgement: Sendable {
             case .failed: failed += 1
             }
         }
-        keys += Set(history.operations.lazy.map(\.key)).count
-        let model = checker.model
-        var states: [String: Model.State] = [:]
-        // One violation decides the verdict, and finding another one can be slow.
-        for (key, operations) in LinearizabilityChecker.partitions(of: history) where violation == nil {
-            var search = LinearizabilitySearch(model, operations)
-            switch search.run(checker.limits) {
-            case .placedAll(let order):
-                states[key] = order.reduce(into: model.initialState) { _ = model.apply(operations[$1].call, to: &$0) }
-                show(interest: operations.count { $0.returned == nil }) {
-                    KeyTimeline(key: key, operations: operations, culprit: nil, order: order, model: model).page
-                }
-            case .exhausted(let blocked):
-                let found = checker.shortest(key, operations, blocked)
-                violation = found.description
-                show(interest: .max) { found.timeline.page }
-            case .limitReached: undecidedKey = undecidedKey ?? key
-            }
+        let (checks, count) = KeyCheck.split(history, checker)
+        keys += count
+        if violation == nil { queue.add(checks) }
+    }
+
+    mutating func record(_ results: [KeyQueue.Result], progress: (CheckProgress) -> Void) {
+        for (check, decision) in results { record(decision, of: check, progress) }
+    }
+
+    private mutating func record(_ decision: Decision, of check: any AnyKeyCheck, _ progress: (CheckProgress) -> Void) {
+        switch decision {
+        case .linearizable(let order): show(interest: check.count - check.answered) { check.page(order: order) }
+        case .violated(let hint):
+            let (text, draw) = check.report(hint, progress: progress)
+            violation = text
+            show(interest: .max, draw)
+        case .interrupted, .outOfMemory: undecidedKey = undecidedKey ?? check.key
         }
-        return states
     }
 
     /// Adds the result for other keys.

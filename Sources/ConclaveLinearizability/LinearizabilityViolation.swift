@@ -26,6 +26,8 @@ public struct LinearizabilityViolation<Model: SequentialModel>: Sendable {
         self.state = state
     }
 
+    private var hasOrder: Bool { !order.isEmpty || operations.count { $0.returned != nil } == 1 }
+
     var timeline: KeyTimeline<Model> {
         KeyTimeline(key: key, operations: operations, culprit: culprit, order: order, model: model)
     }
@@ -37,7 +39,12 @@ extension LinearizabilityViolation: CustomStringConvertible {
         let culprit = operations[culprit]
         var text = "not linearizable: key \(key.printable), \(operations.count) operations, no order explains\n"
         text += "  \(Self.line(culprit))\n"
-        text += "  without it, an order of \(order.count) operations explains the rest and ends in \(state)\n"
+        if hasOrder {
+            text += "  without it, an order of \(order.count) operations explains the rest"
+            text += " and ends in \(abridged(state))\n"
+        } else {
+            text += "  the search reached its limit, so an earlier answer may be wrong too\n"
+        }
         let concurrent = operations.indices.filter {
             $0 != self.culprit && operations[$0].returned ?? .max >= culprit.invoked && operations[$0].returned != nil
         }
@@ -49,11 +56,11 @@ extension LinearizabilityViolation: CustomStringConvertible {
     private static func line(_ operation: RecordedOperation<Model>) -> String {
         let answer =
             switch operation.outcome {
-            case .answered(let answer, _): "\(answer)"
+            case .answered(let answer, _): abridged(answer)
             case .unknown: "unknown"
             case .failed: "failed"
             }
         let returned = operation.returned.map { "\($0)" } ?? "-"
-        return "client \(operation.client)  \(operation.invoked)..\(returned)  \(operation.call) = \(answer)"
+        return "client \(operation.client)  \(operation.invoked)..\(returned)  \(abridged(operation.call)) = \(answer)"
     }
 }

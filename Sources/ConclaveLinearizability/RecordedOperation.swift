@@ -15,7 +15,7 @@ public struct RecordedOperation<Model: SequentialModel>: Sendable {
 
     /// The client. It has at most one open call, apart from those with an unknown outcome.
     public var client: Int
-    /// The object called.
+    /// The object called. Keys are compared by their bytes.
     public var key: String
     /// The call.
     public var call: Model.Call
@@ -41,4 +41,15 @@ public struct History<Model: SequentialModel>: Sendable {
 
     /// Creates a history.
     public init(_ operations: [RecordedOperation<Model>] = []) { self.operations = operations }
+}
+
+extension RecordedOperation {
+    /// Nil if the outcome is unknown.
+    package var returned: UInt64? {
+        if case .answered(_, let time) = outcome { time } else { nil }
+    }
+
+    var answer: Model.Answer? {
+        if case .answered(let answer, _) = outcome { answer } else { nil }
+    }
 }

@@ -20,13 +20,16 @@ struct KeyTimeline<Model: SequentialModel> {
     let model: Model
 
     var page: TimelinePage {
-        let first = max(0, operations.count - LinearizabilityViolation<Model>.timelineLimit)
-        let layout = TimelineLayout(operations, first: first, culprit: culprit)
-        var places: [Int: (place: Int, state: Model.State)] = [:]
+        var drawn = Array(operations.indices.suffix(LinearizabilityViolation<Model>.timelineLimit))
+        // The culprit may have been invoked long before it returned.
+        if let culprit, culprit < drawn[0] { drawn[0] = culprit }
+        let omitted = operations.count - drawn.count
+        let layout = TimelineLayout(operations, drawn: drawn, culprit: culprit)
+        var places: [Int: (place: Int, state: String)] = [:]
         var state = model.initialState
         for (place, index) in order.enumerated() {
             _ = model.apply(operations[index].call, to: &state)
-            places[index] = (place + 1, state)
+            if index >= omitted { places[index] = (place + 1, abridged(state)) }
         }
         var drawing = ""
         for (row, client) in layout.clients.enumerated() {
@@ -34,20 +37,20 @@ struct KeyTimeline<Model: SequentialModel> {
             drawing += "<text class=\"client\" x=\"8\" y=\"\(y + 19)\">client \(client)</text>"
             drawing += "<line class=\"rule\" x1=\"0\" x2=\"\(layout.width)\" y1=\"\(y + 34)\" y2=\"\(y + 34)\"/>\n"
         }
-        for index in first..<operations.count { drawing += bar(index, layout, places[index]) }
+        for index in drawn { drawing += bar(index, layout, places[index]) }
         return TimelinePage(
             title: "\(culprit == nil ? "Linearizable" : "Not linearizable"): \(key)",
-            body: summary(state) + (first > 0 ? "<p>\(first) earlier operations are not drawn.</p>\n" : "\n")
+            body: summary(state) + (omitted > 0 ? "<p>\(omitted) earlier operations are not drawn.</p>\n" : "\n")
                 + Self.figure(drawing, width: layout.width, height: layout.height)
         )
     }
 
-    private func bar(_ index: Int, _ layout: TimelineLayout, _ placed: (place: Int, state: Model.State)?) -> String {
+    private func bar(_ index: Int, _ layout: TimelineLayout, _ placed: (place: Int, state: String)?) -> String {
         let operation = operations[index]
         let (x, y, width) = layout.place(index, operation)
         let (answer, isOpen): (String, Bool) =
             switch operation.outcome {
-            case .answered(let answer, _): ("\(answer)", false)
+            case .answered(let answer, _): (abridged(answer), false)
             case .unknown, .failed: ("unknown", true)
             }
         let style = index == culprit ? "culprit" : isOpen ? "open" : placed == nil ? "unplaced" : "placed"
@@ -55,9 +58,9 @@ struct KeyTimeline<Model: SequentialModel> {
         let after =
             placed.map { "\nplace \($0.place) in the order, state after it: \($0.state)" } ?? "\nno place in the order"
         let span = "\(operation.invoked) to \(operation.returned.map { "\($0)" } ?? "?")"
-        let tip = "client \(operation.client), \(span)\n\(operation.call) = \(answer)\(after)"
+        let tip = "client \(operation.client), \(span)\n\(abridged(operation.call)) = \(answer)\(after)"
         let short = (model as? any RecordableModel)?.label(of: operation)
-        let label = number + (short ?? "\(operation.call) = \(isOpen ? "?" : answer)")
+        let label = number + abridged(short ?? "\(operation.call) = \(isOpen ? "?" : answer)")
         return """
             <svg x="\(x)" y="\(y)" width="\(width)" height="28"><title>\(tip.htmlEscaped)</title>\
             <rect class="\(style)" width="100%" height="100%" rx="4"/>\
@@ -73,10 +76,10 @@ struct KeyTimeline<Model: SequentialModel> {
         var text =
             "<p>For the key <b>\(key.htmlEscaped)</b>, no order of its first \(operations.count) operations explains "
         text += "the <b class=\"red\">red</b> one: client \(culprit.client), "
-        text += "<code>\("\(culprit.call)".htmlEscaped)</code>. "
+        text += "<code>\(abridged(culprit.call).htmlEscaped)</code>. "
         text += "The numbers show an order that explains everything before it returned. "
         text += "It places \(order.count) operations and ends in "
-        text += "<code>\(String("\(state)".prefix(400)).htmlEscaped)</code>.</p>"
+        text += "<code>\(abridged(state).htmlEscaped)</code>.</p>"
         return text
     }
 
@@ -113,12 +116,12 @@ private struct TimelineLayout {
     private var columns: [UInt64: Int] = [:]
     private var rows: [Int: Int] = [:]
 
-    init<Model>(_ operations: [RecordedOperation<Model>], first: Int, culprit: Int?) {
+    init<Model>(_ operations: [RecordedOperation<Model>], drawn: [Int], culprit: Int?) {
         let end = culprit.flatMap { operations[$0].returned } ?? .max
         var times: Set<UInt64> = []
         var rowClients: [Int] = []
         var rowEnds: [UInt64] = []
-        for index in first..<operations.count {
+        for index in drawn {
             let operation = operations[index]
             times.insert(operation.invoked)
             if let returned = operation.returned { times.insert(min(returned, end)) }

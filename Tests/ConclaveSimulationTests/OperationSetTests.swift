@@ -1,9 +1,6 @@
 import TestSupport
 import Testing
 
-@testable import ConclaveLinearizability
-@testable import ConclaveSimulation
-
 @Suite struct OperationSetTests {
     @Test("an operation set behaves like a set, and equal sets are equal values")
     func behavesAsASet() {

@@ -22,7 +22,7 @@ struct JepsenModel: SequentialModel {
         case .register(let call): return RegisterModel().apply(call, to: &state)
         case .get: return .value(state ?? "")
         case .append(let text):
-            state = (state ?? "") + text
+            if state == nil { state = text } else { state?.append(text) }
             return .done
         }
     }

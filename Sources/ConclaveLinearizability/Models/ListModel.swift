@@ -1,4 +1,5 @@
-/// A list. Clients append values to it and read all of them, which shows the order of the appends.
+/// A list. Clients append values to it and read all of them, which shows the order of the appends. Values are
+/// compared by their bytes.
 public struct ListModel: RecordableModel {
     /// List operations.
     public enum Call: Hashable, Sendable {
@@ -6,6 +7,15 @@ public struct ListModel: RecordableModel {
         case read
         /// Returns `count`.
         case append(String)
+
+        /// Compares values by their bytes.
+        public static func == (left: Self, right: Self) -> Bool {
+            switch (left, right) {
+            case (.read, .read): true
+            case (.append(let left), .append(let right)): ExactText.areEqual(left, right)
+            default: false
+            }
+        }
     }
 
     /// Results of list operations.
@@ -14,6 +24,15 @@ public struct ListModel: RecordableModel {
         case elements([String])
         /// The new number of elements.
         case count(Int)
+
+        /// Compares values by their bytes.
+        public static func == (left: Self, right: Self) -> Bool {
+            switch (left, right) {
+            case (.elements(let left), .elements(let right)): left.elementsEqual(right, by: ExactText.areEqual)
+            case (.count(let left), .count(let right)): left == right
+            default: false
+            }
+        }
     }
 
     /// No elements.

@@ -1,4 +1,4 @@
-/// One key of a key-value store: it has a value or none.
+/// One key of a key-value store: it has a value or none. Values are compared by their bytes.
 public struct RegisterModel: RecordableModel {
     /// Nil if the key has no value.
     public typealias State = String?
@@ -13,6 +13,17 @@ public struct RegisterModel: RecordableModel {
         case delete
         /// Writes `new` if the value is `expected` (nil for no value), and returns `swapped`.
         case compareAndSet(expected: String?, new: String)
+
+        /// Compares values by their bytes.
+        public static func == (left: Self, right: Self) -> Bool {
+            switch (left, right) {
+            case (.read, .read), (.delete, .delete): true
+            case (.write(let left), .write(let right)): ExactText.areEqual(left, right)
+            case (.compareAndSet(let leftOld, let leftNew), .compareAndSet(let rightOld, let rightNew)):
+                ExactText.areEqual(leftOld, rightOld) && ExactText.areEqual(leftNew, rightNew)
+            default: false
+            }
+        }
     }
 
     /// Results of register operations.
@@ -23,6 +34,16 @@ public struct RegisterModel: RecordableModel {
         case done
         /// Whether the value was the expected one.
         case swapped(Bool)
+
+        /// Compares values by their bytes.
+        public static func == (left: Self, right: Self) -> Bool {
+            switch (left, right) {
+            case (.value(let left), .value(let right)): ExactText.areEqual(left, right)
+            case (.done, .done): true
+            case (.swapped(let left), .swapped(let right)): left == right
+            default: false
+            }
+        }
     }
 
     /// The value before the first call; nil by default.
@@ -38,7 +59,7 @@ public struct RegisterModel: RecordableModel {
         case .write(let value): state = value
         case .delete: state = nil
         case .compareAndSet(let expected, let new):
-            guard state == expected else { return .swapped(false) }
+            guard ExactText.areEqual(state, expected) else { return .swapped(false) }
             state = new
             return .swapped(true)
         }

@@ -3,6 +3,8 @@
 /// Each key is a separate object. If a call involves several keys, give all of them the same key.
 public protocol SequentialModel: Sendable {
     /// The object's state. Equal states must give equal answers forever.
+    ///
+    /// `String` takes a composed and a decomposed `é` for equal. If your object does not, keep its text as bytes.
     associatedtype State: Hashable & Sendable
     /// What a client can ask for.
     associatedtype Call: Hashable & Sendable

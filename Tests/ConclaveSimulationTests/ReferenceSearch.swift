@@ -1,9 +1,11 @@
-/// Searches one key's history for an order that explains its answers.
+import ConclaveLinearizability
+
+/// A simpler search for an order that explains one key's answers, to compare the checker with.
 ///
 /// The calls and returns are in a linked list, by time. Placed operations are removed from it. The candidates for the
 /// next place are the calls before the first return that is left, because they were invoked before any remaining
 /// operation returned. If none fits, the search backtracks.
-struct LinearizabilitySearch<Model: SequentialModel> {
+struct ReferenceSearch<Model: SequentialModel> {
     enum Outcome {
         /// An order of all answered operations, and of some with an unknown outcome.
         case placedAll([Int])
@@ -293,18 +295,5 @@ struct LinearizabilitySearch<Model: SequentialModel> {
     private mutating func restore(_ entry: Int) {
         next[previous[entry]] = entry
         previous[next[entry]] = entry
-    }
-}
-
-extension RecordedOperation {
-    /// Nil if the outcome is unknown.
-    package var returned: UInt64? {
-        if case .answered(_, let time) = outcome { time } else { nil }
-    }
-
-    /// Operations with an unknown outcome come last.
-    func isReturnedAfter(_ other: Self, tie: Bool) -> Bool {
-        let (own, others) = (returned ?? .max, other.returned ?? .max)
-        return own == others ? tie : own > others
     }
 }

@@ -1,0 +1,27 @@
+/// Describes a value in at most about 400 characters. A long one keeps both ends, because an append changes the end.
+func abridged(_ value: Any) -> String {
+    let text: String
+    if case ListModel.Answer.elements(let elements) = value {
+        text = "elements(\(abridged(elements)))"
+    } else if Mirror(reflecting: value).displayStyle == .collection, let list = value as? any BidirectionalCollection {
+        return list.abridgedList
+    } else {
+        text = "\(value)"
+    }
+    return text.abridgedText
+}
+
+extension BidirectionalCollection {
+    fileprivate var abridgedList: String {
+        guard count > 20 else { return "\(self)".abridgedText }
+        let (start, end) = ("\(Array(prefix(3)))".dropLast(), "\(Array(suffix(8)))".dropFirst())
+        return "\(start), … \(count - 11) more …, \(end)".abridgedText
+    }
+}
+
+extension String {
+    fileprivate var abridgedText: String {
+        guard !unicodeScalars.dropFirst(400).isEmpty else { return self }
+        return String(unicodeScalars.prefix(100)) + " … " + String(unicodeScalars.suffix(297))
+    }
+}
