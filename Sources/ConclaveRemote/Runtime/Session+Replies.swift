@@ -15,7 +15,8 @@ extension Session {
         for number in over.keys.sorted() {
             update { state in
                 state.replies[number] = nil
-                post(.cancel(reply: number), .none, &state)
+                // The request may still wait in any sender's lane, and its cancel must not overtake it.
+                post(.cancel(reply: number), .afterAll, &state)
             }
         }
     }
@@ -25,7 +26,7 @@ extension Session {
     func makeReply<Value: Encodable>(_ number: UInt64, nanoseconds: UInt64) throws(RemoteError) -> Reply<Value> {
         let (reply, relay) = Reply<Value>.relayed(in: directory.root) { self.relay($0, number) }
         let isAdded = state.withLock { state in
-            // A cancel can overtake its request, so this table may be larger than the peer's.
+            // The peer frees a number before its cancel arrives, so this table may be larger than the peer's.
             guard state.phase == .open, state.relays[number] == nil,
                 state.relays.count < 2 * directory.options.openReplyLimit
             else { return false }

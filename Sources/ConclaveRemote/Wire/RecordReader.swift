@@ -46,7 +46,7 @@ struct RecordReader {
 
     mutating func choice<Choice: RawRepresentable<UInt8>>() throws(AssociationEnd) -> Choice {
         let tag = try byte()
-        guard let choice = Choice(rawValue: tag) else { throw .malformed("\(tag) is no \(Choice.self)") }
+        guard let choice = Choice(rawValue: tag) else { throw .malformed("a record has the unknown tag \(tag)") }
         return choice
     }
 }

@@ -9,7 +9,7 @@ struct SendQueue<Sender: Equatable & Sendable> {
     enum Order {
         case none
         case after(Sender)
-        /// For the end of an actor that is no longer known, and may have been any sender.
+        /// For a record about a sender that is not known.
         case afterAll
     }
 

@@ -235,7 +235,7 @@ import Testing
             world.tamper { frame, from, _ in [from == NodeID(1) ? frame + [99] : frame] }
             desk.send(.note(1))
             _ = try await desk.terminated()
-            #expect(world.losses(at: 2).first == .malformed("99 is no Tag"))
+            #expect(world.losses(at: 2).first == .malformed("a record has the unknown tag 99"))
         }
     }
 

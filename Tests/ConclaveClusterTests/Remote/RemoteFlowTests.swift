@@ -45,6 +45,22 @@ import Testing
         }
     }
 
+    @Test("a cancellation does not overtake its request")
+    func cancelBehindLarge() throws {
+        var options = RemoteOptions()
+        options.heartbeat = .milliseconds(4)
+        try RemoteWorld.run(options: options) { world in
+            let desk = try world.desk()
+            try world.script { context in
+                desk.send(.blob(RemoteDesk.pattern(8 << 20)))
+                context.cancel(context.ask(desk, { .hold($0) }, { _ in .log("answered") }))
+            }
+            await world.pass()
+            let held = try await desk.ask { .held($0) }
+            #expect(held == [-1])
+        }
+    }
+
     private struct Awaiting: AsyncBehavior {
         let desk: ActorRef<RemoteDesk.Message>
 
