@@ -82,6 +82,8 @@ let package = Package(
                 "PlantedBugs", "RaftCore",
             ]
         ),
+        // Programs for a simulated actor cluster, with their faults and checkers.
+        .target(name: "ConclaveClusterSimulation", dependencies: ["ConclaveCluster", "ConclaveSimulation"]),
         // The HTML, CSS and JavaScript of the live page, embedded by the C compiler.
         .target(name: "PageAssets", exclude: ["Web"]),
         .target(
@@ -129,8 +131,8 @@ let package = Package(
         .target(
             name: "ConclaveSimulator",
             dependencies: [
-                "Conclave", "ConclaveProgram", "ConclaveSimulation", "ConclaveStoreSimulation", "ConclaveText",
-                "PlantedBugs", "RaftCore",
+                "Conclave", "ConclaveClusterSimulation", "ConclaveProgram", "ConclaveSimulation",
+                "ConclaveStoreSimulation", "ConclaveText", "PlantedBugs", "RaftCore",
             ]
         ),
         .target(
@@ -144,9 +146,10 @@ let package = Package(
         .target(
             name: "ConclaveCommand",
             dependencies: [
-                "ConclaveAdmin", "ConclaveCheck", "ConclaveLauncher", "ConclaveNet", "ConclaveProgram", "ConclaveRaft",
-                "ConclaveRecovery", "ConclaveRedisClient", "ConclaveSimulation", "ConclaveSimulator",
-                "ConclaveStoreNode", "ConclaveText", "ConclaveTorture", "KeyValue", "RaftCore", "RaftLog",
+                "ConclaveAdmin", "ConclaveCheck", "ConclaveClusterSimulation", "ConclaveLauncher", "ConclaveNet",
+                "ConclaveProgram", "ConclaveRaft", "ConclaveRecovery", "ConclaveRedisClient", "ConclaveSimulation",
+                "ConclaveSimulator", "ConclaveStoreNode", "ConclaveText", "ConclaveTorture", "KeyValue", "RaftCore",
+                "RaftLog",
             ]
         ),
         .executableTarget(name: "ConclaveMain", dependencies: ["ConclaveCommand"]),
@@ -241,20 +244,20 @@ let package = Package(
         .testTarget(
             name: "ConclaveClusterTests",
             dependencies: [
-                "Conclave", "ConclaveActorSimulation", "ConclaveCluster", "ConclaveCoding", "ConclaveDistributed",
-                "ConclaveNet", "ConclaveRaft", "ConclaveRemote", "ConclaveSimulation", "RaftCore", "SocketTestSupport",
-                "TestSupport",
+                "Conclave", "ConclaveActorSimulation", "ConclaveCluster", "ConclaveClusterSimulation", "ConclaveCoding",
+                "ConclaveDistributed", "ConclaveNet", "ConclaveRaft", "ConclaveRemote", "ConclaveSimulation",
+                "RaftCore", "SocketTestSupport", "TestSupport",
             ]
         ),
         .testTarget(name: "KeyValueTests", dependencies: ["KeyValue", "TestSupport"]),
         .testTarget(
             name: "CommandTests",
             dependencies: [
-                "ClusterPage", "Conclave", "ConclaveAdmin", "ConclaveCheck", "ConclaveCommand", "ConclaveFaultProxy",
-                "ConclaveLauncher", "ConclaveNet", "ConclaveProgram", "ConclaveRaft", "ConclaveRecovery",
-                "ConclaveRedisClient", "ConclaveSimulation", "ConclaveSimulator", "ConclaveStoreNode", "ConclaveText",
-                "ConclaveTorture", "KeyValue", "PlantedBugs", "RaftCore", "RaftLog", "SocketTestSupport", "TestSupport",
-                "ClockTestSupport",
+                "ClusterPage", "Conclave", "ConclaveAdmin", "ConclaveCheck", "ConclaveClusterSimulation",
+                "ConclaveCommand", "ConclaveFaultProxy", "ConclaveLauncher", "ConclaveNet", "ConclaveProgram",
+                "ConclaveRaft", "ConclaveRecovery", "ConclaveRedisClient", "ConclaveSimulation", "ConclaveSimulator",
+                "ConclaveStoreNode", "ConclaveText", "ConclaveTorture", "KeyValue", "PlantedBugs", "RaftCore",
+                "RaftLog", "SocketTestSupport", "TestSupport", "ClockTestSupport",
             ]
         ),
         .testTarget(name: "ClusterPageTests", dependencies: ["ClusterPage", "TestSupport"]),

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveClusterSimulation
 package import ConclaveProgram
 import ConclaveSimulation
 import ConclaveText
@@ -64,7 +65,9 @@ private final class SeedRange: Sendable {
 private func simulate(_ seed: UInt64, _ options: SimulateOptions, _ plan: FaultPlan?) -> SeedResult {
     do throws(RaftRunFailure) {
         let report = try CrashNotice.during("seed \(seed). To repeat it: \(options.replay(seed))") {
-            () throws(RaftRunFailure) in try RaftSimulation.run(seed: seed, runOptions(options, plan))
+            () throws(RaftRunFailure) in
+            if let actors = ActorRunOptions(options) { return try ActorRun.run(seed: seed, actors) }
+            return try RaftSimulation.run(seed: seed, runOptions(options, plan))
         }
         return .held(report)
     } catch {
@@ -117,6 +120,7 @@ private func report(
 ) -> ExitCode {
     guard let failure else { return .success }
     StandardStreams.writeOutput("\nseed \(failure.seed) failed: \(failure.complaint)\n")
+    guard options.actorWorkload == nil else { return reportActorFailure(failure, options) }
     stop.lower()
     let replay = options.replay(failure.seed)
     let (scenario, again) = CrashNotice.during("seed \(failure.seed). To repeat it: \(replay)") {

@@ -1,3 +1,4 @@
+package import ConclaveClusterSimulation
 package import ConclaveSimulation
 import ConclaveStoreSimulation
 
@@ -10,6 +11,8 @@ package struct SimulateOptions: Equatable {
     package var nodes = 3
     package var profile = FaultProfile.all
     package var workload = WorkloadKind.store
+    /// If it is set, an actor cluster runs instead of `workload`.
+    package var actorWorkload: ActorWorkloadKind?
     package var isRepeated = false
     /// A file with the faults of the run, instead of those of the seed.
     package var plan: String?
@@ -23,9 +26,10 @@ package struct SimulateOptions: Equatable {
 
     func replay(_ seed: UInt64) -> String {
         let minutes = minutes == minutes.rounded() ? "\(Int(minutes))" : "\(minutes)"
+        let name = actorWorkload?.rawValue ?? (workload == .store ? nil : workload.rawValue)
         return
             "conclave sim --seed \(seed) --runs 1 --minutes \(minutes) --nodes \(nodes) --profile \(profile.rawValue)"
-            + (workload == .store ? "" : " --workload \(workload.rawValue)") + (plan.map { " --plan \($0)" } ?? "")
+            + (name.map { " --workload \($0)" } ?? "") + (plan.map { " --plan \($0)" } ?? "")
     }
 }
 

@@ -1,3 +1,4 @@
+import ConclaveClusterSimulation
 import ConclaveNet
 import RaftCore
 import RaftLog
@@ -48,6 +49,7 @@ struct CommandLineTests {
                 ["sim", "--planted", "--scenarios", "there"],
                 .simulate(SimulateOptions(plantsBugs: true, scenarioDirectory: "there"))
             ),
+            (["sim", "--workload", "actors"], .simulate(SimulateOptions(actorWorkload: .actors))),
             (["client", "--", "-x"], .client(ClientOptions(command: ["-x"]))),
         ] as [([String], CommandLineRequest)]
     )

@@ -1,3 +1,4 @@
+import ConclaveClusterSimulation
 import ConclaveLauncher
 import ConclaveSimulation
 import ConclaveSimulator
@@ -26,12 +27,7 @@ extension SimulateOptions {
             }
             profile = known
         }
-        if let name = arguments.values["--workload"] {
-            guard let known = WorkloadKind(rawValue: name) else {
-                throw UsageError(message: "--workload: there is no '\(name)'; choose store or register", verb: .sim)
-            }
-            workload = known
-        }
+        if let name = arguments.values["--workload"] { try chooseWorkload(name, arguments) }
         plan = arguments.values["--plan"]
         isRepeated = arguments.has("--twice")
         scenario = arguments.values["--scenario"]
@@ -44,5 +40,20 @@ extension SimulateOptions {
             )
         }
         scenarioDirectory = directory
+    }
+
+    private mutating func chooseWorkload(_ name: String, _ arguments: ScannedArguments) throws(UsageError) {
+        if let known = WorkloadKind(rawValue: name) { return workload = known }
+        guard let known = ActorWorkloadKind(rawValue: name) else {
+            let names = (["store", "register"] + ActorWorkloadKind.allCases.map(\.rawValue)).joined(separator: ", ")
+            throw UsageError(message: "--workload: there is no '\(name)'; choose one of: \(names)", verb: .sim)
+        }
+        if let flag = ["--plan", "--scenario", "--scenarios"].first(where: { arguments.values[$0] != nil }) {
+            throw UsageError(
+                message: "\(flag): --workload \(name) takes its faults from the seed; pass --seed",
+                verb: .sim
+            )
+        }
+        actorWorkload = known
     }
 }

@@ -63,7 +63,12 @@ final class ActorHost<Program: Sendable>: Sendable {
             on: "server-\(id.rawValue)",
             configure: { [consensus = world.consensus] configuration, incarnation in
                 configuration.options = consensus
-                configuration.own = MemberRecord(id, peerAddress: address, clientAddress: address, incarnation: incarnation)
+                configuration.own = MemberRecord(
+                    id,
+                    peerAddress: address,
+                    clientAddress: address,
+                    incarnation: incarnation
+                )
             },
             makeMachine: { [weak self] in
                 let machine = ClusterMachine()
@@ -80,6 +85,9 @@ final class ActorHost<Program: Sendable>: Sendable {
     var cluster: ActorCluster? { state.withLock { $0.cluster } }
 
     var program: Program? { state.withLock { $0.program } }
+
+    /// The entries that the server knows to be committed; 0 while it is down.
+    var commitCount: Int { Int(server?.running?.status.current.commitIndex.rawValue ?? 0) }
 
     var machine: SimulatedMachine {
         guard let machine = server?.machine else { preconditionFailure("\(id) is still starting") }

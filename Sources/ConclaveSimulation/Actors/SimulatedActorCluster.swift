@@ -44,7 +44,7 @@ public final class SimulatedActorCluster<Program: Sendable>: Sendable {
     }
 
     /// All servers that were ever started, including those that are down or removed.
-    public var servers: [NodeID] { hosts.withLock { $0.map(\.id) } }
+    public var servers: [NodeID] { hosts.withLock { $0.map { $0.id } } }
 
     /// The server's cluster since its last start; nil while it is down.
     public func cluster(on server: NodeID) -> ActorCluster? { host(server).cluster }
@@ -85,7 +85,7 @@ public final class SimulatedActorCluster<Program: Sendable>: Sendable {
     /// Cuts a server's power if it is running, which may lose any unsynced write.
     public func cutPower(_ server: NodeID) { host(server).end(cutsPower: true) }
 
-    /// Stops a server gracefully if it is running, and then ends its process. Call this in the body of `Simulation.run`.
+    /// Stops a running server gracefully, and then ends its process. Call this in the body of `Simulation.run`.
     public func stop(_ server: NodeID) async {
         guard let cluster = cluster(on: server) else { return }
         await cluster.stop()
@@ -105,7 +105,9 @@ public final class SimulatedActorCluster<Program: Sendable>: Sendable {
     // MARK: The network
 
     /// Sets the faults that apply to subsequent frames. A lost or reordered frame ends the actors' connection.
-    public func setNetworkFaults(_ faults: NetworkFaults) { for network in world.networks { network.setFaults(faults) } }
+    public func setNetworkFaults(_ faults: NetworkFaults) {
+        for network in world.networks { network.setFaults(faults) }
+    }
 
     /// Discards all traffic from one server to another until ``heal()``.
     public func cut(from: NodeID, to: NodeID) { for network in world.networks { network.cut(from: from, to: to) } }
@@ -135,4 +137,29 @@ public final class SimulatedActorCluster<Program: Sendable>: Sendable {
 
     /// Repairs all links.
     public func heal() { for network in world.networks { network.healLinks() } }
+}
+
+extension SimulatedActorCluster {
+    /// The result of a run that ends now.
+    package func report(operations: Int, faults: Int) -> RaftRunReport {
+        let (simulation, counts) = (world.site.simulation, world.site.watch.counts)
+        return RaftRunReport(
+            seed: simulation.seed,
+            signature: simulation.signature,
+            virtualTime: simulation.time,
+            operations: operations,
+            answered: operations,
+            commits: hosts.withLock { $0 }.map(\.commitCount).max() ?? 0,
+            elections: counts.elections,
+            faults: faults,
+            refusals: world.site.network.refusalCount,
+            replacements: 0,
+            swaps: 0,
+            demotions: 0,
+            repairs: 0,
+            misdirections: 0,
+            rottenSnapshots: 0,
+            replacedSnapshots: 0
+        )
+    }
 }

@@ -1,0 +1,79 @@
+import ConclaveCluster
+import ConclaveSimulation
+
+/// What can go wrong in a run. Each fault lasts until the next repair, except for pauses and clock rates.
+enum ActorFault: CaseIterable {
+    case partition, oneWayCut, deafServer, pairCut, disconnect, lossyNetwork, thinLink, pause, clockDrift
+    case kill, powerCut, quickRestart, blackout, slowDisk, hungDisk
+    case gracefulStop, changeOfMembers
+
+    /// Two clocks may differ by less than a tenth.
+    private static let driftPartsPerMillion = 45_000
+
+    func belongs(to profile: FaultProfile) -> Bool {
+        switch self {
+        case .partition, .oneWayCut, .deafServer, .pairCut, .disconnect, .lossyNetwork, .thinLink, .pause, .clockDrift:
+            profile == .net || profile == .all
+        case .kill, .powerCut, .quickRestart, .blackout, .slowDisk, .hungDisk: profile == .disk || profile == .all
+        case .gracefulStop, .changeOfMembers: profile == .all
+        }
+    }
+
+    /// A short time, one near the lease and the other time limits, or one beyond all of them.
+    static func duration(_ dice: inout SimulationRandom) -> Duration {
+        switch dice.number(1...8) {
+        case 1: dice.milliseconds(0...20)
+        case 2, 3: dice.milliseconds(20...800)
+        case 4...7: dice.milliseconds(800...4_000)
+        default: dice.milliseconds(4_000...9_000)
+        }
+    }
+
+    /// Returns the victim, or nil if no server runs.
+    func inject<Program>(_ person: Operator<Program>, _ stage: Stage, _ dice: inout SimulationRandom) throws -> NodeID?
+    {
+        guard let victim = (dice.oneIn(3) ? person.leader : nil) ?? dice.pick(person.running) else { return nil }
+        let (servers, others) = (person.servers, person.members.filter { $0 != victim })
+        let (machine, other) = (servers.machine(of: victim), dice.pick(others) ?? victim)
+        var detail = ""
+        switch self {
+        case .partition:
+            let side = [victim] + others.filter { _ in others.count > 2 && dice.oneIn(4) }
+            servers.partition(Set(side))
+            detail = "\(side)"
+        case .oneWayCut, .pairCut:
+            servers.cut(from: victim, to: other)
+            if self == .pairCut { servers.cut(from: other, to: victim) }
+            detail = "to \(other)"
+        case .deafServer: for other in others { servers.cut(from: other, to: victim) }
+        case .disconnect:
+            servers.disconnect(victim, other)
+            detail = "from \(other)"
+        case .lossyNetwork: servers.setNetworkFaults(.swarm(using: &dice))
+        case .thinLink:
+            let bitsPerSecond = 20_000 << dice.number(0...7)
+            servers.limitBandwidth(from: victim, to: other, bitsPerSecond: bitsPerSecond)
+            detail = "to \(other), \(bitsPerSecond) bit/s"
+        case .pause:
+            let duration = Self.duration(&dice)
+            stage.notePause(of: victim, for: duration)
+            servers.pause(victim, for: duration)
+            detail = "for \(duration)"
+        case .clockDrift:
+            let rates = person.running.map { ($0, Self.driftPartsPerMillion * dice.number(-1...1)) }
+            for (server, rate) in rates { servers.machine(of: server).setClockRate(partsPerMillion: rate) }
+            detail = rates.map { "\($0): \($1) ppm" }.joined(separator: ", ")
+        case .kill, .powerCut: person.crash(victim, cutsPower: self == .powerCut)
+        case .quickRestart:
+            person.crash(victim, cutsPower: dice.oneIn(2))
+            try person.restart(victim)
+        case .blackout: for server in person.running { person.crash(server, cutsPower: true) }
+        case .slowDisk: machine.slowDisk(by: dice.milliseconds(1...80))
+        case .hungDisk: machine.hangDisk(for: Self.duration(&dice))
+        case .gracefulStop: person.stop(victim)
+        case .changeOfMembers: try person.changeMembers()
+        }
+        stage.note("fault: \(self) at \(victim) \(detail)")
+        return victim
+    }
+}

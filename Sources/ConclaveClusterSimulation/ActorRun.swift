@@ -1,0 +1,197 @@
+import ConclaveCluster
+package import ConclaveSimulation
+
+/// Runs a workload on a simulated `ActorCluster`, under faults that are drawn from a seed.
+package enum ActorRun {
+    package static func run(seed: UInt64, _ options: ActorRunOptions) throws(RaftRunFailure) -> RaftRunReport {
+        let report = try runOnce(seed: seed, options)
+        guard options.isRepeated, (try? runOnce(seed: seed, options))?.signature != report.signature else {
+            return report
+        }
+        let complaint = "\(SimulationError.notRepeatable)"
+        throw RaftRunFailure(kind: .broken, seed: seed, complaint: complaint, time: report.virtualTime, trace: "")
+    }
+
+    /// How many seeds `find` tries.
+    package static let seedLimit: UInt64 = 100
+
+    /// Plants a bug, and returns the first run that shows it. Nil if the checkers miss it.
+    package static func find(_ bug: ActorBug) -> RaftRunFailure? {
+        for seed in 0..<seedLimit {
+            do { _ = try run(seed: seed, ActorRunOptions(planting: bug)) } catch {
+                if error.complaint.contains(bug.symptom) { return error }
+            }
+        }
+        return nil
+    }
+
+    private static func runOnce(seed: UInt64, _ options: ActorRunOptions) throws(RaftRunFailure) -> RaftRunReport {
+        var configuration = Simulation.Configuration()
+        // Actors do part of their work at the end of a batch, so both short and long batches matter.
+        configuration.messagesPerBatch = seed.isMultiple(of: 2) ? 1 : 16
+        let stage = Stage(Simulation(seed: seed, configuration))
+        do {
+            switch options.workload {
+            case .actors: return try play(RemoteWorkload(stage, bug: options.bug), stage, options)
+            }
+        } catch {
+            let (kind, complaint): (RaftRunFailure.Kind, String) =
+                switch error {
+                case SimulationError.violation(let complaint): (.correctness, complaint)
+                case let unsettled as Unsettled: (.liveness, "after the repair: \(unsettled)")
+                default: (.broken, "\(error)")
+                }
+            let time = stage.simulation.time
+            throw RaftRunFailure(kind: kind, seed: seed, complaint: complaint, time: time, trace: stage.journal)
+        }
+    }
+
+    private static func play<Workload: ActorWorkload>(
+        _ workload: Workload,
+        _ stage: Stage,
+        _ options: ActorRunOptions
+    ) throws -> RaftRunReport {
+        let simulation = stage.simulation
+        let servers = try SimulatedActorCluster(simulation, servers: options.servers, options: workload.configure) {
+            cluster in
+            cluster.system.onLog { stage.note($0.text) }
+            return try workload.setUp(cluster, in: stage.process(on: cluster.id))
+        }
+        defer {
+            // The running actors refer to the stage, and so to the simulation.
+            for server in servers.servers {
+                stage.noteCrash(of: server)
+                servers.kill(server)
+            }
+            try? simulation.advance(by: .seconds(1))
+        }
+        let faults = try simulation.run(deadline: options.faultPhase + .seconds(3_600)) {
+            try await Rounds(workload, servers, stage, options.profile).run(for: options.faultPhase)
+        }
+        return servers.report(operations: stage.operationCount, faults: faults)
+    }
+}
+
+/// Alternates rounds of overlapping faults with repairs, after each of which everything must work again.
+///
+/// Idle time is cheap, and finds little. So the load is light, with a burst just before each fault and repair.
+private final class Rounds<Workload: ActorWorkload> {
+    /// How long the cluster may take to recover. It includes the timeouts of the calls that are still open.
+    private static var recoveryBound: Duration { .seconds(60) }
+
+    private let workload: Workload
+    private let person: Operator<Workload.Program>
+    private let stage: Stage
+    private var dice: SimulationRandom
+    private var faults: [ActorFault]
+    private var faultCount = 0
+
+    private var now: Duration { stage.simulation.time }
+
+    init(
+        _ workload: Workload,
+        _ servers: SimulatedActorCluster<Workload.Program>,
+        _ stage: Stage,
+        _ profile: FaultProfile
+    ) {
+        (self.workload, self.stage) = (workload, stage)
+        person = Operator(servers, stage)
+        dice = stage.simulation.makeRandom()
+        faults = ActorFault.allCases.filter { $0.belongs(to: profile) }
+    }
+
+    /// Returns the number of faults.
+    func run(for duration: Duration) async throws -> Int {
+        // Some faults hide the effects of others. So half of the seeds leave out about half of the kinds.
+        if dice.oneIn(2), case let some = faults.filter({ _ in dice.oneIn(2) }), !some.isEmpty { faults = some }
+        repeat {
+            for _ in 0..<dice.number(1...8) where now < duration {
+                await burst()
+                if try dice.pick(faults)?.inject(person, stage, &dice) != nil { faultCount += 1 }
+                await work(for: ActorFault.duration(&dice))
+                guard dice.oneIn(2) else { continue }
+                await burst()
+                try repair()
+                await work(for: ActorFault.duration(&dice))
+            }
+            try await recover()
+        } while now < duration
+        return faultCount
+    }
+
+    // MARK: Load
+
+    private func startOperation() {
+        guard let server = dice.pick(person.servers.servers.filter { person.servers.program(on: $0) != nil }),
+            let program = person.servers.program(on: server)
+        else { return }
+        workload.work(on: program, &dice)
+    }
+
+    /// Starts operations that are at various steps when it returns.
+    private func burst() async {
+        for _ in 0..<dice.number(2...8) {
+            startOperation()
+            await pass(.microseconds(dice.number(0...2_500)))
+        }
+    }
+
+    private func work(for duration: Duration) async {
+        let end = now + duration
+        while now < end {
+            startOperation()
+            await pass(min(dice.milliseconds(1...500), end - now))
+        }
+    }
+
+    private func pass(_ duration: Duration) async {
+        await stage.simulation.sleep(for: duration)
+        person.tend()
+        workload.check()
+    }
+
+    // MARK: Repairs
+
+    private func repair() throws {
+        stage.note("repair")
+        person.servers.heal()
+        person.servers.setNetworkFaults(NetworkFaults())
+        for server in person.members { person.servers.machine(of: server).slowDisk(by: .zero) }
+        try person.restartAll()
+    }
+
+    private func recover() async throws {
+        try repair()
+        let deadline = now + Self.recoveryBound
+        while true {
+            await pass(.milliseconds(400))
+            do {
+                try await verify()
+                return stage.note("everything works")
+            } catch {
+                guard now < deadline else { throw Unsettled(description: "\(error)") }
+            }
+            try person.restartAll()
+        }
+    }
+
+    private func verify() async throws {
+        try person.requireIdle()
+        try stage.requireNoWaits()
+        let clusters = person.members.compactMap(person.servers.cluster)
+        let programs = person.members.compactMap(person.servers.program)
+        try Unsettled.unless(programs.count == person.members.count, "a server has not started")
+        for cluster in clusters {
+            let status = cluster.status
+            let isWhole = status.members.map(\.id) == person.members && status.hasMajority
+            try Unsettled.unless(isWhole && status.members.allSatisfy { $0.isActive && $0.isConnected }, "\(status)")
+            for traffic in cluster.remote.traffic {
+                // Only a living actor has a proxy. Each of the two services has a second address.
+                let exports = person.servers.cluster(on: traffic.server)?.remote.exportCount ?? 0
+                let isEmpty = traffic.queuedBytes == 0 && traffic.partialBytes == 0 && traffic.openReplies == 0
+                try Unsettled.unless(isEmpty && traffic.proxies <= exports + 2, "\(cluster.id) still holds \(traffic)")
+            }
+        }
+        try await workload.verify(programs)
+    }
+}

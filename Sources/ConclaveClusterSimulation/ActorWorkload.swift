@@ -1,0 +1,40 @@
+import ConclaveCluster
+import ConclaveSimulation
+
+/// A program for each server of a simulated `ActorCluster`, with its load and its checkers.
+///
+/// Checkers report a broken guarantee with `Stage.fail`.
+protocol ActorWorkload: Sendable {
+    /// What one start of a server has set up.
+    associatedtype Program: Sendable
+
+    init(_ stage: Stage, bug: ActorBug?)
+    func configure(_ options: inout ActorClusterOptions)
+    func setUp(_ cluster: ActorCluster, in process: SimulatedProcess) throws -> Program
+    /// Starts one operation, and does not wait for it.
+    func work(on program: Program, _ dice: inout SimulationRandom)
+    /// Called whenever time has passed.
+    func check()
+    /// Throws unless everything works and nothing is left over. Called after each repair, until it returns.
+    /// - Parameter programs: of all members, which are up and connected.
+    func verify(_ programs: [Program]) async throws
+}
+
+/// Something does not work yet, or is left over. A failure only if it stays that way without faults.
+struct Unsettled: Error, CustomStringConvertible {
+    let description: String
+
+    static func unless(_ condition: Bool, _ text: @autoclosure () -> String) throws(Unsettled) {
+        if !condition { throw Unsettled(description: text()) }
+    }
+}
+
+extension SimulationRandom {
+    mutating func number(_ range: ClosedRange<Int>) -> Int { Int.random(in: range, using: &self) }
+
+    mutating func oneIn(_ count: Int) -> Bool { number(1...count) == 1 }
+
+    mutating func milliseconds(_ range: ClosedRange<Int>) -> Duration { .milliseconds(number(range)) }
+
+    mutating func pick<Element>(_ elements: [Element]) -> Element? { elements.randomElement(using: &self) }
+}

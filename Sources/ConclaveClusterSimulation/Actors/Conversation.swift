@@ -1,0 +1,154 @@
+// The actors that use plain references: each server has a `Caller`, which talks to the `Desk` of every server.
+
+import ConclaveCluster
+import ConclaveSimulation
+
+/// Receives numbered messages, and starts visitors.
+struct Desk: Behavior {
+    enum Message: Codable, Sendable {
+        case note(DeliveryLedger.Stamp, padding: String)
+        case echo(DeliveryLedger.Stamp, Reply<Int>)
+        case hire(ActorRef<Caller.Message>, Reply<ActorRef<Visitor.Message>>)
+    }
+
+    let deliveries: DeliveryLedger
+    let process: SimulatedProcess
+    var latest: [SimulatedProcess: DeliveryLedger.Stamp] = [:]
+
+    mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) throws {
+        switch consume message {
+        case .note(let stamp, _): deliveries.arrived(stamp, at: process, latest: &latest)
+        case .echo(let stamp, let reply):
+            deliveries.arrived(stamp, at: process, latest: &latest)
+            reply(stamp.number)
+        case .hire(let caller, let reply): reply(try context.spawn { Visitor(caller: caller) })
+        }
+    }
+}
+
+/// Says farewell when it is told to, and ends. Also ends with the connection to its caller.
+struct Visitor: Behavior {
+    enum Message: Codable, Sendable {
+        case stay(milliseconds: Int, visit: Int)
+        case leave(visit: Int?)
+    }
+
+    let caller: ActorRef<Caller.Message>
+
+    func started(_ context: borrowing Context<Message>) { context.monitor(caller) { _ in .leave(visit: nil) } }
+
+    func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
+        switch consume message {
+        case .stay(let milliseconds, let visit): context.after(.milliseconds(milliseconds), send: .leave(visit: visit))
+        case .leave(let visit):
+            if let visit { caller.send(.farewell(visit: visit)) }
+            context.stop()
+        }
+    }
+}
+
+/// Sends, asks, monitors and links. No ask has a timeout that could end it: only a reply or a lost connection does.
+struct Caller: Behavior {
+    enum Message: Codable, Sendable {
+        case work(seed: UInt64)
+        case farewell(visit: Int)
+        /// Replies with what is not in order.
+        case audit(Reply<String?>)
+        case deskEnded(ActorRef<Desk.Message>)
+        case answered(wait: Int, isRight: Bool)
+        case hired(wait: Int, ActorRef<Visitor.Message>?)
+        case visitorEnded(visit: Int?, isNormal: Bool)
+    }
+
+    private static let never = Duration.seconds(100_000)
+    /// Above the size at which a message travels in pieces.
+    private static let padding = String(repeating: "x", count: 70_000)
+
+    private let stage: Stage
+    private let deliveries: DeliveryLedger
+    private let process: SimulatedProcess
+    private let desks: Group<Desk.Message>
+    private var streams: [ActorRef<Desk.Message>: Int] = [:]
+    private var farewells: Set<Int> = []
+    private let links = Links()
+    private var dice = SimulationRandom(seed: 0)
+
+    /// The linked visitors. A class, because the closure of `trapExits` reads it.
+    private final class Links {
+        var visits: [(visitor: ActorRef<Visitor.Message>, visit: Int)] = []
+    }
+
+    init(_ stage: Stage, _ deliveries: DeliveryLedger, _ process: SimulatedProcess, desks: Group<Desk.Message>) {
+        (self.stage, self.deliveries, self.process, self.desks) = (stage, deliveries, process, desks)
+    }
+
+    func started(_ context: borrowing Context<Message>) {
+        context.trapExits { [links] exit in
+            let visit = links.visits.first { exit.isFrom($0.visitor) }?.visit
+            return .visitorEnded(visit: visit, isNormal: exit.reason.isNormal)
+        }
+    }
+
+    mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
+        switch consume message {
+        case .work(let seed):
+            dice = SimulationRandom(seed: seed)
+            if let desk = dice.pick(desks.members) { call(desk, context) }
+        case .farewell(let visit): farewells.insert(visit)
+        case .audit(let reply): reply(finding)
+        case .deskEnded(let desk): streams[desk] = nil
+        case .answered(let wait, let isRight):
+            stage.endWait(wait, in: process)
+            if !isRight { stage.fail("replies", "an ask of \(process) got the reply to another one") }
+        case .hired(let wait, let visitor):
+            stage.endWait(wait, in: process)
+            if let visitor { watch(visitor, context) }
+        case .visitorEnded(let visit, let isNormal):
+            guard let visit else { return stage.fail("everything ends", "a link of \(process) has ended twice") }
+            stage.endWait(visit, in: process)
+            links.visits.removeAll { $0.visit == visit }
+            if farewells.remove(visit) == nil, isNormal, stage.isRunning(process) {
+                stage.fail("at most once, in order", "\(process) saw an actor's end before its last message")
+            }
+        }
+    }
+
+    private mutating func call(_ desk: ActorRef<Desk.Message>, _ context: borrowing Context<Message>) {
+        if streams[desk] == nil {
+            streams[desk] = deliveries.open(from: process)
+            context.monitor(desk) { _ in .deskEnded(desk) }
+        }
+        guard let stream = streams[desk] else { return }
+        desk.send(.note(deliveries.stamp(stream), padding: dice.oneIn(25) ? Self.padding : ""))
+        let wait = stage.beginWait("an ask", in: process)
+        if dice.oneIn(3) {
+            let myself = context.myself
+            context.ask(desk, timeout: Self.never, { .hire(myself, $0) }, { .hired(wait: wait, try? $0.get()) })
+        } else {
+            let stamp = deliveries.stamp(stream)
+            context.ask(desk, timeout: Self.never) {
+                .echo(stamp, $0)
+            } _: {
+                .answered(wait: wait, isRight: (try? $0.get()) ?? stamp.number == stamp.number)
+            }
+        }
+    }
+
+    private mutating func watch(_ visitor: ActorRef<Visitor.Message>, _ context: borrowing Context<Message>) {
+        let isLink = dice.oneIn(2)
+        let visit = stage.beginWait(isLink ? "a link" : "a monitor", in: process)
+        if isLink {
+            links.visits.append((visitor, visit))
+            context.link(visitor)
+        } else {
+            context.monitor(visitor) { .visitorEnded(visit: visit, isNormal: $0.isNormal) }
+        }
+        visitor.send(.stay(milliseconds: dice.oneIn(2) ? dice.number(0...5) : dice.number(0...2_000), visit: visit))
+    }
+
+    private var finding: String? {
+        if !streams.keys.allSatisfy(desks.members.contains) { return "a monitor of \(process) has not ended" }
+        return streams.values.allSatisfy(deliveries.isComplete)
+            ? nil : "\(process) has lost a message, but no connection"
+    }
+}

@@ -1,0 +1,151 @@
+import ConclaveCluster
+import ConclaveSimulation
+import Synchronization
+
+/// Starts, stops, adds and removes the servers of a run, as a person or a script would.
+final class Operator<Program: Sendable> {
+    /// A call that runs on a server.
+    private final class Attempt: Sendable {
+        let process: SimulatedProcess
+        /// Nil while the call runs.
+        let hasSucceeded = Mutex<Bool?>(nil)
+
+        init(in process: SimulatedProcess) { self.process = process }
+    }
+
+    private enum Change {
+        case add(NodeID, address: String)
+        case remove(NodeID)
+    }
+
+    let servers: SimulatedActorCluster<Program>
+    /// Includes a server that is being added or removed.
+    private(set) var members: [NodeID]
+    private let stage: Stage
+    private let founderCount: Int
+    private var dice: SimulationRandom
+    /// Repeated until it succeeds.
+    private var change: (goal: Change, attempt: Attempt?)?
+    private var stops: [Attempt] = []
+    /// Removed servers run until the next repair, and must do no harm.
+    private var removed: [NodeID] = []
+
+    init(_ servers: SimulatedActorCluster<Program>, _ stage: Stage) {
+        (self.servers, self.stage) = (servers, stage)
+        members = servers.servers
+        founderCount = members.count
+        dice = stage.simulation.makeRandom()
+    }
+
+    var running: [NodeID] { members.filter { servers.cluster(on: $0) != nil } }
+
+    var leader: NodeID? { running.first { servers.cluster(on: $0)?.status.leader == $0 } }
+
+    // MARK: Processes
+
+    func crash(_ server: NodeID, cutsPower: Bool = false) {
+        guard servers.cluster(on: server) != nil else { return }
+        stage.note("\(cutsPower ? "cut the power of" : "kill") \(server)")
+        stage.noteCrash(of: server)
+        if cutsPower { servers.cutPower(server) } else { servers.kill(server) }
+    }
+
+    func stop(_ server: NodeID) {
+        if let stop = attempt("the stop of \(server)", on: server, { await $0.stop() }) { stops.append(stop) }
+    }
+
+    func restart(_ server: NodeID) throws {
+        guard servers.cluster(on: server) == nil else { return }
+        stage.note("restart \(server)")
+        try servers.restart(server)
+    }
+
+    func restartAll() throws {
+        for server in exchange(&removed, with: []) { crash(server) }
+        for server in members { try restart(server) }
+    }
+
+    // MARK: Membership
+
+    /// Adds or removes a server, unless a change is under way. The size stays near that of the start.
+    func changeMembers() throws {
+        guard change == nil else { return }
+        let mayGrow = members.count < min(9, founderCount + 2)
+        if mayGrow,
+            members.count == 1 || members.count < founderCount || members.count == founderCount && dice.oneIn(2)
+                || dice.oneIn(4)
+        {
+            let cluster = try servers.startJoiningServer()
+            members.append(cluster.id)
+            change = (.add(cluster.id, address: cluster.address), nil)
+        } else if let server = dice.pick(members) {
+            change = (.remove(server), nil)
+        }
+    }
+
+    /// Ends the processes that have stopped, and repeats a change that has failed.
+    func tend() {
+        for stop in stops where stop.hasSucceeded.withLock({ $0 != nil }) && stage.isRunning(stop.process) {
+            crash(stop.process.server)
+        }
+        stops.removeAll { !stage.isRunning($0.process) }
+        guard let (goal, last) = change else { return }
+        let outcome = last?.hasSucceeded.withLock { $0 }
+        if outcome == true {
+            change = nil
+            guard case .remove(let server) = goal else { return }
+            stage.note("\(server) is removed")
+            members.removeAll { $0 == server }
+            removed.append(server)
+        } else if outcome == false || last.map({ !stage.isRunning($0.process) }) ?? true {
+            change?.attempt = begin(goal, isFirst: last == nil)
+        }
+    }
+
+    func requireIdle() throws(Unsettled) {
+        try Unsettled.unless(change == nil, "a server could not be added or removed")
+        try Unsettled.unless(stops.isEmpty && removed.isEmpty, "a server has not stopped")
+    }
+
+    private func begin(_ goal: Change, isFirst: Bool) -> Attempt? {
+        switch goal {
+        case .add(let server, let address):
+            guard let caller = dice.pick(running.filter { $0 != server }) else { return nil }
+            return attempt("adding \(server)", on: caller) { cluster in
+                do { try await cluster.add(server, at: address) } catch let refusal as ChangeRefused {
+                    guard refusal.reason == .alreadyMember else { throw refusal }
+                }
+            }
+        case .remove(let server):
+            guard let caller = dice.pick(running.filter { isFirst || $0 != server }) else { return nil }
+            let attempt = attempt("removing \(server)", on: caller) { cluster in
+                do { try await cluster.remove(server) } catch let refusal as ChangeRefused {
+                    guard refusal.reason == .noSuchMember else { throw refusal }
+                }
+            }
+            // A server that removes itself stops, even if the call fails.
+            if caller == server, let attempt { stops.append(attempt) }
+            return attempt
+        }
+    }
+
+    private func attempt(
+        _ what: String,
+        on server: NodeID,
+        _ call: @escaping @Sendable (ActorCluster) async throws -> Void
+    ) -> Attempt? {
+        guard let cluster = servers.cluster(on: server) else { return nil }
+        let attempt = Attempt(in: stage.process(on: server))
+        stage.note("\(server) begins \(what)")
+        stage.launch(what, on: cluster, in: attempt.process) { [stage] in
+            do {
+                try await call(cluster)
+                attempt.hasSucceeded.withLock { $0 = true }
+            } catch {
+                stage.note("\(what) has failed: \(error)")
+                attempt.hasSucceeded.withLock { $0 = false }
+            }
+        }
+        return attempt
+    }
+}

@@ -1,0 +1,115 @@
+import ConclaveCluster
+import ConclaveSimulation
+import Synchronization
+
+/// One start of a server.
+struct SimulatedProcess: Hashable, Sendable, CustomStringConvertible {
+    let server: NodeID
+    /// How often the server has crashed before.
+    let life: Int
+
+    var description: String { "\(server).\(life)" }
+}
+
+/// What the faults and the checkers of one run share: which processes run, and what they wait for.
+final class Stage: Sendable {
+    private struct State {
+        var lives: [NodeID: Int] = [:]
+        var pausedUntil: [NodeID: Duration] = [:]
+        var waits: [Int: (what: String, process: SimulatedProcess, since: Duration)] = [:]
+        var lastWait = 0
+        var notes: ArraySlice<(time: Duration, text: String)> = []
+    }
+
+    private static let noteLimit = 2_000
+    /// The time that a resumed process gets to notice that its lease has ended.
+    private static let wakingTime = Duration.milliseconds(20)
+
+    let simulation: Simulation
+    private let state = Mutex(State())
+
+    init(_ simulation: Simulation) { self.simulation = simulation }
+
+    // MARK: Processes
+
+    func process(on server: NodeID) -> SimulatedProcess {
+        SimulatedProcess(server: server, life: state.withLock { $0.lives[server] ?? 0 })
+    }
+
+    /// Tasks of a crashed process may still finish. What they observe does not count.
+    func isRunning(_ process: SimulatedProcess) -> Bool { self.process(on: process.server) == process }
+
+    /// Whether the process runs, and is not excused by a pause.
+    func isAwake(_ process: SimulatedProcess) -> Bool {
+        let end = state.withLock { $0.pausedUntil[process.server] }
+        return isRunning(process) && end.map { simulation.time > $0 + Self.wakingTime } ?? true
+    }
+
+    func noteCrash(of server: NodeID) {
+        state.withLock { state in
+            state.lives[server, default: 0] += 1
+            state.pausedUntil[server] = nil
+            state.waits = state.waits.filter { $0.value.process.server != server }
+        }
+    }
+
+    func notePause(of server: NodeID, for duration: Duration) {
+        state.withLock { [end = simulation.time + duration] in $0.pausedUntil[server] = end }
+    }
+
+    // MARK: Waits
+
+    /// Records something that must end exactly once, unless its process crashes. Returns the number for `endWait`.
+    func beginWait(_ what: String, in process: SimulatedProcess) -> Int {
+        let (now, isRunning) = (simulation.time, isRunning(process))
+        return state.withLock { state in
+            state.lastWait += 1
+            if isRunning { state.waits[state.lastWait] = (what, process, now) }
+            return state.lastWait
+        }
+    }
+
+    func endWait(_ number: Int, in process: SimulatedProcess) {
+        guard state.withLock({ $0.waits.removeValue(forKey: number) }) == nil, isRunning(process) else { return }
+        fail("everything ends", "a monitor, link or ask of \(process) has ended twice")
+    }
+
+    /// Runs `body` as a task on the server's machine. It must return.
+    func launch(
+        _ what: String,
+        on cluster: ActorCluster,
+        in process: SimulatedProcess,
+        _ body: @escaping @Sendable () async -> Void
+    ) {
+        let wait = beginWait(what, in: process)
+        Task(executorPreference: cluster.system.taskExecutor) { [self] in
+            if isRunning(process) { await body() }
+            endWait(wait, in: process)
+        }
+    }
+
+    var operationCount: Int { state.withLock { $0.lastWait } }
+
+    func requireNoWaits() throws(Unsettled) {
+        guard let oldest = state.withLock({ $0.waits.min { $0.key < $1.key }?.value }) else { return }
+        throw Unsettled(
+            description: "\(oldest.what) of \(oldest.process) from \(Self.text(oldest.since)) has not ended"
+        )
+    }
+
+    // MARK: Findings
+
+    func fail(_ checker: String, _ finding: String) { simulation.fail("\(checker): \(finding)") }
+
+    func note(_ text: String) {
+        state.withLock { [now = simulation.time] state in
+            state.notes.append((now, text))
+            if state.notes.count > Self.noteLimit { state.notes.removeFirst() }
+        }
+    }
+
+    /// The last faults and log lines.
+    var journal: String { state.withLock { $0.notes }.map { "\(Self.text($0.time))  \($0.text)\n" }.joined() }
+
+    private static func text(_ time: Duration) -> String { "\(Int(time / .milliseconds(1))) ms" }
+}
