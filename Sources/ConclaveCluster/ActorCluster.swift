@@ -35,6 +35,7 @@ public final class ActorCluster: Sendable {
     let routers = Mutex<[ClusterName: any AnyRoute]>([:])
     let offered = Mutex<Set<ClusterName>>([])
     let groups = Mutex<[ClusterName: any AnyGroup]>([:])
+    let hosted = Mutex<[ClusterName: (type: Any.Type, front: ActorHandle)]>([:])
 
     /// Starts the cluster's actors on a running Raft server.
     ///
@@ -152,11 +153,5 @@ public final class ActorCluster: Sendable {
         }
     }
 
-    /// The error of a call that got no answer.
-    func callError(timedOut: Bool) -> any Error {
-        if Task.isCancelled { return CancellationError() }
-        guard timedOut, !parts.isStopped else { return ClusterError.stopped }
-        return parts.hasMajority
-            ? ClusterError(.timeout, "the cluster did not answer in time. Try again") : ClusterError.noMajority
-    }
+    func callError(timedOut: Bool) -> any Error { parts.callError(timedOut: timedOut) }
 }

@@ -46,8 +46,14 @@ public struct ActorClusterOptions: Sendable {
         get { remote.messageLimitBytes }
         set { remote.messageLimitBytes = newValue }
     }
+    /// The memory for this server's replica and log, at least 64 MiB; nil (the default) for no limit.
+    ///
+    /// Half of it is for durable actors and names. Beyond that, turns that add data fail with `limit`. Use the same
+    /// value on all servers.
+    public var memoryLimitBytes: Int?
 
     package var remote = RemoteOptions()
+    package var durable = DurableOptions()
     /// Plants a bug: the leader evicts a suspended server without waiting for its lease.
     package var evictsEarly = false
     private var isFounder = true
@@ -86,7 +92,9 @@ public struct ActorClusterOptions: Sendable {
             ((64 << 10)...RemoteOptions.highestMessageLimitBytes).contains(messageLimitBytes),
             "the limit of a message is 64 KiB to 256 MiB, not \(messageLimitBytes) bytes"
         )
+        try require(memoryLimitBytes ?? .max >= MemoryLimit.minimumBytes, "the memory limit is at least 64 MiB")
         var raft = RaftNodeOptions(joining: name, id: id)
+        raft.memoryLimitBytes = memoryLimitBytes
         if isFounder { raft.members = Set(peers.keys) }
         raft.isNewCluster = isNewCluster && isFounder
         raft.heartbeat = .nanoseconds(times.tick)

@@ -8,6 +8,7 @@ struct ClusterActors: Sendable {
     let names: ActorRef<NameKeeper.Message>
     let groups: ActorRef<GroupKeeper.Message>
     let steward: ActorRef<Steward.Message>
+    let durable: DurableActors
 
     init(_ parts: ClusterParts) throws {
         let (supervisor, children) = try parts.system.spawnSupervisor("cluster") { context in
@@ -18,17 +19,19 @@ struct ClusterActors: Sendable {
             let groups = try context.spawn("groups", options: options) { GroupKeeper(parts) }
             let steward = try context.spawn("steward", options: options) { Steward(parts, names: names) }
             let inbox = try context.spawn("inbox", options: options) { PeerInbox(groups: groups, steward: steward) }
+            let durable = try DurableActors(parts, options, under: context)
             // Children stop in reverse order, so the others still run while this one stops.
             try context.spawn("handover", options: SpawnOptions(shutdown: .infinite)) { Farewell(steward: steward) }
+            try durable.drainFirst(parts, under: context)
             context.link(names)
             context.link(groups)
             context.link(steward)
             parts.remote.serve(inbox, as: PeerMessage.service)
             steward.send(.begin)
-            return (names, groups, steward)
+            return (names, groups, steward, durable)
         }
         self.supervisor = supervisor
-        (names, groups, steward) = children
+        (names, groups, steward, durable) = children
     }
 }
 

@@ -15,12 +15,19 @@ public struct ClusterError: Error, Hashable, Sendable, CustomStringConvertible {
         public static let timeout = Reason(description: "timeout")
         /// The name's actor is on a server that this one did not reach before the timeout.
         public static let unreachable = Reason(description: "unreachable")
-        /// The cluster has its maximum of servers, names, singletons or groups, or its disks are full.
+        /// The cluster has its maximum of servers, names, singletons or groups, or its disks are full. Or a turn of a
+        /// durable actor exceeds a limit, and has changed nothing.
         public static let limit = Reason(description: "limit")
         /// An option or an argument cannot be used.
         public static let invalid = Reason(description: "invalid")
         /// This server has stopped.
         public static let stopped = Reason(description: "stopped")
+        /// The message for a durable actor may or may not have taken effect. Retrying is safe with a request id.
+        public static let outcomeUnknown = Reason(description: "outcomeUnknown")
+        /// The durable actor has handled the request, but its answer is not available.
+        public static let alreadyDone = Reason(description: "alreadyDone")
+        /// The build that owns a durable actor cannot use its state or the message. Nothing has changed.
+        public static let incompatible = Reason(description: "incompatible")
     }
 
     /// The kind of failure.

@@ -22,6 +22,7 @@ final class ClusterParts: Sendable {
     let process: UInt64
     let times: LeaseTimes
     let evictsEarly: Bool
+    let durable: DurableOptions
     let system: ActorSystem
     let server: RaftServer<ClusterMachine>
     let board: ClusterBoard
@@ -42,6 +43,7 @@ final class ClusterParts: Sendable {
     ) throws {
         (id, times, evictsEarly) = (options.id, options.times, options.evictsEarly)
         (self.process, self.system, self.server, self.board) = (process, system, server, board)
+        durable = options.durable.fitting(options.remote)
         shared = Mutex(Shared(lease: Lease(process: process)))
         remote = try RemoteNode(id: id, process: process, options: options.remote, transport: transport, in: system) {
             [remoteEvents] in remoteEvents.publish($0)
@@ -63,6 +65,14 @@ final class ClusterParts: Sendable {
     /// Whether `remote` can resolve an address of this process to a live reference.
     func reaches(_ server: NodeID, process: UInt64) -> Bool {
         process == (server == id ? self.process : shared.withLock { $0.peers[server] })
+    }
+
+    /// The error of a call that got no answer.
+    func callError(timedOut: Bool) -> any Error {
+        if Task.isCancelled { return CancellationError() }
+        guard timedOut, !isStopped else { return ClusterError.stopped }
+        return hasMajority
+            ? ClusterError(.timeout, "the cluster did not answer in time. Try again") : ClusterError.noMajority
     }
 
     func log(_ level: LogLine.Level, _ text: String, _ fields: [String: String] = [:]) {

@@ -35,6 +35,11 @@ extension Reply: Codable where Value: Codable {
     ///
     /// - Throws: `DecodingError` with any other decoder, such as JSON's.
     public init(from decoder: any Decoder) throws {
+        let context = wireContext(of: decoder)
+        if !(context is Arrival), let reader = context as? any ReplyReader {
+            self = try reader.reply(at: decoder.singleValueContainer().decode(Int.self))
+            return
+        }
         let arrival = try Arrival.of(decoder, reading: Self.self)
         self = try arrival.reply(at: decoder.singleValueContainer().decode(Int.self))
     }
@@ -43,10 +48,22 @@ extension Reply: Codable where Value: Codable {
     ///
     /// - Throws: `EncodingError` with any other encoder, such as JSON's.
     public func encode(to encoder: any Encoder) throws {
-        let index = try Parcel.of(encoder, writing: Self.self).add(self)
+        let context = wireContext(of: encoder)
+        let writer = context is Parcel ? nil : context as? any ReplyWriter
+        let index = try writer?.index(of: self) ?? Parcel.of(encoder, writing: Self.self).add(self)
         var container = encoder.singleValueContainer()
         try container.encode(index)
     }
+}
+
+/// A context of `WireFormat` that takes the replies of a message, but no references.
+package protocol ReplyWriter: AnyObject {
+    func index<Value: Codable>(of reply: Reply<Value>) throws -> Int
+}
+
+/// A context of `WireFormat` that makes the replies of a message.
+package protocol ReplyReader: AnyObject {
+    func reply<Value: Codable>(at index: Int) throws -> Reply<Value>
 }
 
 extension Arrival {

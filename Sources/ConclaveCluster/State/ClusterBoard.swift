@@ -1,10 +1,14 @@
 import Conclave
+import ConclaveRaft
 import Synchronization
 
 /// The latest state of this server's replica, for any thread to read. During a replay of the log it is out of date.
 package final class ClusterBoard: Sendable {
     struct Content {
         var ownership = Ownership()
+        var shards = ShardMap()
+        /// How many snapshots the replica has restored.
+        var restores = 0
         var nameCount = 0
         /// Any `listedNameLimit` of the names, for people. No decision depends on them.
         var someNames: [(key: ClusterName, value: NameBinding)] = []
@@ -12,16 +16,28 @@ package final class ClusterBoard: Sendable {
 
     static let listedNameLimit = 100
 
-    /// Published when tenures, singletons or Raft's members may have changed.
+    /// Published when tenures, singletons, shards or Raft's members may have changed.
     let changes = Topic<Void>()
+    /// Published after `changes`, for the inboxes that a batch has changed.
+    let wakes = Topic<[DurableTable.Wake]>()
+    let clock: AgreedClock
     private let latest = Mutex(Content())
+
+    init(clock: AgreedClock) { self.clock = clock }
+
+    var timeOfDay: Microseconds { min(Microseconds(clamping: clock.now), DurableLimit.number) }
 
     var content: Content { latest.withLock { $0 } }
 
     /// Never keeps all names: the next command would have to copy them.
-    func publish(_ state: ClusterState, isOnlyNames: Bool) {
+    func publish(_ state: ClusterState, _ shards: ShardMap, isOnlyNames: Bool, isRestored: Bool = false) {
         let someNames = Array(state.names.prefix(Self.listedNameLimit))
-        latest.withLock { $0 = Content(ownership: state.ownership, nameCount: state.names.count, someNames: someNames) }
+        latest.withLock {
+            ($0.ownership, $0.shards, $0.nameCount, $0.someNames) = (
+                state.ownership, shards, state.names.count, someNames
+            )
+            if isRestored { $0.restores += 1 }
+        }
         if !isOnlyNames { changes.publish(()) }
     }
 }

@@ -73,6 +73,8 @@ package enum ClusterQuery: Sendable {
     case tenure(NodeID)
     /// Answered with `bound` or `absent`.
     case name([UInt8])
+    /// Answered with `done`.
+    case durable(DurableQuery)
 }
 
 /// The response to a command or a query.
@@ -86,6 +88,8 @@ package enum ClusterAnswer: Hashable, Sendable {
     case bound(NameBinding)
     case tenure(Tenure)
     case absent
+    /// A `CommitResult` for each commit of a batch.
+    case committed([UInt8])
 }
 
 extension ClusterAnswer {
@@ -105,6 +109,9 @@ extension ClusterAnswer {
         case .tenure(let tenure):
             writer.put(byte: 7)
             writer.put(tenure)
+        case .committed(let results):
+            writer.put(byte: 8)
+            writer.put(blob: results)
         }
         return writer.bytes
     }
@@ -119,6 +126,7 @@ extension ClusterAnswer {
         case 5: self = .taken(by: try from.server())
         case 6: self = .bound(try from.binding())
         case 7: self = .tenure(try from.tenure())
+        case 8: self = .committed(try from.blob())
         default: throw UnreadableClusterData()
         }
         try from.require(from.isAtEnd)

@@ -16,6 +16,8 @@ struct FieldWriter {
 
     mutating func put(byte: UInt8) { bytes.append(byte) }
 
+    mutating func put(raw: [UInt8]) { bytes += raw }
+
     mutating func put(_ numbers: UInt64...) {
         for number in numbers { withUnsafeBytes(of: number.littleEndian) { bytes.append(contentsOf: $0) } }
     }
@@ -93,7 +95,7 @@ struct FieldReader {
         Number(littleEndian: try take(MemoryLayout<Number>.size).withUnsafeBytes { $0.loadUnaligned(as: Number.self) })
     }
 
-    private mutating func take(_ count: Int) throws(UnreadableClusterData) -> ArraySlice<UInt8> {
+    mutating func take(_ count: Int) throws(UnreadableClusterData) -> ArraySlice<UInt8> {
         try require(count <= rest.count)
         defer { rest = rest.dropFirst(count) }
         return rest.prefix(count)

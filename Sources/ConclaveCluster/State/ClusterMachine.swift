@@ -1,60 +1,89 @@
-import ConclaveRaft
+import Conclave
+package import ConclaveRaft
 
-/// Replicates `ClusterState` with Raft, and publishes it to this server's actors.
+/// Replicates `ClusterState` and `DurableTable` with Raft, and publishes them to this server's actors.
 ///
 /// To add a command, raise `machineVersion` and put that number into the command's first byte. The version gate then
 /// holds the command back until every server can apply it.
-package struct ClusterMachine: StateMachine {
+package struct ClusterMachine: StateMachine, CommandStamper {
     private(set) var state = ClusterState()
+    private(set) var durable = DurableTable()
     /// Belongs to one start of one server.
-    package let board = ClusterBoard()
-    /// Whether all commands of this batch concern names. Nil if it has none, as after an election.
+    package let board: ClusterBoard
+    /// Whether all commands of this batch concern names or commits. Nil if it has none, as after an election.
     private var isOnlyNames: Bool?
 
-    package init() {}
+    package init(clock: AgreedClock = AgreedClock(), plantedBug: DurableOptions.PlantedBug? = nil) {
+        board = ClusterBoard(clock: clock)
+        durable.skipsEpochCheck = plantedBug == .noEpochCheck
+    }
+
+    package var clock: AgreedClock? { board.clock }
+
+    package func stamp(_ command: UnsafeMutableRawBufferPointer, memoryLimit: MemoryLimit?) {
+        DurableCommand.stamp(command) { board.timeOfDay }
+    }
 
     package mutating func apply(_ command: ArraySlice<UInt8>, wantsResponse: Bool) throws -> ClusterAnswer {
+        if DurableCommand.isOne(command) {
+            let (command, time) = try DurableCommand.decode(command)
+            isOnlyNames = if case .host = command { false } else { isOnlyNames ?? true }
+            return durable.apply(command, at: time, state.ownership)
+        }
         let command = try ClusterCommand(decoding: command)
         switch command {
         case .register, .release: isOnlyNames = isOnlyNames ?? true
         default: isOnlyNames = false
         }
-        return state.apply(command)
+        let answer = state.apply(command)
+        switch command {
+        case .suspend, .evict, .retire, .leave: durable.follow(state.ownership)
+        default: break
+        }
+        return answer
     }
 
     package mutating func batchEnded() {
-        board.publish(state, isOnlyNames: isOnlyNames.take() ?? false)
+        board.publish(state, durable.map, isOnlyNames: isOnlyNames.take() ?? false)
+        if !durable.wakes.isEmpty { board.wakes.publish(exchange(&durable.wakes, with: [])) }
     }
 
-    package func answer(_ query: ClusterQuery) -> ClusterAnswer { state.answer(query) }
+    package func answer(_ query: ClusterQuery) -> ClusterAnswer {
+        if case .durable(let query) = query { query.read(durable) }
+        return state.answer(query)
+    }
 
     package static func encode(_ response: ClusterAnswer) -> [UInt8] { response.encoded }
 
     package static func decode(response: [UInt8]) throws -> ClusterAnswer { try ClusterAnswer(decoding: response) }
 
     package func writeSnapshot(_ write: (UnsafeRawBufferPointer) throws -> Void) throws {
+        try durable.write { try $0.withUnsafeBytes(write) }
         try state.write { try $0.withUnsafeBytes(write) }
     }
 
     package mutating func restoreSnapshot(_ read: ((UnsafeRawBufferPointer) throws -> Void) throws -> Void) throws {
-        var bytes: [UInt8] = []
-        try read { bytes.append(contentsOf: $0) }
-        state = try ClusterState(decoding: bytes)
-        board.publish(state, isOnlyNames: false)
+        var (splitter, skipsEpochCheck) = (SnapshotSplitter(), durable.skipsEpochCheck)
+        try read { try splitter.take($0) }
+        (state, durable) = try splitter.finish()
+        durable.skipsEpochCheck = skipsEpochCheck
+        board.publish(state, durable.map, isOnlyNames: false, isRestored: true)
     }
 
-    package var memoryBytes: Int { state.nameBytes }
+    package var memoryBytes: Int { state.nameBytes + durable.sizeBytes }
 
     package static func canApply(_ command: ArraySlice<UInt8>) -> Bool {
-        (try? ClusterCommand(decoding: command)) != nil
+        if DurableCommand.isOne(command) { return (try? DurableCommand.decode(command)) != nil }
+        return (try? ClusterCommand(decoding: command)) != nil
     }
 
     package static var machineVersion: Int { 0 }
 
     package static func requiredVersion(of command: ArraySlice<UInt8>) -> Int { Int(command.first ?? 0) }
 
-    /// Only names grow without a small bound. Singletons must still move when the disks are nearly full.
+    /// Only names and commits add much. Singletons and shards must still move when the disks are nearly full.
     package static func freesSpace(_ command: [UInt8]) -> Bool {
-        if case .register? = try? ClusterCommand(decoding: command[...]) { false } else { true }
+        if DurableCommand.isOne(command) { return !DurableCommand.mayGrow(command) }
+        return if case .register? = try? ClusterCommand(decoding: command[...]) { false } else { true }
     }
 }

@@ -48,6 +48,7 @@ struct ClusterState: Equatable, Sendable {
         switch query {
         case .tenure(let server): ownership.tenure(of: server).map { .tenure($0) } ?? .absent
         case .name(let bytes): ClusterName(bytes: bytes).flatMap { names[$0] }.map { .bound($0) } ?? .absent
+        case .durable: .done
         }
     }
 

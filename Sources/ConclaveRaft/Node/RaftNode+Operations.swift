@@ -50,6 +50,13 @@ extension RaftNode {
     ///   `CancellationError`.
     @discardableResult
     public func saveBackup(to path: String, timeout: Duration = .seconds(10)) async throws -> LogIndex {
+        try await server.saveBackup(to: path, timeout: timeout)
+    }
+}
+
+extension RaftServer {
+    /// See `RaftNode.saveBackup`.
+    package func saveBackup(to path: String, timeout: Duration) async throws -> LogIndex {
         let file = try await offWorkers { try PartialBackup(replacing: path) }
         do { return try await save(to: file, until: .now + timeout) } catch {
             try await offWorkers { file.discard() }
@@ -63,7 +70,7 @@ extension RaftNode {
         while offset < export.sizeBytes {
             try Task.checkCancellation()
             let read: Result<[UInt8]?, RaftError> = await withCheckedContinuation { continuation in
-                server.readExport(export.id, at: offset, EntryCompletion { continuation.resume(returning: $0) })
+                readExport(export.id, at: offset, EntryCompletion { continuation.resume(returning: $0) })
             }
             guard case .success(let chunk?) = read, !chunk.isEmpty else {
                 throw RaftNodeError(.storage, Unusable("the node cannot read its snapshot any more. Try again"))
@@ -77,7 +84,7 @@ extension RaftNode {
     private func exportSnapshot(until deadline: ContinuousClock.Instant) async throws -> SnapshotExport {
         while true {
             let result: Result<SnapshotExport, AdminError> = await withCheckedContinuation { continuation in
-                server.exportSnapshot { continuation.resume(returning: $0) }
+                exportSnapshot { continuation.resume(returning: $0) }
             }
             guard case .failure(.request(let error)) = result, error != .serverStopped, .now < deadline else {
                 return try result.mapError(\.ofSnapshot).get()

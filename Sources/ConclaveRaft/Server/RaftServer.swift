@@ -298,6 +298,11 @@ package final class RaftServer<Machine: StateMachine>: Sendable {
 
     package func read(_ completion: QueryCompletion<Machine>) { consensus.send(.read(completion)) }
 
+    /// Answers from this server's state as it is, which may be out of date.
+    package func readLocally(_ completion: QueryCompletion<Machine>) {
+        applier.send(.read([completion], at: .zero, deadline: .max))
+    }
+
     package func read(_ barrier: ReadBarrier) { consensus.send(.read(barrier)) }
 }
 

@@ -20,7 +20,7 @@ enum TravelingError {
 
 extension RemoteError {
     /// Runs the error's `description`, so the caller must hold no lock.
-    init(_ error: any Error) {
+    package init(_ error: any Error) {
         let own = ((error as? CodingFailure)?.underlying ?? error) as? RemoteError
         self = own ?? RemoteError(typeName: "\(type(of: error))", text: "\(error)")
     }

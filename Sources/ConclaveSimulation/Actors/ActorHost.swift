@@ -26,8 +26,20 @@ struct ActorWorld<Program: Sendable>: Sendable {
         consensus = raft.consensus
         site = ClusterSite(simulation, linkPatience: consensus.linkPatience)
         network = SimulatedNetwork(simulation, linkPatience: options.remote.patience) { _ in false }
+        var options = options
+        options.durable.onDirectSend = { [weak simulation] actor in
+            simulation?.fail("the durable actor \(actor) sent a message directly. Send it through its turn")
+        }
         self.options = options
         self.setUp = setUp
+    }
+
+    /// Makes a server's clock for the timers of durable actors. It shows the simulation's time, and survives restarts.
+    var clock: @Sendable () -> AgreedClock {
+        let now: AgreedClock.Reading = { [weak simulation = site.simulation] in
+            Int64((simulation?.world.now ?? 0) / 1000)
+        }
+        return { AgreedClock(timeOfDay: now, monotonic: now) }
     }
 
     var networks: [SimulatedNetwork] { [site.network, network] }
@@ -70,8 +82,8 @@ final class ActorHost<Program: Sendable>: Sendable {
                     incarnation: incarnation
                 )
             },
-            makeMachine: { [weak self] in
-                let machine = ClusterMachine()
+            makeMachine: { [weak self, clock = world.clock, bug = world.options.durable.plantedBug] in
+                let machine = ClusterMachine(clock: clock(), plantedBug: bug)
                 self?.state.withLock { $0.board = machine.board }
                 return machine
             },

@@ -132,9 +132,12 @@ import Testing
         #expect(status.members[0].bytesSent > 0 && status.members[0].messagesReceived > 0)
         #expect(status.singletons.map(\.token) == [world.token])
         #expect("\(snapshot)".contains(#"name "carts/\n42"  on n1"#))
+        // The first line about the members may come before the test listens.
+        let cluster = try world.cluster(n2)
+        try world.simulation.run { [n3] in try await cluster.remove(n3, timeout: .seconds(60)) }
         try world.simulation.advance(by: .seconds(60))
         let expected = [
-            "the members are n1, n2, n3", "n3 has joined", #"the singleton "counter" is on"#, "traffic with n1",
+            "the members are n1, n2", "n3 has joined", #"the singleton "counter" is on"#, "traffic with n1",
             "registered names in the cluster: 1",
         ]
         for text in expected { #expect(world.ledger.now.lines.contains { $0.hasPrefix("n2: \(text)") }) }

@@ -132,6 +132,8 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
             schedule.use(entry, at: now)
             entry.send(KeyedParcel(node: node, mustNotBeDropped: ticket != nil, ticket: ticket))
             if known != nil { return }
+        case .deliverOnce(let key, let message, _):
+            return context.refuse(consume message, to: "\(key)", .failed(RequestIDUnsupported()))
         case .news(let news, let entry):
             // The news may be for an earlier incarnation of this actor.
             guard table.entries[entry.key] === entry else { return }

@@ -2,6 +2,8 @@
 public struct KeyedMessage<Key: Hashable & Sendable, ChildMessage> {
     enum Request {
         case deliver(Key, ChildMessage, RoomTicket? = nil, HandlerWait? = nil)
+        /// Only for durable actors.
+        case deliverOnce(Key, ChildMessage, requestID: String)
         case news(KeyedNews, KeyedChild<Key, ChildMessage>)
         case checkIdle
         /// Actors that have declined to stop may be asked again.
@@ -20,6 +22,33 @@ public struct KeyedMessage<Key: Hashable & Sendable, ChildMessage> {
 
     /// Replies with the keys of the running actors, in start order.
     public static func keys(_ reply: Reply<[Key]>) -> Self { Self(request: .keys(reply)) }
+}
+
+extension KeyedMessage {
+    /// What a caller has sent, for the durable actors that take the same messages.
+    package enum Content {
+        case message(Key, ChildMessage, requestID: String?)
+        case keys(Reply<[Key]>)
+        case other
+    }
+
+    package static func to(_ key: Key, _ message: ChildMessage, requestID: String) -> Self {
+        Self(request: .deliverOnce(key, message, requestID: requestID))
+    }
+
+    package consuming func takeContent() -> Content {
+        switch take() {
+        case .deliver(let key, let message, _, _): .message(key, message, requestID: nil)
+        case .deliverOnce(let key, let message, let id): .message(key, message, requestID: id)
+        case .keys(let reply): .keys(reply)
+        case .news, .checkIdle, .reconsider, .endOfMail: .other
+        }
+    }
+}
+
+/// `KeyedActors` cannot keep the promise of a request id.
+struct RequestIDUnsupported: Error, CustomStringConvertible {
+    var description: String { "only durable actors take a request id. Ask without one" }
 }
 
 extension KeyedMessage: Sendable where ChildMessage: Sendable {}

@@ -34,7 +34,7 @@ extension ActorCell {
 
     /// Notifies the simulation, if any, when mail comes from a thread that is not simulated.
     func noteSender(_ thread: ThreadPointer) {
-        if thread.pointee.yieldsAtCheck { return }
+        if thread.pointee.yieldsAtCheck { return thread.pointee.simulatedSends &+= 1 }
         owningSystem._withUnsafeGuaranteedRef { $0.onOutsider?() }
     }
 

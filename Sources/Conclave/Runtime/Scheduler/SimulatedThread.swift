@@ -8,6 +8,9 @@ package enum SimulatedThread {
         thread.pointee.yieldsAtCheck = true
     }
 
+    /// Counts the messages that the calling thread sends in a simulation.
+    package static var sendCount: UInt16 { ThreadState.current.pointee.simulatedSends }
+
     package static func leave() {
         let thread = ThreadState.current
         thread.pointee.messagesToFirstCheck = BatchLimit.firstClockCheck

@@ -57,6 +57,8 @@ struct ThreadState: ~Copyable {
     @usableFromInline var messagesToFirstCheck = BatchLimit.firstClockCheck
     /// Whether a batch ends at its first such check. Set while a simulation runs on this thread.
     @usableFromInline var yieldsAtCheck = false
+    /// Wraps around. See `SimulatedThread.sendCount`.
+    var simulatedSends: UInt16 = 0
     /// See `MemoryReturn.noteEndedActor`.
     var endedActors = 0
 

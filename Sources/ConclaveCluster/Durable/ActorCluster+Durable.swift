@@ -1,0 +1,86 @@
+public import Conclave
+import ConclaveRaft
+import Synchronization
+
+extension ActorCluster {
+    /// Lets this server run durable actors of a type, and returns the reference through which it reaches all of them.
+    ///
+    /// Call this on each server. The keys spread over the servers that host the type. A second call returns the same
+    /// reference, which works like that of `KeyedActors`. A key has 1 to 255 bytes, and is compared by its bytes.
+    ///
+    /// Messages through one reference reach a key in order, each at most once. A move loses none. While the owner is
+    /// not reachable, about 20,000 wait; beyond that the reference is a full mailbox with the rule `suspendSender`.
+    ///
+    /// An ask throws `RemoteError` if the handler threw, and `ClusterError` if the cluster refused the turn. After
+    /// `AskError.timeout` or `outcomeUnknown`, the message may have taken effect. A failed `send` is a dead letter.
+    ///
+    /// - Throws: `ClusterError`, with `nameTaken` if this server hosts another type with the same kind.
+    public func host<Actor: DurableBehavior>(_ type: Actor.Type) throws -> ActorRef<KeyedMessage<String, Actor.Message>>
+    {
+        guard !parts.isStopped else { throw ClusterError.stopped }
+        let (kind, router) = (try ClusterName(Actor.kind, as: "a kind"), actors.durable.router)
+        guard (0...Int(Int32.max)).contains(Actor.version) else {
+            throw ClusterError(.invalid, "the version of \(kind) is 0 to \(Int32.max), not \(Actor.version)")
+        }
+        var options = SpawnOptions(restart: .transient, mailbox: .bounded(10_000, overflow: .suspendSender))
+        options.stopsAfterMail = true
+        let new = try system.spawn(options: options) { [parts, directory = durableActors] in
+            DurableFront<Actor>(parts: parts, router: router, directory: directory)
+        }
+        let first = hosted.withLock { hosted in
+            if hosted[kind] == nil, hosted.count < DurableLimit.kinds { hosted[kind] = (Actor.self, ActorHandle(new)) }
+            return hosted[kind]
+        }
+        guard first?.front == ActorHandle(new) else {
+            new.stop()
+            guard let first else { throw ClusterError(.limit, "a cluster has at most 256 durable kinds") }
+            guard first.type == Actor.self,
+                let front = first.front.reference(of: KeyedMessage<String, Actor.Message>.self)
+            else { throw ClusterError(.nameTaken, "this server hosts another type with the kind \(kind)") }
+            return front
+        }
+        router.send(.adopt(ActorHandle(new)))
+        actors.durable.owner.send(.host(kind) { TurnLoop<Actor>.run($0, in: self) })
+        return new
+    }
+
+    /// What operators can see and do. It works on every server, for all kinds.
+    public var durableActors: DurableDirectory { DurableDirectory(parts: parts, client: client) }
+
+    /// Saves the cluster's state to a file, with every turn that was committed before the call.
+    ///
+    /// The cluster keeps running. To restore, call `RaftStorage.restore(backup:cluster:id:)` on empty storage, and
+    /// start one server from it with the new cluster's `name`.
+    ///
+    /// - Parameters:
+    ///   - path: a regular file or a new name. The file is replaced only by a complete backup.
+    ///   - timeout: how long to wait for a majority.
+    /// - Throws: `NotDone` without a majority; `RaftNodeError` if the file cannot be written; `CancellationError`.
+    public func saveBackup(to path: String, timeout: Duration = .seconds(10)) async throws {
+        _ = try await parts.server.saveBackup(to: path, timeout: timeout)
+    }
+}
+
+extension ActorRef {
+    /// Asks a durable actor, so that a retry with the same `requestID` takes effect at most once.
+    ///
+    /// A retry gets the first answer, on any server. An actor keeps its last 64 ids, each with an answer of up to
+    /// 4 KiB, and every id for at least ten minutes. If only the id is kept, the retry throws `ClusterError` with
+    /// `alreadyDone`. A turn that failed keeps no id. `KeyedActors` refuses this call.
+    ///
+    /// - Parameters:
+    ///   - key: the actor.
+    ///   - requestID: 1 to 255 bytes, unique among this actor's requests.
+    ///   - timeout: how long to wait.
+    ///   - request: makes the message with the token that the actor replies through.
+    /// - Returns: the answer of the first turn with this id.
+    /// - Throws: see `ActorCluster.host`.
+    nonisolated(nonsending) public func ask<ChildMessage, Value>(
+        _ key: String,
+        requestID: String,
+        timeout: Duration = .seconds(5),
+        _ request: (Reply<Value>) -> sending ChildMessage
+    ) async throws -> sending Value where Message == KeyedMessage<String, ChildMessage> {
+        try await ask(timeout: timeout) { .to(key, request($0), requestID: requestID) }
+    }
+}

@@ -1,0 +1,89 @@
+import Conclave
+import ConclaveRemote
+
+/// The settings of durable actors that are not public.
+package struct DurableOptions: Sendable {
+    /// Known bugs that the simulation's checkers must catch.
+    package enum PlantedBug: String, CaseIterable, Sendable {
+        /// The table accepts the commits of an owner that has lost its shard.
+        case noEpochCheck
+        /// Replies leave before the commit.
+        case earlyReply
+        /// A turn that changes nothing is answered from the local replica.
+        case uncheckedRead
+        /// Sends are committed after the state.
+        case sendOutsideCommit
+    }
+
+    package var plantedBug: PlantedBug?
+    /// Called with the actor's name if a handler sends a message without its `Turn`. Works only in a simulation.
+    package var onDirectSend: (@Sendable (String) -> Void)?
+    /// Of a caller's message, and of its answers.
+    var messageLimitBytes = DurableLimit.messageBytes
+
+    func fitting(_ remote: RemoteOptions) -> DurableOptions {
+        var options = self
+        options.messageLimitBytes = min(messageLimitBytes, remote.messageLimitBytes - Packet.overheadBytes)
+        return options
+    }
+}
+
+/// The actors that one server needs for durable actors. They are idle until the first `host`.
+struct DurableActors: Sendable {
+    let owner: ActorRef<DurableOwner.Message>
+    let router: ActorRef<DurableRouter.Message>
+
+    /// Call this before the steward's handover is spawned: after that has moved the shards, the owner answers the
+    /// letters that are still on their way.
+    init<Message>(_ parts: ClusterParts, _ options: SpawnOptions, under context: borrowing Context<Message>) throws {
+        var buffer = options
+        buffer.mailbox = .bounded(10_000, overflow: .rejectNewest)
+        let courier = try context.spawn("durable-notices", options: buffer) { Courier(parts: parts) }
+        let owner = try context.spawn("durable", options: options) { DurableOwner(parts, courier: courier) }
+        let router = try context.spawn("durable-router", options: options) { DurableRouter(parts) }
+        let post = try context.spawn("durable-post", options: options) {
+            PacketPost(parts: parts, owner: owner, router: router)
+        }
+        context.link(owner)
+        context.link(router)
+        parts.remote.serve(post, as: Packet.service)
+        try Self.beforeStop("durable-farewell", parts, context) { try await owner.ask(timeout: $0) { .farewell($0) } }
+        (self.owner, self.router) = (owner, router)
+    }
+
+    /// Call this last, so that a stop first delivers the messages of this server's callers.
+    func drainFirst<Message>(_ parts: ClusterParts, under context: borrowing Context<Message>) throws {
+        try Self.beforeStop("durable-drain", parts, context) { try await router.ask(timeout: $0) { .drain($0) } }
+    }
+
+    private static func beforeStop<Message>(
+        _ name: String,
+        _ parts: ClusterParts,
+        _ context: borrowing Context<Message>,
+        _ step: @escaping @Sendable (_ timeout: Duration) async throws -> Void
+    ) throws {
+        try context.spawn(name, options: SpawnOptions(shutdown: .infinite)) { StopStep(parts: parts, step: step) }
+    }
+}
+
+/// Delays the end of its earlier siblings by at most one lease.
+private struct StopStep: AsyncBehavior {
+    let parts: ClusterParts
+    let step: @Sendable (_ timeout: Duration) async throws -> Void
+
+    func receive(_ message: consuming Never, _ context: borrowing Context<Never>) async {}
+
+    func stopping(_ reason: ExitReason, _ context: borrowing Context<Never>) async throws {
+        try? await step(.nanoseconds(parts.times.lease))
+    }
+}
+
+/// Delivers the messages of committed turns to names, groups and singletons, in order.
+private struct Courier: AsyncBehavior {
+    let parts: ClusterParts
+
+    func receive(_ message: consuming Notice, _ context: borrowing Context<Notice>) async {
+        let notice = consume message
+        do { try await notice.deliver() } catch { parts.noteDeadLetter(for: notice.recipient, of: notice.type, error) }
+    }
+}

@@ -1,0 +1,44 @@
+/// An actor for each key, whose value survives the loss of a server.
+///
+///     struct Counter: DurableBehavior {
+///         static let kind = "counter"
+///         enum Message: Codable { case add(Int, Reply<Int>) }
+///         var total = 0
+///
+///         mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
+///             guard case .add(let amount, let reply) = message else { return }
+///             total += amount
+///             reply(total)
+///         }
+///     }
+///
+/// The encoded value is the actor's whole state, of at most 256 KiB. It may be decoded again before any turn. Neither
+/// state nor messages can hold an `ActorRef`, and only a caller's message can hold a `Reply`. See
+/// <doc:DurableActors>.
+public protocol DurableBehavior: Codable, SendableMetatype {
+    /// The messages that this actor takes. Each has at most 1 MiB.
+    associatedtype Message: Codable & Sendable
+
+    /// The name under which these actors are stored: 1 to 255 bytes. Never change it.
+    static var kind: String { get }
+
+    /// The version of the state; 0 by default. Raise it when you remove a field or change its meaning.
+    ///
+    /// State of a lower version may lose the fields that this build does not read. State of a higher version is refused
+    /// and kept. Adding a field needs no new version.
+    static var version: Int { get }
+
+    /// The state of a key that has none. It also supplies the fields that stored state lacks.
+    init()
+
+    /// Handles one message. Its changes, sends and timers commit together, and its replies leave after that.
+    ///
+    /// If it throws, nothing changes and the caller gets a `RemoteError`. It may run more than once for a message, and
+    /// only one run counts. So it must act only through `turn` and the message's replies.
+    mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws
+}
+
+extension DurableBehavior {
+    /// The first version.
+    public static var version: Int { 0 }
+}

@@ -1,0 +1,151 @@
+import ConclaveCoding
+import ConclaveRaft
+import ConclaveText
+public import RaftCore
+import Synchronization
+
+/// Lists and inspects a cluster's durable actors, without their types and without running them.
+///
+/// Each call sees every turn that was committed before it. It throws `ClusterError` without a majority within its
+/// timeout, and `CancellationError`.
+public struct DurableDirectory: Sendable {
+    /// The actors of one kind.
+    public struct Kind: Hashable, Sendable {
+        /// `DurableBehavior.kind`.
+        public let name: String
+        /// The number of keys with stored state.
+        public let actorCount: Int
+        /// Sends that are committed, and are neither handled nor set aside.
+        public let waitingMessages: Int
+        /// How many of the kind's 256 shards each server owns. Empty if no active server hosts the kind.
+        public let shards: [NodeID: Int]
+    }
+
+    /// One actor.
+    public struct Actor: Hashable, Sendable {
+        /// The server that runs it. Nil if no active server hosts the kind.
+        public let owner: NodeID?
+        /// The stored state as JSON. Nil if the key has none.
+        public let stateJSON: String?
+        /// Sends that are committed, and are neither handled nor set aside.
+        public let waitingMessages: Int
+        /// The names of its timers, the earliest first.
+        public let timers: [String]
+    }
+
+    /// A send or a timer that failed too often. It stays until `retry` or `discard`.
+    public struct SetAsideMessage: Hashable, Sendable {
+        /// Unique in the cluster.
+        public let id: UInt64
+        /// The receiver's kind.
+        public let kind: String
+        /// The receiver's key.
+        public let key: String
+        /// The message as JSON.
+        public let messageJSON: String
+        /// The last failure. It may hold text of the handler's error, which is not escaped.
+        public let reason: String
+    }
+
+    let parts: ClusterParts
+    let client: RaftClient<ClusterMachine>
+
+    /// All kinds that a server has hosted or a turn has sent to, sorted by name.
+    public func kinds(timeout: Duration = .seconds(10)) async throws -> [Kind] {
+        let (table, ownership) = try await read(timeout) { ($0, parts.board.content.ownership) }
+        let contents = Dictionary(grouping: table.shards, by: \.key.kind)
+        return Set(contents.keys).union(table.map.kinds.keys).sorted().map { name in
+            let shards = contents[name]?.map(\.value) ?? []
+            let owners = table.map.kinds[name]?.shards.compactMap { ownership.tenure(epoch: $0.owner)?.server } ?? []
+            return Kind(
+                name: name.text,
+                actorCount: shards.reduce(0) { $0 + $1.states.count },
+                waitingMessages: shards.flatMap(\.inboxes.values).reduce(0) { $0 + $1.mail.count },
+                shards: Dictionary(owners.map { ($0, 1) }, uniquingKeysWith: +)
+            )
+        }
+    }
+
+    /// The keys of a kind that have state, messages or timers, sorted by their bytes.
+    ///
+    /// Only keys that start with `prefix` are returned. The call reads all keys of the kind.
+    public func keys(of kind: String, prefix: String = "", timeout: Duration = .seconds(10)) async throws -> [String] {
+        let (kind, prefix) = (try ClusterName(kind, as: "a kind"), Array(prefix.utf8))
+        let shards = try await read(timeout) { $0.shards }.filter { $0.key.kind == kind }.values
+        return shards.flatMap { shard in
+            (Array(shard.states.keys) + shard.inboxes.keys.filter { shard.states[$0] == nil })
+                .filter { $0.bytes.starts(with: prefix) }
+        }.sorted().map(\.text)
+    }
+
+    /// The owner, the state and the inbox of one key.
+    public func actor(_ key: String, of kind: String, timeout: Duration = .seconds(10)) async throws -> Actor {
+        let actor = try ActorKey(kind: kind, key: key)
+        let (owner, state, inbox) = try await read(timeout) { table in
+            let owner = parts.board.content.ownership.tenure(epoch: table.map[actor.shard].owner)
+            return (owner?.server, table.state(of: actor), table.inbox(of: actor) ?? Inbox())
+        }
+        return Actor(
+            owner: owner,
+            stateJSON: state.map { Self.json($0.bytes) },
+            waitingMessages: inbox.mail.count,
+            timers: inbox.timers.compactMap { $0.timer?.text }
+        )
+    }
+
+    /// The oldest `limit` messages that were set aside, of all kinds.
+    public func setAsideMessages(limit: Int = 1000, timeout: Duration = .seconds(10)) async throws -> [SetAsideMessage]
+    {
+        let found = try await read(timeout) { $0.shards }.flatMap { id, shard in
+            shard.inboxes.flatMap { key, inbox in inbox.setAside.map { (kind: id.kind, key: key, item: $0) } }
+        }
+        return found.sorted { $0.item.id < $1.item.id }.prefix(max(limit, 0)).map {
+            SetAsideMessage(
+                id: $0.item.id,
+                kind: $0.kind.text,
+                key: $0.key.text,
+                messageJSON: Self.json($0.item.message),
+                reason: String(decoding: $0.item.reason, as: UTF8.self)
+            )
+        }
+    }
+
+    /// Puts a message back at the end of its inbox, or starts its timer again. Repeating the call changes nothing.
+    public func retry(_ message: SetAsideMessage, timeout: Duration = .seconds(10)) async throws {
+        try await submit(.retry(ActorKey(kind: message.kind, key: message.key), item: message.id), timeout)
+    }
+
+    /// Removes a message for good. Does nothing if it is no longer set aside.
+    public func discard(_ message: SetAsideMessage, timeout: Duration = .seconds(10)) async throws {
+        try await submit(.discard(ActorKey(kind: message.kind, key: message.key), item: message.id), timeout)
+    }
+
+    private static func json(_ bytes: [UInt8]) -> String {
+        (try? WireFormat.json(bytes) { $0.jsonQuoted }) ?? "null"
+    }
+
+    /// `body` runs on the applier, so it only takes copies.
+    private func read<Value: Sendable>(
+        _ timeout: Duration,
+        _ body: @escaping @Sendable (DurableTable) -> Value
+    ) async throws -> Value {
+        let result = Found<Value>()
+        let query = DurableQuery { table in
+            let value = body(table)
+            result.value.withLock { $0 = value }
+        }
+        _ = try? await client.query(.durable(query), timeout: timeout)
+        guard let value = result.value.withLock({ $0.take() }) else { throw parts.callError(timedOut: true) }
+        return value
+    }
+
+    private func submit(_ command: DurableCommand, _ timeout: Duration) async throws {
+        do { _ = try await client.submit(command.encoded, timeout: timeout) } catch {
+            throw parts.callError(timedOut: true)
+        }
+    }
+}
+
+private final class Found<Value: Sendable>: Sendable {
+    let value = Mutex<Value?>(nil)
+}

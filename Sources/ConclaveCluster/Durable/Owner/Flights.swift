@@ -1,0 +1,100 @@
+import Conclave
+import ConclaveRaft
+
+/// An actor on the server that owns it in this epoch.
+struct GateID: Hashable, Sendable {
+    let actor: ActorKey
+    let epoch: UInt64
+}
+
+/// The owner's commits and checks that are on their way through Raft. Each is repeated until it has a result.
+struct Flights {
+    typealias Owner = ActorRef<DurableOwner.Message>
+
+    private struct Batch {
+        var batch: CommitBatch
+        var isWaitingForRetry = false
+        /// An attempt may have been applied.
+        var isInDoubt = false
+    }
+
+    private struct Check {
+        let number: UInt64
+        let gates: [GateID]
+        var repeatsAt: UInt64
+    }
+
+    private let parts: ClusterParts
+    private var lanes = [Batch?](repeating: nil, count: DurableLimit.lanes)
+    private var checks: [Check] = []
+    private var lastNumber: UInt64 = 0
+
+    init(_ parts: ClusterParts) { self.parts = parts }
+
+    var canCommit: Bool { lanes.contains { $0 == nil } }
+    var canCheck: Bool { checks.count < DurableLimit.lanes }
+
+    mutating func commit(_ commits: [Commit], tenure: UInt64, _ owner: Owner) {
+        guard let lane = lanes.firstIndex(where: { $0 == nil }) else { preconditionFailure("no lane is free") }
+        lastNumber += 1
+        lanes[lane] = Batch(batch: CommitBatch(tenure: tenure, lane: lane, sequence: lastNumber, commits: commits))
+        propose(lane, owner)
+    }
+
+    mutating func check(_ gates: [GateID], _ owner: Owner) {
+        lastNumber += 1
+        checks.append(Check(number: lastNumber, gates: gates, repeatsAt: 0))
+        ask(checks.count - 1, owner)
+    }
+
+    mutating func tick(_ owner: Owner) {
+        for lane in lanes.indices where lanes[lane]?.isWaitingForRetry == true { propose(lane, owner) }
+        // A query may hang on a failed leader.
+        for index in checks.indices where parts.now >= checks[index].repeatsAt { ask(index, owner) }
+    }
+
+    /// Returns the result for each gate of the lane, or nothing if the batch is repeated. Nil means that the shard has
+    /// moved, and that the commit may have been applied before.
+    mutating func proposed(_ lane: Int, _ result: Result<ClusterAnswer, RaftError>, _ owner: Owner)
+        -> [(GateID, CommitResult?)]
+    {
+        guard var flight = lanes[lane].take() else { return [] }
+        let gates = flight.batch.commits.map { GateID(actor: $0.actor, epoch: $0.epoch) }
+        switch result {
+        case .success(.committed(let results)): return zip(gates, results).map { ($0, CommitResult(rawValue: $1)) }
+        case .success: return gates.map { ($0, flight.isInDoubt ? nil : .stale) }
+        case .failure(let error):
+            let lacksSpace = (error == .outOfMemory || error == .diskFull) && !flight.batch.mustNotGrow
+            if lacksSpace { flight.batch.mustNotGrow = true }
+            if !error.isDefinitelyNotDone { flight.isInDoubt = true }
+            flight.isWaitingForRetry = true
+            lanes[lane] = flight
+            if lacksSpace { propose(lane, owner) }
+            return []
+        }
+    }
+
+    mutating func checked(_ number: UInt64, _ map: ShardMap) -> [(GateID, CommitResult?)] {
+        guard let index = checks.firstIndex(where: { $0.number == number }) else { return [] }
+        return checks.remove(at: index).gates.map { ($0, map[$0.actor.shard].epoch == $0.epoch ? .applied : .stale) }
+    }
+
+    private mutating func propose(_ lane: Int, _ owner: Owner) {
+        guard let batch = lanes[lane]?.batch else { return }
+        lanes[lane]?.isWaitingForRetry = false
+        parts.server.propose(DurableCommand.commit(batch).encoded, EntryCompletion { owner.send(.proposed(lane, $0)) })
+    }
+
+    private mutating func ask(_ index: Int, _ owner: Owner) {
+        let number = checks[index].number
+        checks[index].repeatsAt = parts.now + 2 * parts.times.tick
+        let query = DurableQuery { owner.send(.checked(number, $0.map)) }
+        if parts.durable.plantedBug == .uncheckedRead { return parts.readReplica(query) }
+        parts.server.read(QueryCompletion<ClusterMachine>(.durable(query)) { _ in })
+    }
+}
+
+extension ClusterParts {
+    /// Reads this server's replica as it is. What `query` sends is in order with the results of this server's commands.
+    func readReplica(_ query: DurableQuery) { server.readLocally(QueryCompletion(.durable(query)) { _ in }) }
+}

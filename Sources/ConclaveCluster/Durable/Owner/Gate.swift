@@ -1,0 +1,194 @@
+/// What a turn handles.
+enum TurnInput: Sendable {
+    case letter(Letter)
+    case item(InboxItem)
+    /// A turn whose result is known without the handler.
+    indirect case decided(HeldTurn)
+}
+
+/// A turn that has run. Its verdict and notices wait for its commit.
+struct HeldTurn: Sendable {
+    var letter: Letter?
+    var item: InboxItem?
+    var verdict: Verdict?
+    var steps: [CommitStep] = []
+    var notices: [Notice] = []
+    /// For the log, once the steps are committed.
+    var warning: String?
+}
+
+/// The turns of one actor in one epoch, from their letters to their release. A pure value.
+///
+///     waiting → (load, run) → held → in flight → released
+///        ↑                             │ refused
+///        └─────────────────────────────┘
+///
+/// The actor continues while one flight is on its way, and the later turns share the next. A flight is a commit, or a
+/// linearizable check of the epoch if its turns change nothing. A gate exists only while it has work.
+struct Gate: Sendable {
+    static let heldLimit = 256
+    /// A flight ends with the turn that reaches this size, and no further turns run while this much is held.
+    static let flightBytes = 1 << 20
+
+    /// A letter stays here until its turn is held.
+    private(set) var waiting: [Letter] = []
+    private(set) var held: [HeldTurn] = []
+    /// Whether the inbox may have an item that is due.
+    var hasMail = false
+    /// How many of `held` are in flight.
+    private var flying = 0
+    private var heldBytes = 0
+    /// The actor is loading or running.
+    private var isBusy = false
+    /// That work builds on turns that were refused.
+    private var isOutdated = false
+    /// How many turns fly alone, to find the one that exceeds a limit.
+    private var singles = 0
+
+    var isIdle: Bool { waiting.isEmpty && held.isEmpty && !isBusy && !hasMail }
+
+    mutating func add(_ letter: Letter) { waiting.append(letter) }
+
+    // MARK: Running
+
+    /// If the actor has work and room, returns the request ids of the letters to run next.
+    mutating func beginLoad() -> [ClusterName?]? {
+        guard !isBusy, hasMail || !waiting.isEmpty, held.count < Self.heldLimit, heldBytes < Self.flightBytes,
+            singles == 0 || held.isEmpty
+        else { return nil }
+        (isBusy, hasMail) = (true, false)
+        return waiting.prefix(singles > 0 ? 1 : Self.heldLimit - held.count).map(\.requestID)
+    }
+
+    /// Returns false if the loaded data cannot be used.
+    mutating func endLoad() -> Bool {
+        guard isOutdated else { return true }
+        hold([])
+        return false
+    }
+
+    /// Ends the work that `beginLoad` began. Returns false if the turns are discarded.
+    @discardableResult
+    mutating func hold(_ turns: [HeldTurn]) -> Bool {
+        isBusy = false
+        guard !exchange(&isOutdated, with: false) else { return false }
+        waiting.removeFirst(turns.count { $0.letter != nil })
+        for turn in turns { append(turn) }
+        return true
+    }
+
+    mutating func append(_ turn: HeldTurn) {
+        held.append(turn)
+        heldBytes += turn.sizeBytes
+    }
+
+    /// The state after the held turns, which `stored` may or may not include.
+    func state(over stored: StoredState?) -> StoredState? {
+        guard let step = held.reversed().lazy.compactMap({ $0.steps.last(where: \.changesState) }).first else {
+            return stored
+        }
+        return if case .save(let state) = step { state } else { nil }
+    }
+
+    // MARK: Flights
+
+    /// Whether the next flight is a commit. Nil if none can start.
+    var nextFlightCommits: Bool? {
+        flying > 0 || held.isEmpty ? nil : held.prefix(nextFlightCount).contains { !$0.steps.isEmpty }
+    }
+
+    private var nextFlightCount: Int {
+        guard singles == 0 else { return 1 }
+        var bytes = 0
+        return held.prefix { turn in
+            defer { bytes += turn.sizeBytes }
+            return bytes < Self.flightBytes
+        }.count
+    }
+
+    /// Returns the steps to commit, with only the last state.
+    mutating func beginFlight() -> [CommitStep] {
+        flying = nextFlightCount
+        let steps = held.prefix(flying).flatMap(\.steps)
+        let last = steps.lastIndex(where: \.changesState)
+        return steps.indices.compactMap { if case .save = steps[$0], $0 != last { nil } else { steps[$0] } }
+    }
+
+    /// The flight was accepted. Returns its turns.
+    mutating func release() -> [HeldTurn] {
+        let turns = Array(held.prefix(flying))
+        held.removeFirst(exchange(&flying, with: 0))
+        for turn in turns { heldBytes -= turn.sizeBytes }
+        singles = max(0, singles - turns.count)
+        return turns
+    }
+
+    /// The flight exceeded a limit. Its turns and all later ones run again, unless it had only one: `failing` then
+    /// makes the turn that replaces it.
+    mutating func refuse(failing: (HeldTurn) -> HeldTurn) {
+        let (count, failed) = (flying, flying == 1 ? held.removeFirst() : nil)
+        rollBack()
+        if let failed { append(failing(failed)) } else { singles = count }
+    }
+
+    /// The shard has moved. Returns all letters; the first `inFlight` were in the flight.
+    mutating func close() -> (letters: [Letter], inFlight: Int) {
+        let inFlight = held.prefix(flying).count { $0.letter != nil }
+        rollBack()
+        hasMail = false
+        return (exchange(&waiting, with: []), inFlight)
+    }
+
+    private mutating func rollBack() {
+        waiting.insert(contentsOf: exchange(&held, with: []).compactMap(\.letter), at: 0)
+        (flying, heldBytes, isOutdated, hasMail) = (0, 0, isBusy, true)
+    }
+}
+
+extension HeldTurn {
+    /// Without the state: a flight has only one.
+    var sizeBytes: Int { steps.reduce(0) { $0 + ($1.changesState ? 0 : $1.sizeBytes) } }
+
+    /// How a turn failed, which decides what happens to an inbox item.
+    enum Failure {
+        /// Tried again after 1, 2, 4 and 8 s, and then set aside.
+        case ordinary
+        /// This build cannot read the message. The pauses leave time for a rolling upgrade.
+        case unreadable
+        /// The message is not at fault, so it waits as long as necessary.
+        case obstacle
+        /// Set aside at once.
+        case fatal
+    }
+
+    /// A turn that changes nothing but the count of failures.
+    init(letter: Letter?, item: InboxItem?, failed verdict: Verdict, _ failure: Failure) {
+        self.init(letter: letter, item: item, verdict: verdict)
+        guard let item else { return }
+        let reason =
+            switch verdict {
+            case .thrown(let error): error.description
+            case .failed(let error): error.description
+            case .done, .moved: preconditionFailure("\(verdict) is no failure")
+            }
+        let second: Microseconds = 1_000_000
+        if failure == .obstacle {
+            steps = [.postpone(item.id, failures: 0, pause: 5 * second)]
+            warning = "has a message that must wait: " + reason
+        } else if failure == .fatal || item.failures + 1 >= DurableLimit.failures {
+            steps = [.setAside(item.id, reason: reason.shortened)]
+            warning = "has set a message aside: " + reason
+        } else {
+            steps = [.postpone(item.id, failures: 1, pause: (failure == .ordinary ? 1 : 60) * second << item.failures)]
+            warning = "will try a message again: " + reason
+        }
+    }
+
+    init(_ input: TurnInput, failed verdict: Verdict, _ failure: Failure) {
+        switch input {
+        case .letter(let letter): self.init(letter: letter, item: nil, failed: verdict, failure)
+        case .item(let item): self.init(letter: nil, item: item, failed: verdict, failure)
+        case .decided(let turn): self = turn
+        }
+    }
+}

@@ -1,0 +1,71 @@
+import ConclaveCoding
+
+/// An actor's decoded value, and what this build knows about the bytes that it came from.
+struct OpenedState<Actor: DurableBehavior> {
+    var value: Actor
+    /// The encoding of the unchanged value. The stored bytes may differ, for example in the order of a set.
+    private var baseline: [UInt8]
+    /// The stored fields that a rewrite would lose.
+    private var unread: [String] = []
+
+    private static var version: UInt64 { UInt64(Actor.version) }
+
+    /// - Throws: `ClusterError`, with `incompatible` if this build must not use the state at all.
+    init(_ stored: StoredState?, of actor: ActorKey) throws {
+        guard let stored else {
+            value = Actor()
+            baseline = try Self.encode(value, limit: .max)
+            return
+        }
+        guard stored.version <= Self.version else {
+            let text = "has version \(stored.version), and this build has \(Self.version)"
+            throw Self.refusal(actor, text, "Upgrade this server")
+        }
+        var (bytes, added) = (stored.bytes, 0)
+        while true {
+            do {
+                var paths: [String] = []
+                value = try bytes.withUnsafeBytes {
+                    try WireFormat.decode(Actor.self, from: $0, context: nil, unread: &paths)
+                }
+                if stored.version == Self.version { unread = paths }
+                break
+            } catch {
+                let defaults = try Self.encode(Actor(), limit: .max)
+                guard added < 1000, let completed = WireFormat.adding(missingIn: error, from: defaults, to: bytes)
+                else {
+                    let advice = "Make a new field optional, or read the old form in init(from:)"
+                    throw Self.refusal(actor, "is unreadable for this build: \(error)", advice)
+                }
+                (bytes, added) = (completed, added + 1)
+            }
+        }
+        baseline = try Self.encode(value, limit: .max)
+        // A type may write more than it reads.
+        if baseline == stored.bytes { unread = [] }
+        // One field missing and another unknown looks like a renaming. Even a read would then be wrong.
+        if added > 0 { try requireWhole(actor) }
+    }
+
+    /// Returns the state to store, or nil if the value has not changed.
+    mutating func save() throws -> StoredState? {
+        let bytes = try Self.encode(value, limit: max(DurableLimit.stateBytes, baseline.count))
+        guard bytes != baseline else { return nil }
+        baseline = bytes.count <= DurableLimit.stateBytes ? bytes : try Self.encode(value)
+        return StoredState(version: Self.version, bytes: baseline)
+    }
+
+    func requireWhole(_ actor: ActorKey) throws {
+        guard !unread.isEmpty else { return }
+        let advice = "Upgrade this server, or raise `version` if the fields were removed on purpose"
+        throw Self.refusal(actor, "has fields that this build does not read: \(unread.joined(separator: ", "))", advice)
+    }
+
+    private static func encode(_ value: Actor, limit: Int = DurableLimit.stateBytes) throws -> [UInt8] {
+        try encodeDurable(value, as: "a durable actor's state", limit: limit)
+    }
+
+    private static func refusal(_ actor: ActorKey, _ problem: String, _ advice: String) -> ClusterError {
+        ClusterError(.incompatible, "the state of \(actor) \(problem). It is kept unchanged. \(advice)")
+    }
+}

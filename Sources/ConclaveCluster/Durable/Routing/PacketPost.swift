@@ -1,0 +1,55 @@
+import Conclave
+import ConclaveRemote
+import RaftCore
+
+/// Passes the packets of all servers to this server's owner and router.
+struct PacketPost: Behavior {
+    let parts: ClusterParts
+    let owner: ActorRef<DurableOwner.Message>
+    let router: ActorRef<DurableRouter.Message>
+
+    func receive(_ message: consuming [UInt8], _ context: borrowing Context<[UInt8]>) {
+        do {
+            guard let (packet, sender) = try Packet.decode(message, for: parts.process) else { return }
+            switch packet {
+            case .letters(let letters): owner.send(.letters(letters))
+            case .verdicts(let verdicts): router.send(.verdicts(verdicts, from: sender))
+            case .farewell: router.send(.farewell(sender))
+            case .settled: owner.send(.settled(sender))
+            }
+        } catch {
+            parts.log(.error, "a message for durable actors is unreadable: \(error)")
+        }
+    }
+}
+
+/// The packets for one server, this one included. They wait here while the connection's queue is full.
+struct PacketQueue {
+    let receiver: ServerProcess
+    private var packets: ArraySlice<[UInt8]> = []
+
+    init(to receiver: ServerProcess) { self.receiver = receiver }
+
+    var isEmpty: Bool { packets.isEmpty }
+
+    mutating func add(_ packet: Packet, _ parts: ClusterParts) {
+        packets += packet.encoded(from: ServerProcess(server: parts.id, process: parts.process), to: receiver.process)
+    }
+
+    mutating func flush(to post: ActorRef<[UInt8]>) {
+        while let packet = packets.first, post.offer(packet) == nil { packets.removeFirst() }
+        if packets.isEmpty { packets = [] }
+    }
+}
+
+extension ClusterParts {
+    func post(at server: NodeID) -> ActorRef<[UInt8]> { remote.service(Packet.service, at: server, of: [UInt8].self) }
+
+    func noteDeadLetter(for recipient: String, of type: Any.Type, _ error: any Error) {
+        (try? ActorHandle(rootOf: system))?.noteDeadLetter(for: recipient, of: type, .failed(error))
+    }
+}
+
+extension Tenure {
+    var holder: ServerProcess { ServerProcess(server: server, process: process) }
+}

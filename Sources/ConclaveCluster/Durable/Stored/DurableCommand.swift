@@ -1,0 +1,267 @@
+/// An actor's encoded value, and the `DurableBehavior.version` of the build that wrote it.
+struct StoredState: Equatable, Sendable {
+    let version: UInt64
+    let bytes: [UInt8]
+}
+
+/// One change that a turn makes.
+enum CommitStep: Equatable, Sendable {
+    case save(StoredState)
+    /// Removes the state and the timers.
+    case delete
+    /// Removes an inbox item, or schedules a repeating timer again.
+    case consume(UInt64)
+    case send(ActorKey, [UInt8])
+    /// Replaces the timer with this name. An interval of 0 means once.
+    case startTimer(ClusterName, delay: Microseconds, interval: Microseconds, [UInt8])
+    case cancelTimer(ClusterName)
+    /// An empty answer is one that is too large to keep.
+    case remember(ClusterName, answer: [UInt8])
+    /// Adds to the item's failures, and delivers it again after `pause`.
+    case postpone(UInt64, failures: UInt64, pause: Microseconds)
+    case setAside(UInt64, reason: [UInt8])
+    /// The item is about to be delivered again after its owner failed.
+    case attempt(UInt64)
+}
+
+/// The steps of one or more turns of one actor. All are applied, or none.
+struct Commit: Equatable, Sendable {
+    let actor: ActorKey
+    /// The shard's epoch when the turns ran.
+    let epoch: UInt64
+    var steps: [CommitStep]
+}
+
+/// What became of a commit. The raw value is stored.
+enum CommitResult: UInt8, Sendable {
+    case applied
+    /// The shard has moved.
+    case stale
+    case inboxFull
+    /// The cluster is short of memory or disk space, and the commit would add data.
+    case noSpace
+}
+
+/// The commits that one server proposes together.
+///
+/// A lane has one batch in flight. The table keeps the results of each lane's last batch, so the server can repeat a
+/// batch until it knows the outcome, and the batch is applied once.
+struct CommitBatch: Equatable, Sendable {
+    let tenure: UInt64
+    let lane: Int
+    /// Higher than that of the lane's previous batch.
+    let sequence: UInt64
+    /// Set after Raft has refused the batch for lack of space. Only commits that add no data are then applied.
+    var mustNotGrow = false
+    var commits: [Commit]
+}
+
+/// A change of `DurableTable`. Stored in the log: see "Durable actors" in Formats.md.
+enum DurableCommand: Equatable, Sendable {
+    /// The tenure can run actors of this kind.
+    case host(ClusterName, tenure: UInt64)
+    case commit(CommitBatch)
+    /// Puts a message that was set aside back into the inbox.
+    case retry(ActorKey, item: UInt64)
+    case discard(ActorKey, item: UInt64)
+}
+
+extension DurableCommand {
+    private enum Code: UInt8 { case host = 32, commit, commitWithoutGrowth, retry, discard }
+
+    private static let stampRange = 2..<10
+
+    private static func code(of bytes: some Collection<UInt8>) -> Code? {
+        bytes.first == 0 ? bytes.dropFirst().first.flatMap(Code.init) : nil
+    }
+
+    static func isOne(_ bytes: some Collection<UInt8>) -> Bool { code(of: bytes) != nil }
+
+    static func mayGrow(_ bytes: [UInt8]) -> Bool { code(of: bytes) == .commit }
+
+    /// Writes the leader's time into a durable command. Leaves other commands as they are.
+    static func stamp(_ bytes: UnsafeMutableRawBufferPointer, _ now: () -> Microseconds) {
+        guard bytes.count >= stampRange.upperBound, isOne(bytes) else { return }
+        bytes.storeBytes(of: now().littleEndian, toByteOffset: stampRange.lowerBound, as: UInt64.self)
+    }
+
+    var encoded: [UInt8] {
+        var writer = FieldWriter()
+        func begin(_ code: Code) {
+            writer.put(byte: 0)
+            writer.put(byte: code.rawValue)
+            writer.put(0)
+        }
+        switch self {
+        case .host(let kind, let tenure):
+            begin(.host)
+            writer.put(kind)
+            writer.put(short: tenure)
+        case .commit(let batch):
+            begin(batch.mustNotGrow ? .commitWithoutGrowth : .commit)
+            writer.put(batch)
+        case .retry(let actor, let item), .discard(let actor, let item):
+            if case .retry = self { begin(.retry) } else { begin(.discard) }
+            writer.put(actor)
+            writer.put(short: item)
+        }
+        return writer.bytes
+    }
+
+    static func decode(_ bytes: ArraySlice<UInt8>) throws(UnreadableClusterData) -> (Self, time: Microseconds) {
+        guard let code = code(of: bytes) else { throw UnreadableClusterData() }
+        var from = FieldReader(bytes.dropFirst(2))
+        let time = try from.number()
+        let command: Self =
+            switch code {
+            case .host: try .host(from.name(), tenure: from.short())
+            case .commit, .commitWithoutGrowth: try .commit(from.batch(mustNotGrow: code != .commit))
+            case .retry: try .retry(from.actor(), item: from.short())
+            case .discard: try .discard(from.actor(), item: from.short())
+            }
+        try from.require(from.isAtEnd && time <= DurableLimit.number)
+        return (command, time)
+    }
+}
+
+extension FieldWriter {
+    /// 7 bits in each byte, lowest first. The top bit says that another byte follows.
+    mutating func put(short number: UInt64) {
+        var rest = number
+        while rest >= 0x80 {
+            put(byte: UInt8(truncatingIfNeeded: rest) | 0x80)
+            rest >>= 7
+        }
+        put(byte: UInt8(rest))
+    }
+
+    mutating func put(count: Int) { put(short: UInt64(count)) }
+
+    mutating func put(blob: [UInt8]) {
+        put(count: blob.count)
+        put(raw: blob)
+    }
+
+    mutating func put(optional name: ClusterName?) { if let name { put(name) } else { put(byte: 0) } }
+
+    mutating func put(_ actor: ActorKey) {
+        put(actor.kind)
+        put(actor.key)
+    }
+
+    mutating func put(_ state: StoredState) {
+        put(short: state.version)
+        put(blob: state.bytes)
+    }
+
+    fileprivate mutating func put(_ batch: CommitBatch) {
+        put(short: batch.tenure)
+        put(count: batch.lane)
+        put(short: batch.sequence)
+        for commit in batch.commits {
+            put(commit.actor)
+            put(short: commit.epoch)
+            put(count: commit.steps.count)
+            for step in commit.steps { put(step) }
+        }
+    }
+
+    private mutating func put(_ step: CommitStep) {
+        switch step {
+        case .save(let state):
+            put(byte: 1)
+            put(state)
+        case .delete: put(byte: 2)
+        case .consume(let item):
+            put(byte: 3)
+            put(short: item)
+        case .send(let receiver, let message):
+            put(byte: 4)
+            put(receiver)
+            put(blob: message)
+        case .startTimer(let name, let delay, let interval, let message):
+            put(byte: 5)
+            put(name)
+            put(short: delay)
+            put(short: interval)
+            put(blob: message)
+        case .cancelTimer(let name):
+            put(byte: 6)
+            put(name)
+        case .remember(let id, let answer):
+            put(byte: 7)
+            put(id)
+            put(blob: answer)
+        case .postpone(let item, let failures, let pause):
+            put(byte: 8)
+            for number in [item, failures, pause] { put(short: number) }
+        case .setAside(let item, let reason):
+            put(byte: 9)
+            put(short: item)
+            put(blob: reason)
+        case .attempt(let item):
+            put(byte: 10)
+            put(short: item)
+        }
+    }
+}
+
+extension FieldReader {
+    mutating func short(atMost limit: UInt64 = DurableLimit.number) throws(UnreadableClusterData) -> UInt64 {
+        var (number, shift): (UInt64, UInt64) = (0, 0)
+        while shift < 63 {
+            let byte = try byte()
+            number |= UInt64(byte & 0x7F) << shift
+            shift += 7
+            guard byte < 0x80 else { continue }
+            try require(number <= limit)
+            return number
+        }
+        throw UnreadableClusterData()
+    }
+
+    mutating func count(atMost limit: Int) throws(UnreadableClusterData) -> Int {
+        Int(try short(atMost: UInt64(limit)))
+    }
+
+    mutating func blob(atMost limit: Int = DurableLimit.messageBytes) throws(UnreadableClusterData) -> [UInt8] {
+        Array(try take(count(atMost: limit)))
+    }
+
+    mutating func optionalName() throws(UnreadableClusterData) -> ClusterName? {
+        ClusterName(bytes: try take(Int(byte())))
+    }
+
+    mutating func actor() throws(UnreadableClusterData) -> ActorKey { try ActorKey(kind: name(), key: name()) }
+
+    mutating func state() throws(UnreadableClusterData) -> StoredState {
+        try StoredState(version: short(), bytes: blob(atMost: DurableLimit.stateBytes))
+    }
+
+    fileprivate mutating func batch(mustNotGrow: Bool) throws(UnreadableClusterData) -> CommitBatch {
+        let (tenure, lane, sequence) = try (short(), count(atMost: DurableLimit.lanes - 1), short())
+        var batch = CommitBatch(tenure: tenure, lane: lane, sequence: sequence, mustNotGrow: mustNotGrow, commits: [])
+        while !isAtEnd {
+            var commit = try Commit(actor: actor(), epoch: short(), steps: [])
+            for _ in 0..<(try short()) { commit.steps.append(try step()) }
+            batch.commits.append(commit)
+        }
+        return batch
+    }
+
+    private mutating func step() throws(UnreadableClusterData) -> CommitStep {
+        switch try byte() {
+        case 1: try .save(state())
+        case 2: .delete
+        case 3: try .consume(short())
+        case 4: try .send(actor(), blob())
+        case 5: try .startTimer(name(), delay: short(), interval: short(), blob())
+        case 6: try .cancelTimer(name())
+        case 7: try .remember(name(), answer: blob(atMost: RequestLog.answerLimitBytes))
+        case 8: try .postpone(short(), failures: short(atMost: 1), pause: short())
+        case 9: try .setAside(short(), reason: blob(atMost: DurableLimit.reasonBytes))
+        case 10: try .attempt(short())
+        default: throw UnreadableClusterData()
+        }
+    }
+}

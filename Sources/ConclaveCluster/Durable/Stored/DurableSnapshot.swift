@@ -1,0 +1,158 @@
+import RaftCore
+
+// A snapshot of format 2 has the durable actors in chunks, and then a snapshot of format 1. See Formats.md.
+
+extension DurableTable {
+    static let snapshotFormat: UInt8 = 2
+    /// A chunk ends with the record that reaches this size.
+    private static let chunkBytes = 1 << 16
+
+    /// Writes nothing if no kind was ever hosted. Equal tables give equal bytes.
+    func write(_ emit: ([UInt8]) throws -> Void) rethrows {
+        guard !map.kinds.isEmpty else { return }
+        var writer = FieldWriter()
+        func endChunk() throws {
+            try emit(withUnsafeBytes(of: UInt32(writer.bytes.count).littleEndian, Array.init))
+            if !writer.bytes.isEmpty { try emit(exchange(&writer, with: FieldWriter()).bytes) }
+        }
+        func begin(_ record: UInt8, _ id: ShardID, _ key: ClusterName) throws {
+            if writer.bytes.count >= Self.chunkBytes { try endChunk() }
+            writer.put(byte: record)
+            writer.put(id.kind)
+            writer.put(key)
+        }
+        try emit([Self.snapshotFormat])
+        writePlacement(to: &writer)
+        for (id, content) in shards.sorted(by: { $0.key < $1.key }) {
+            for (key, state) in content.states.sorted(by: { $0.key < $1.key }) {
+                try begin(4, id, key)
+                writer.put(state)
+            }
+            for (key, inbox) in content.inboxes.sorted(by: { $0.key < $1.key }) {
+                for item in inbox.mail + inbox.timers + inbox.setAside {
+                    try begin(5, id, key)
+                    writer.put(item)
+                }
+            }
+            for (key, log) in content.requests.sorted(by: { $0.key < $1.key }) {
+                for entry in log.entries {
+                    try begin(6, id, key)
+                    writer.put(entry.id)
+                    writer.put(short: entry.time)
+                    writer.put(blob: log.answers[entry.id] ?? [])
+                }
+            }
+        }
+        try endChunk()
+        // An empty chunk ends the table.
+        try endChunk()
+    }
+
+    private func writePlacement(to writer: inout FieldWriter) {
+        writer.put(byte: 1)
+        writer.put(short: counter)
+        for (name, kind) in map.kinds.sorted(by: { $0.key < $1.key }) {
+            writer.put(byte: 2)
+            writer.put(name)
+            writer.put(count: kind.hosts.count)
+            for host in kind.hosts { writer.put(short: host) }
+            for shard in kind.shards {
+                for number in [shard.owner, shard.epoch, shard.suspectThrough] { writer.put(short: number) }
+                writer.put(byte: shard.failedServer == nil ? 0 : 1)
+                if let server = shard.failedServer { writer.put(server.rawValue) }
+            }
+        }
+        for (tenure, lanes) in lanes.sorted(by: { $0.key < $1.key }) {
+            writer.put(byte: 3)
+            writer.put(short: tenure)
+            for lane in lanes {
+                writer.put(short: lane.sequence)
+                writer.put(blob: lane.results)
+            }
+        }
+    }
+
+    fileprivate mutating func readRecord(_ from: inout FieldReader) throws(UnreadableClusterData) {
+        switch try from.byte() {
+        case 1: counter = try from.short()
+        case 2:
+            var (name, kind) = (try from.name(), ShardMap.Kind())
+            for _ in 0..<(try from.count(atMost: ClusterState.serverLimit)) { kind.hosts.append(try from.short()) }
+            for index in kind.shards.indices {
+                kind.shards[index] = try .init(owner: from.short(), epoch: from.short(), suspectThrough: from.short())
+                if try from.count(atMost: 1) == 1 { kind.shards[index].failedServer = try from.server() }
+            }
+            map.kinds[name] = kind
+            try from.require(map.kinds.count <= DurableLimit.kinds)
+        case 3:
+            var (tenure, read) = (try from.short(), [Lane]())
+            for _ in 0..<DurableLimit.lanes { read.append(try Lane(sequence: from.short(), results: from.blob())) }
+            lanes[tenure] = read
+        case 4:
+            let actor = try from.actor()
+            setState(try from.state(), of: actor)
+        case 5:
+            let (actor, item) = try (from.actor(), from.item())
+            changeInbox(of: actor) { $0.add(item) }
+        case 6:
+            let (actor, entry) = try (from.actor(), RequestLog.Entry(id: from.name(), time: from.short()))
+            let answer = try from.blob(atMost: RequestLog.answerLimitBytes)
+            changeRequests(of: actor) { $0.restore(entry, answer: answer) }
+        default: throw UnreadableClusterData()
+        }
+    }
+}
+
+/// Reads a snapshot of either format piece by piece, so that the durable actors are not in memory twice.
+struct SnapshotSplitter {
+    private enum Phase { case start, table, rest }
+
+    private static let chunkLimitBytes = 16 << 20
+
+    private var phase = Phase.start
+    private var table = DurableTable()
+    private var bytes: [UInt8] = []
+
+    mutating func take(_ piece: UnsafeRawBufferPointer) throws(UnreadableClusterData) {
+        bytes.append(contentsOf: piece)
+        var start = 0
+        defer { bytes.removeFirst(start) }
+        if phase == .start, let format = bytes.first {
+            (phase, start) = format == DurableTable.snapshotFormat ? (.table, 1) : (.rest, 0)
+        }
+        while phase == .table, bytes.count - start >= 4 {
+            let count = bytes[start..<start + 4].reversed().reduce(0) { $0 << 8 | Int($1) }
+            guard count <= Self.chunkLimitBytes else { throw UnreadableClusterData() }
+            guard bytes.count - start - 4 >= count else { return }
+            var from = FieldReader(bytes[(start + 4)...].prefix(count))
+            while !from.isAtEnd { try table.readRecord(&from) }
+            start += 4 + count
+            if count == 0 { phase = .rest }
+        }
+    }
+
+    func finish() throws(UnreadableClusterData) -> (ClusterState, DurableTable) {
+        guard phase == .rest else { throw UnreadableClusterData() }
+        return (try ClusterState(decoding: bytes), table)
+    }
+}
+
+extension FieldWriter {
+    fileprivate mutating func put(_ item: InboxItem) {
+        put(short: item.id)
+        put(blob: item.message)
+        put(optional: item.timer)
+        for number in [item.due, item.interval, item.failures, item.attempts, item.since] { put(short: number) }
+        put(blob: item.reason)
+    }
+}
+
+extension FieldReader {
+    fileprivate mutating func item() throws(UnreadableClusterData) -> InboxItem {
+        var item = try InboxItem(id: short(), message: blob())
+        (item.timer, item.due, item.interval) = try (optionalName(), short(), short())
+        (item.failures, item.attempts, item.since) = try (short(), short(), short())
+        item.reason = try blob(atMost: DurableLimit.reasonBytes)
+        return item
+    }
+}

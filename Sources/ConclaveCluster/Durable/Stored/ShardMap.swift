@@ -1,0 +1,59 @@
+import RaftCore
+
+/// Which server owns which durable actors. A pure value, small and cheap to copy.
+///
+/// A shard belongs to the active host with the highest score for it (rendezvous hashing). So a change moves only the
+/// shards that it must, and a server that rejoins gets its own shards back.
+///
+/// A move is one step: the shard gets a new epoch, and commits with the old one are refused. `ShardRoute` keeps the
+/// messages in order.
+struct ShardMap: Equatable, Sendable {
+    struct Shard: Equatable, Sendable {
+        /// The epoch of the owner's tenure; 0 if no active server hosts the kind.
+        var owner: UInt64 = 0
+        /// Changes with the owner.
+        var epoch: UInt64 = 0
+        /// The table's counter when an owner last failed. An inbox item from before may have been the cause.
+        var suspectThrough: UInt64 = 0
+        /// That owner, until it hosts the kind again.
+        var failedServer: NodeID?
+    }
+
+    struct Kind: Equatable, Sendable {
+        /// The epochs of the tenures that host this kind, ascending.
+        var hosts: [UInt64] = []
+        var shards = Array(repeating: Shard(), count: ShardID.count)
+    }
+
+    var kinds: [ClusterName: Kind] = [:]
+
+    subscript(id: ShardID) -> Shard { kinds[id.kind]?.shards[id.index] ?? Shard() }
+
+    /// Moves the shards after a change of the hosts or their tenures. New epochs come from `counter`.
+    mutating func follow(_ ownership: Ownership, counter: inout UInt64) {
+        for (name, var kind) in kinds.sorted(by: { $0.key < $1.key }) {
+            let tenures = kind.hosts.compactMap { ownership.tenure(epoch: $0) }
+            let active = tenures.filter { $0.phase == .active }
+            kind.hosts = tenures.map(\.epoch)
+            for index in kind.shards.indices {
+                var shard = kind.shards[index]
+                if let owner = ownership.tenure(epoch: shard.owner), owner.phase == .suspended {
+                    (shard.suspectThrough, shard.failedServer) = (counter, owner.server)
+                } else if let failed = shard.failedServer, active.contains(where: { $0.server == failed }) {
+                    shard.failedServer = nil
+                }
+                let best = active.max { Self.score($0.server, index) < Self.score($1.server, index) }?.epoch ?? 0
+                if best != shard.owner {
+                    counter += 1
+                    (shard.owner, shard.epoch) = (best, counter)
+                }
+                kind.shards[index] = shard
+            }
+            kinds[name] = kind
+        }
+    }
+
+    private static func score(_ server: NodeID, _ index: Int) -> UInt64 {
+        (server.rawValue.mixed &+ UInt64(index)).mixed
+    }
+}

@@ -1,0 +1,120 @@
+import Conclave
+import ConclaveCoding
+import ConclaveRemote
+
+/// What a durable actor does besides changing its value. Nothing takes effect until the turn is committed.
+///
+/// The methods throw `ClusterError` for an invalid name or message. One turn sends and schedules at most 4 MiB.
+public struct Turn<Actor: DurableBehavior>: ~Copyable {
+    /// This actor's key.
+    public let key: String
+
+    private(set) var steps: [CommitStep] = []
+    private(set) var notices: [Notice] = []
+    private(set) var isDeleted = false
+    private var sizeBytes = 0
+    private let cluster: ActorCluster
+
+    init(key: String, in cluster: ActorCluster) { (self.key, self.cluster) = (key, cluster) }
+
+    /// Sends a message to a durable actor. It takes effect exactly once, after this actor's earlier sends to that one.
+    ///
+    /// If the receiver's inbox is full, the whole turn fails. The message waits until a server hosts the receiver.
+    public mutating func send<Other: DurableBehavior>(_ message: Other.Message, to type: Other.Type, key: String) throws
+    {
+        try add(.send(ActorKey(kind: Other.kind, key: key), encodeDurable(message)))
+    }
+
+    /// Sends a message to the actor that is registered under this name, at most once.
+    public mutating func send<Message: Codable & Sendable>(_ message: Message, toName name: String) throws {
+        try notify(name, message) { [cluster] in
+            try await cluster.find(name, of: Message.self, timeout: .nanoseconds(cluster.parts.times.lease))
+                .send(message)
+        }
+    }
+
+    /// Sends a message to each member of a group, at most once. Open the group on each host before you use it.
+    public mutating func send<Message: Codable & Sendable>(_ message: Message, toGroup name: String) throws {
+        try notify(name, message) { [cluster] in try cluster.group(name, of: Message.self).broadcast(message) }
+    }
+
+    /// Sends a message to a singleton, at most once.
+    public mutating func send<Message: Codable & Sendable>(_ message: Message, toSingleton name: String) throws {
+        try notify(name, message) { [cluster] in try cluster.singleton(name, of: Message.self).send(message) }
+    }
+
+    /// Sends this actor a message once, `delay` after the commit. Replaces the timer with this name.
+    public mutating func startTimer(_ name: String, after delay: Duration, send message: Actor.Message) throws {
+        try add(.startTimer(timerName(name), delay: delay.microseconds, interval: 0, encodeDurable(message)))
+    }
+
+    /// Sends this actor a message after each `interval`, of at least 1 ms. Replaces the timer with this name.
+    ///
+    /// If several intervals pass while the actor cannot run, it gets one message for all of them.
+    public mutating func startTimer(_ name: String, every interval: Duration, send message: Actor.Message) throws {
+        guard interval >= .milliseconds(1) else {
+            throw ClusterError(.invalid, "a timer's interval is at least 1 ms, not \(interval)")
+        }
+        let time = interval.microseconds
+        try add(.startTimer(timerName(name), delay: time, interval: time, encodeDurable(message)))
+    }
+
+    /// Cancels the timer with this name, if there is one. No later turn gets its message.
+    public mutating func cancelTimer(_ name: String) throws { try add(.cancelTimer(timerName(name))) }
+
+    /// Removes this actor's state and timers at the end of the turn. The next message finds the value of `init()`.
+    public mutating func delete() { isDeleted = true }
+
+    private func timerName(_ name: String) throws -> ClusterName { try ClusterName(name, as: "a timer's name") }
+
+    private mutating func add(_ step: CommitStep) throws {
+        try reserve(step.sizeBytes)
+        steps.append(step)
+    }
+
+    private mutating func notify<Message: Encodable>(
+        _ name: String,
+        _ message: Message,
+        _ deliver: @escaping @Sendable () async throws -> Void
+    ) throws {
+        try reserve(ClusterName(name).bytes.count + encodeDurable(message).count)
+        notices.append(Notice(recipient: name, type: Message.self, deliver: deliver))
+    }
+
+    private mutating func reserve(_ bytes: Int) throws {
+        guard sizeBytes + bytes <= DurableLimit.turnBytes else {
+            throw ClusterError(.limit, "one turn sends and schedules at most 4 MiB. Send the rest in a later turn")
+        }
+        sizeBytes += bytes
+    }
+}
+
+/// A message for an actor that is not durable.
+struct Notice: Sendable {
+    let recipient: String
+    let type: Any.Type
+    let deliver: @Sendable () async throws -> Void
+}
+
+/// Encodes a durable actor's message, answer or state. Only `context` can take a `Reply`.
+func encodeDurable(
+    _ value: some Encodable,
+    as role: String = "a durable actor's message",
+    limit: Int = DurableLimit.messageBytes,
+    context: AnyObject? = nil
+) throws(ClusterError) -> [UInt8] {
+    var bytes: [UInt8] = []
+    do {
+        try WireFormat.encode(value, into: &bytes, limit: limit, context: context)
+    } catch let failure as CodingFailure where failure.kind == .tooLarge {
+        throw ClusterError(.limit, "\(role) has at most \(limit) bytes. Split the data")
+    } catch {
+        throw ClusterError(.invalid, "\(role) cannot be encoded: \(error)")
+    }
+    return bytes
+}
+
+extension Duration {
+    /// Rounded up.
+    var microseconds: Microseconds { nanoseconds / 1000 + (nanoseconds % 1000 > 0 ? 1 : 0) }
+}

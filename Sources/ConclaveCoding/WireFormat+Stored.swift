@@ -1,0 +1,88 @@
+// What stored values need beyond their type's own coding.
+
+extension WireFormat {
+    /// Adds the field whose absence caused `error`, with the value at the same path in `defaults`.
+    ///
+    /// Returns nil for any other error, or if `defaults` has no such field, as inside a list.
+    package static func adding(missingIn error: any Error, from defaults: [UInt8], to bytes: [UInt8]) -> [UInt8]? {
+        guard case DecodingError.keyNotFound(let key, let context)? = (error as? CodingFailure)?.underlying else {
+            return nil
+        }
+        let path = (context.codingPath + [key]).map { Array($0.stringValue.utf8) }
+        return try? bytes.withUnsafeBytes { bytes in
+            try defaults.withUnsafeBytes { defaults in
+                try WireBytes(checking: bytes).adding(path[...], at: 0, from: WireBytes(checking: defaults), at: 0)
+            }
+        }
+    }
+
+    /// The value as JSON. Bytes become a list, and numbers that JSON lacks become strings such as "nan".
+    ///
+    /// `quote` makes a JSON string. Throws a ``CodingFailure``.
+    package static func json(_ bytes: [UInt8], quote: (String) -> String) throws -> String {
+        try bytes.withUnsafeBytes { try WireBytes(checking: $0).json(at: 0, quote) }
+    }
+}
+
+extension WireBytes {
+    /// The record at `offset`, with the field at `path` from the other record.
+    fileprivate func adding(_ path: ArraySlice<[UInt8]>, at offset: Int, from other: WireBytes, at otherOffset: Int)
+        -> [UInt8]?
+    {
+        guard let name = path.first, self[offset] == Tag.record, other[otherOffset] == Tag.record,
+            let source = other.value(named: name, at: otherOffset)
+        else { return nil }
+        let value: [UInt8]?
+        if let own = self.value(named: name, at: offset) {
+            value = adding(path.dropFirst(), at: own, from: other, at: source)
+        } else {
+            value = path.count == 1 ? Array(other[source..<other.end(at: source)]) : nil
+        }
+        guard let value else { return nil }
+        var fields: [UInt8] = []
+        Record(at: offset, in: self).forEachField(in: self) { field in
+            guard !self[field.name].elementsEqual(name) else { return }
+            fields += Self.length(field.name.count) + self[Int(field.nameStart)..<end(at: Int(field.value))]
+        }
+        fields += Self.length(name.count) + name + value
+        return [Tag.record] + Self.length(fields.count) + fields
+    }
+
+    private func value(named name: [UInt8], at offset: Int) -> Int? {
+        name.withUnsafeBytes { Record(at: offset, in: self).find($0, in: self) }
+    }
+
+    private static func length(_ count: Int) -> [UInt8] {
+        count < 0x80 ? [UInt8(count)] : [UInt8(count & 0x7F) | 0x80] + length(count >> 7)
+    }
+
+    fileprivate func json(at offset: Int, _ quote: (String) -> String) throws -> String {
+        func scalar<T: Decodable>(_ type: T.Type) throws -> T {
+            try WireFormat.decode(type, from: self[offset..<end(at: offset)], context: nil)
+        }
+        switch self[offset] {
+        case ..<Tag.negative: return "\(try scalar(UInt128.self))"
+        case ..<Tag.null: return "\(try scalar(Int128.self))"
+        case Tag.null: return "null"
+        case Tag.no, Tag.yes: return "\(try scalar(Bool.self))"
+        case Tag.float, Tag.double:
+            let number = try scalar(Double.self)
+            let text = self[offset] == Tag.float ? "\(Float(number))" : "\(number)"
+            return number.isFinite ? text : quote(text)
+        case Tag.string: return quote(try scalar(String.self))
+        case Tag.bytes: return "[" + self[content(at: offset)].map { "\($0)" }.joined(separator: ",") + "]"
+        case Tag.list:
+            var (cursor, values) = (content(at: offset).lowerBound, [String]())
+            while cursor < end(at: offset) {
+                values.append(try json(at: cursor, quote))
+                cursor = end(at: cursor)
+            }
+            return "[" + values.joined(separator: ",") + "]"
+        default:
+            var fields: [Field] = []
+            Record(at: offset, in: self).forEachField(in: self) { fields.append($0) }
+            let members = try fields.map { try quote(name(of: $0)) + ":" + json(at: Int($0.value), quote) }
+            return "{" + members.joined(separator: ",") + "}"
+        }
+    }
+}
