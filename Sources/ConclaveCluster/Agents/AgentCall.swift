@@ -37,7 +37,7 @@ extension ActorRef {
     ///
     /// - Throws: the errors of `ask`; the function's error, which is a `RemoteError` if it comes from another server;
     ///   a `RemoteError` with the type name `UnknownFunction` if the agent's build has not registered the function.
-    public func call<Function: AgentFunction>(
+    nonisolated(nonsending) public func call<Function: AgentFunction>(
         _ function: Function,
         timeout: Duration = .seconds(5)
     ) async throws -> Function.Output where Message == AgentCall<Function.State> {

@@ -163,6 +163,23 @@ private struct TargetRecorder: Behavior {
         }
     }
 
+    @Test("when the lease ends, a named actor takes only local calls")
+    func leaseEnds() throws {
+        let world = try World()
+        try world.run { far in
+            let near = try Concierge.resolve(id: far.id, using: world.home)
+            world.pair.servers.partition([NodeID(1)])
+            let reason = try await world.home.terminated(near.id)
+            #expect(reason.description == "killed")
+            world.pair.servers.heal()
+            try await world.pair.away.system.clock.sleep(for: .seconds(10))
+            let error = await #expect(throws: AskError.self) { try await far.list() }
+            #expect(error?.description == AskError.noProcess.description)
+            let guests = try await near.list()
+            #expect(guests == [])
+        }
+    }
+
     @Test("after its system has shut down, an actor still has its own id and works locally")
     func afterShutdown() throws {
         let world = try World()
