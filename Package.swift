@@ -197,6 +197,7 @@ let package = Package(
             path: "Demos/ConcurrencyTour"
         ),
 
+        .executableTarget(name: "ClusterLoad", dependencies: ["ConclaveCluster"], path: "Tests/Programs/ClusterLoad"),
         .executableTarget(name: "Trapping", dependencies: ["Conclave"], path: "Tests/Programs/Trapping"),
         .executableTarget(
             name: "PlantedConclave",

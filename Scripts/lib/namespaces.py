@@ -60,6 +60,9 @@ class Host:
         """Its peers get no answer and no reset, as after a power failure."""
         ip(f"link set {self._link} down")
 
+    def plug_in(self) -> None:
+        ip(f"link set {self._link} up")
+
 
 class Names:
     """Replaces /etc/hosts for this process and its children. Call `enter_private_machine` first."""

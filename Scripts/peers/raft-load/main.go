@@ -1,7 +1,7 @@
 // A closed loop of clients against one server, for Scripts/bench-raft: each client sends its next request when it has the
 // answer to the last one.
 //
-// usage: raft-load -system redis|etcd -address HOST:PORT -operation write|read -clients N -seconds S -keys N -size BYTES
+// usage: raft-load -system redis|etcd -address HOST:PORT -operation write|read|transfer -clients N -seconds S -keys N -size BYTES
 // Prints one JSON object: operations per second, p50 and p99 in milliseconds, and the number of errors.
 package main
 
@@ -78,6 +78,33 @@ func (c *etcdClient) read(key string) error {
 	return err
 }
 
+// Moves one unit between two accounts: one request reads both, and one writes both unless either has changed.
+func (c *etcdClient) transfer(from, to string) error {
+	for {
+		found, err := c.client.Txn(context.Background()).Then(clientv3.OpGet(from), clientv3.OpGet(to)).Commit()
+		if err != nil {
+			return err
+		}
+		var unchanged []clientv3.Cmp
+		var writes []clientv3.Op
+		for index, key := range []string{from, to} {
+			balance, revision := 1000000, int64(0)
+			if stored := found.Responses[index].GetResponseRange().Kvs; len(stored) > 0 {
+				revision = stored[0].ModRevision
+				if balance, err = strconv.Atoi(string(stored[0].Value)); err != nil {
+					return err
+				}
+			}
+			unchanged = append(unchanged, clientv3.Compare(clientv3.ModRevision(key), "=", revision))
+			writes = append(writes, clientv3.OpPut(key, strconv.Itoa(balance+2*index-1)))
+		}
+		done, err := c.client.Txn(context.Background()).If(unchanged...).Then(writes...).Commit()
+		if err != nil || done.Succeeded {
+			return err
+		}
+	}
+}
+
 // etcd's clients share connections, which is faster for them than one for each.
 const sharedConnections = 16
 
@@ -112,7 +139,7 @@ type result struct {
 func main() {
 	system := flag.String("system", "redis", "redis or etcd")
 	address := flag.String("address", "", "the server")
-	operation := flag.String("operation", "write", "write or read")
+	operation := flag.String("operation", "write", "write, read, or for etcd transfer")
 	count := flag.Int("clients", 64, "number of clients")
 	seconds := flag.Float64("seconds", 3, "measured time, after half a second that does not count")
 	keys := flag.Int("keys", 10000, "number of different keys")
@@ -139,10 +166,14 @@ func main() {
 				if start.After(until) {
 					return
 				}
-				key := fmt.Sprintf("key:%012d", random.Intn(*keys))
+				index := random.Intn(*keys)
+				key := fmt.Sprintf("key:%012d", index)
 				var err error
 				if *operation == "write" {
 					err = clients[number].write(key, value)
+				} else if *operation == "transfer" {
+					other := (index + 1 + random.Intn(*keys-1)) % *keys
+					err = clients[number].(*etcdClient).transfer(key, fmt.Sprintf("key:%012d", other))
 				} else {
 					err = clients[number].read(key)
 				}

@@ -1,0 +1,100 @@
+"""Processes that take one command on each line and answer with JSON, such as Tests/Programs/ClusterLoad."""
+
+import argparse
+import contextlib
+import json
+import os
+import subprocess
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+
+from cluster import ROOT, check, eventually, free_base_port, require_tool, say
+
+Figures = dict[str, float]
+WARM_UP_SECONDS = 0.3
+
+
+class Server:
+    """One process. It is killed when `stack` closes."""
+
+    def __init__(self, command: Sequence[str], log: Path, stack: contextlib.ExitStack,
+                 environment: Mapping[str, str] | None = None) -> None:
+        self._log = log
+        with log.open("ab") as errors:
+            self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=errors,
+                                            text=True, env=environment)
+        stack.enter_context(self.process)
+        stack.callback(self.process.kill)
+
+    def begin(self, command: str) -> None:
+        self.check_alive()
+        print(command, file=self.process.stdin, flush=True)
+
+    def answer(self) -> Figures:
+        line = self.process.stdout.readline() if self.process.stdout else ""
+        if not line:
+            self.process.wait()
+            self.check_alive()
+        check(line.startswith("{") and '"error"' not in line, f"{self._log.stem} answers: {line.strip()}")
+        figures: Figures = json.loads(line)
+        return figures
+
+    def ask(self, command: str) -> Figures:
+        self.begin(command)
+        return self.answer()
+
+    def check_alive(self) -> None:
+        if (code := self.process.poll()) is not None:
+            check(False, f"{self._log.stem} ended with code {code}: {self._log.read_text(errors='replace')[-2000:]}")
+
+
+def ask_all(servers: Sequence[Server], commands: Sequence[str]) -> list[Figures]:
+    """Runs one command on each server, all at once."""
+    for server, command in zip(servers, commands, strict=True):
+        server.begin(command)
+    return [server.answer() for server in servers]
+
+
+def total_rate(answers: Sequence[Figures]) -> float:
+    """The operations of all servers per second, until the last one was done."""
+    return sum(answer["count"] for answer in answers) / max(answer["seconds"] for answer in answers)
+
+
+def await_ready(servers: Sequence[Server], seconds: float = 60) -> None:
+    eventually(lambda: all(server.ask("status")["ready"] == len(servers) for server in servers), seconds,
+               "all servers are active and connected", pause=0.1)
+
+
+def start_server(program: str, number: int, addresses: Sequence[str], folder: Path, stack: contextlib.ExitStack,
+                 entrance: Sequence[str] = ()) -> Server:
+    """Starts or restarts ClusterLoad. Its data, its log and its journal are in `folder`."""
+    secret, data = folder / "secret", folder / f"server-{number}"
+    if not secret.exists():
+        secret.write_bytes(os.urandom(24))
+    command = [*entrance, program, str(number), str(data), str(secret), *addresses]
+    return Server(command, data.with_suffix(".log"), stack)
+
+
+def loopback_addresses(count: int) -> list[str]:
+    base = free_base_port(count)
+    return [f"127.0.0.1:{base + number}" for number in range(count)]
+
+
+def start_cluster(program: str, addresses: Sequence[str], folder: Path, stack: contextlib.ExitStack) -> list[Server]:
+    folder.mkdir(exist_ok=True)
+    servers = [start_server(program, number + 1, addresses, folder, stack) for number in range(len(addresses))]
+    await_ready(servers)
+    return servers
+
+
+def add_program_option(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--program", help="the ClusterLoad to run (default: build it with swift build -c release)")
+
+
+def find_program(options: argparse.Namespace) -> str:
+    if options.program:
+        return os.path.abspath(require_tool(options.program, "pass the path of ClusterLoad"))
+    command = [require_tool("swift"), "build", "-c", "release", "--product", "ClusterLoad", "--package-path", ROOT]
+    say("building: " + " ".join(command))
+    check(subprocess.run(command, stdout=subprocess.DEVNULL).returncode == 0, "the build fails; run it to see why")
+    return os.path.join(subprocess.check_output([*command, "--show-bin-path"], text=True).strip(), "ClusterLoad")

@@ -1,0 +1,109 @@
+// One server of an `ActorCluster`, for the scripts bench-cluster, bench-durable and cluster-hosts.
+//
+// It uses only the public API. It reads one command from each line of its input, and answers with one line of JSON.
+// Its log goes to standard error.
+
+import ConclaveCluster
+import Foundation
+
+/// The answer to a command.
+typealias Figures = [String: Double]
+
+struct Failure: Error, CustomStringConvertible {
+    let description: String
+}
+
+/// Nanoseconds on a clock that all processes of this machine share.
+func now() -> UInt64 { DispatchTime.now().uptimeNanoseconds }
+
+func secondsSince(_ start: UInt64) -> Double { Double(now() - start) / 1e9 }
+
+/// Runs `count` tasks at once, and adds their results.
+func sum(of count: Int, _ work: @escaping @Sendable (_ number: Int) async throws -> Int) async throws -> Int {
+    try await withThrowingTaskGroup(of: Int.self) { group in
+        for number in 0..<count { group.addTask { try await work(number) } }
+        return try await group.reduce(0, +)
+    }
+}
+
+/// Runs `work` for the given time. It returns how many operations it completed.
+func rate(milliseconds: Int, _ work: (_ end: UInt64) async throws -> Int) async throws -> Figures {
+    let start = now()
+    let count = try await work(start + UInt64(milliseconds) * 1_000_000)
+    return ["count": Double(count), "seconds": secondsSince(start)]
+}
+
+@main struct ClusterLoad {
+    let cluster: ActorCluster
+    let journal: Journal
+    let bank: BankLoad
+
+    static func main() async throws {
+        let words = Array(CommandLine.arguments.dropFirst())
+        guard words.count >= 4, let id = UInt64(words[0]) else {
+            print("usage: ClusterLoad ID DIRECTORY SECRET-FILE ADDRESS...")
+            exit(2)
+        }
+        let peers = Dictionary(uniqueKeysWithValues: zip((1...).lazy.map { NodeID(UInt64($0)) }, words[3...]))
+        let secret = Secret(try Data(contentsOf: URL(filePath: words[2])))
+        var options = ActorClusterOptions(id: NodeID(id), peers: peers, secret: secret, directory: words[1])
+        options.isNewCluster = peers.count == 1
+        options.messageLimitBytes = 128 << 20
+        let system = ActorSystem("load", failureOutput: .none)
+        system.onLog { FileHandle.standardError.write(Data("\(now() / 1_000_000) \($0.level): \($0.text)\n".utf8)) }
+        let journal = try Journal(words[1] + ".journal")
+        let cluster = try await ActorCluster(options, in: system)
+        let server = ClusterLoad(cluster: cluster, journal: journal, bank: BankLoad(cluster: cluster, journal: journal))
+
+        while let words = readLine()?.split(separator: " ") {
+            let answer: Data
+            do {
+                let figures = try await server.run(String(words.first ?? ""), words.compactMap { Int($0) })
+                answer = try JSONEncoder().encode(figures)
+            } catch {
+                answer = try JSONEncoder().encode(["error": "\(error)"])
+            }
+            FileHandle.standardOutput.write(answer + [UInt8(ascii: "\n")])
+        }
+        await system.shutdown()
+    }
+
+    private func run(_ command: String, _ numbers: [Int]) async throws -> Figures {
+        let (remote, durable) = (RemoteLoad(cluster: cluster), DurableLoad(cluster: cluster))
+        switch (command, numbers.count) {
+        case ("status", 0): return await status()
+        case ("serve", 0): return try await remote.serve()
+        case ("round-trips", 2): return try await remote.roundTrips(milliseconds: numbers[0], pairs: numbers[1])
+        case ("one-way", 1): return try await remote.oneWay(milliseconds: numbers[0])
+        case ("pings", 2): return try await remote.pings(milliseconds: numbers[0], besideBytes: numbers[1])
+        case ("register", 1): return try await remote.register(milliseconds: numbers[0])
+        case ("host", 0): return try await durable.host()
+        case ("write", 4):
+            return try await durable.write(
+                milliseconds: numbers[0],
+                callers: numbers[1],
+                keys: numbers[2],
+                sizeBytes: numbers[3]
+            )
+        case ("transfer", 3):
+            return try await durable.transfer(milliseconds: numbers[0], callers: numbers[1], keys: numbers[2])
+        case ("fill", 3): return try await durable.fill(numbers[0]..<numbers[1], callers: numbers[2])
+        case ("use-tokens", 0): try TokenLoad(cluster: cluster, journal: journal).start()
+        case ("use-bank", 0): try bank.start()
+        case ("stop-bank", 0): await bank.stop()
+        case ("audit", 0): return try await bank.audit()
+        default: throw Failure(description: "there is no command '\(command)' with \(numbers.count) numbers")
+        }
+        return [:]
+    }
+
+    private func status() async -> Figures {
+        let status = cluster.status
+        return [
+            "ready": Double(status.members.count { $0.isActive && $0.isConnected }),
+            "leader": Double(status.leader?.rawValue ?? 0),
+            "singleton": Double(status.singletons.first?.server?.rawValue ?? 0),
+            "actors": Double(await cluster.system.snapshot(patience: .zero).actors.count),
+        ]
+    }
+}

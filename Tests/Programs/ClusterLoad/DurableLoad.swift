@@ -1,0 +1,129 @@
+import ConclaveCluster
+
+/// The benchmarks of durable actors. Each caller sends its next request when it has the answer to the last one.
+struct DurableLoad {
+    static let timeout = Duration.seconds(30)
+
+    let cluster: ActorCluster
+
+    /// Hosts the kinds, and reports the fewest shards that one server owns of any.
+    func host() async throws -> Figures {
+        _ = (try cluster.host(Cell.self), try cluster.host(Account.self))
+        let (kinds, members) = (try await cluster.durableActors.kinds(), cluster.status.members)
+        let shares = [Cell.kind, Account.kind].flatMap { name in
+            members.map { member in kinds.first { $0.name == name }?.shards[member.id] ?? 0 }
+        }
+        return ["shards": Double(shares.min() ?? 0), "stored": Double(kinds.reduce(0) { $0 + $1.actorCount })]
+    }
+
+    /// Replaces the values of random keys, like `SET`.
+    func write(milliseconds: Int, callers: Int, keys: Int, sizeBytes: Int) async throws -> Figures {
+        let cells = try cluster.host(Cell.self)
+        return try await rate(milliseconds: milliseconds) { end in
+            try await repeating(callers, until: end) { random in
+                // A turn that changes nothing would write nothing.
+                var value = [UInt8](repeating: 7, count: sizeBytes)
+                withUnsafeBytes(of: random.next()) { value.replaceSubrange(0..<8, with: $0) }
+                let key = "key:\(Int.random(in: 0..<keys, using: &random))"
+                _ = try await cells.ask(key, timeout: Self.timeout) { .set(value, $0) }
+            }
+        }
+    }
+
+    /// Moves money between random accounts. The time ends when every credit has been handled.
+    func transfer(milliseconds: Int, callers: Int, keys: Int) async throws -> Figures {
+        let accounts = try cluster.host(Account.self)
+        return try await rate(milliseconds: milliseconds) { end in
+            let count = try await repeating(callers, until: end) { random in
+                let from = Int.random(in: 0..<keys, using: &random)
+                let to = (from + Int.random(in: 1..<keys, using: &random)) % keys
+                let isPaid = try await accounts.ask("key:\(from)", timeout: Self.timeout) {
+                    .pay(1, to: "key:\(to)", $0)
+                }
+                guard isPaid else { throw Failure(description: "the account \(from) is empty") }
+            }
+            try await cluster.deliveredAll()
+            return count
+        }
+    }
+
+    /// Creates the actors with these numbers, each with a value of 16 bytes.
+    func fill(_ numbers: Range<Int>, callers: Int) async throws -> Figures {
+        let (cells, value) = (try cluster.host(Cell.self), [UInt8](repeating: 7, count: 16))
+        _ = try await sum(of: callers) { caller in
+            for number in stride(from: numbers.lowerBound + caller, to: numbers.upperBound, by: callers) {
+                _ = try await cells.ask("key:\(number)", timeout: Self.timeout) { .set(value, $0) }
+            }
+            return 0
+        }
+        return [:]
+    }
+
+    private func repeating(
+        _ callers: Int,
+        until end: UInt64,
+        _ request: @escaping @Sendable (inout QuickRandom) async throws -> Void
+    ) async throws -> Int {
+        try await sum(of: callers) { _ in
+            var (random, count) = (QuickRandom(), 0)
+            while now() < end {
+                try await request(&random)
+                count += 1
+            }
+            return count
+        }
+    }
+}
+
+extension ActorCluster {
+    /// Waits until no send between durable actors is on its way.
+    func deliveredAll() async throws {
+        while try await durableActors.kinds().contains(where: { $0.waitingMessages > 0 }) {
+            try await Task.sleep(for: .milliseconds(10))
+        }
+    }
+}
+
+/// Xorshift. The system's generator makes a system call for each number.
+private struct QuickRandom: RandomNumberGenerator {
+    private var state = UInt64.random(in: 1 ... .max)
+
+    mutating func next() -> UInt64 {
+        state ^= state << 13
+        state ^= state >> 7
+        state ^= state << 17
+        return state
+    }
+}
+
+private struct Cell: DurableBehavior {
+    static let kind = "cell"
+    enum Message: Codable { case set([UInt8], Reply<Done>) }
+    var value: [UInt8] = []
+
+    mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) {
+        guard case .set(let new, let reply) = message else { return }
+        value = new
+        reply()
+    }
+}
+
+private struct Account: DurableBehavior {
+    static let kind = "account"
+    enum Message: Codable {
+        case credit(Int)
+        case pay(Int, to: String, Reply<Bool>)
+    }
+    var balance = 1_000_000
+
+    mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
+        switch consume message {
+        case .credit(let amount): balance += amount
+        case .pay(let amount, let other, let reply):
+            guard amount <= balance else { return reply(false) }
+            balance -= amount
+            try turn.send(.credit(amount), to: Account.self, key: other)
+            reply(true)
+        }
+    }
+}
