@@ -78,7 +78,7 @@ final class BankLoad: Sendable {
 /// An account that numbers its credits to each other account, so that a lost or repeated one shows.
 private struct AuditedAccount: DurableBehavior, Sendable {
     static let kind = "audited"
-    /// So many that each server almost certainly owns some.
+    /// With 24 accounts, each of three servers almost certainly owns one.
     static let count = 24
 
     enum Message: Codable {
