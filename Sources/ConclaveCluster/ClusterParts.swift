@@ -24,6 +24,7 @@ final class ClusterParts: Sendable {
     let evictsEarly: Bool
     let durable: DurableOptions
     let system: ActorSystem
+    let root: ActorHandle
     let server: RaftServer<ClusterMachine>
     let board: ClusterBoard
     let remote: RemoteNode
@@ -44,6 +45,7 @@ final class ClusterParts: Sendable {
         (id, times, evictsEarly) = (options.id, options.times, options.evictsEarly)
         (self.process, self.system, self.server, self.board) = (process, system, server, board)
         durable = options.durable.fitting(options.remote)
+        root = try ActorHandle(rootOf: system)
         shared = Mutex(Shared(lease: Lease(process: process)))
         remote = try RemoteNode(id: id, process: process, options: options.remote, transport: transport, in: system) {
             [remoteEvents] in remoteEvents.publish($0)

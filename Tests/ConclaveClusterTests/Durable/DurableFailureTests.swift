@@ -181,6 +181,23 @@ import Testing
         #expect(try crashesDuringSend(bug: .sendOutsideCommit).contains([1, 0]))
     }
 
+    @Test("sends and timers take effect once although the owner misses its commit", arguments: 1...3)
+    func repeatedCommits(seed: Int) throws {
+        let world = try DurableWorld(seed: UInt64(seed))
+        let leader = try #require(world.cluster(Self.first).status.leader)
+        let owner = world.others(than: leader)[0]
+        let key = try world.key(on: owner)
+        let timer = Journal.Step.start("t", milliseconds: 0, repeats: false, [.append(2)])
+        // The commit reaches the leader, and its owner hears nothing of it for a while.
+        world.servers.cut(from: leader, to: owner)
+        try world.send(key, .append(1), timer, .send([.append(3)], to: "other"), through: owner)
+        try world.simulation.advance(by: .milliseconds(800 * seed))
+        world.servers.heal()
+        try world.simulation.advance(by: .seconds(8))
+        #expect(try world.ask(key, through: leader) == [1, 2])
+        #expect(try world.ask("other", through: leader) == [3])
+    }
+
     @Test("timers continue after a restart of all servers")
     func timersSurvive() throws {
         let world = try DurableWorld()

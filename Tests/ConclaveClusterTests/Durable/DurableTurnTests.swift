@@ -144,6 +144,18 @@ private struct Smuggler: DurableBehavior {
         #expect(try world.ask("a") == [])
     }
 
+    @Test("an idle durable actor is no running actor")
+    func passivation() throws {
+        let world = try DurableWorld(servers: 1)
+        let system = try world.cluster(NodeID(1)).system
+        func treeLines() throws -> Int {
+            try "\(world.simulation.run { await system.snapshot() })".split(separator: "\n").count
+        }
+        let before = try treeLines()
+        for key in 0..<10 { try world.ask("\(key)", .append(1)) }
+        #expect(try treeLines() == before)
+    }
+
     @Test("a message that keeps failing is set aside, and an operator can retry it")
     func setAside() throws {
         let world = try DurableWorld(servers: 1)

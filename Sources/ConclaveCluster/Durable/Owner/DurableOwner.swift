@@ -207,8 +207,6 @@ struct DurableOwner: Behavior {
                 outboxes[outbox(for: letter.origin)].verdicts.append((letter.number, verdict))
             }
         }
-        // A job that reaches its size limit may leave items.
-        if turns.reduce(0, { $0 + $1.sizeBytes }) >= Gate.flightBytes { gates[id]?.hasMail = true }
         enqueue(id)
     }
 
@@ -251,8 +249,10 @@ struct DurableOwner: Behavior {
     private mutating func land(_ id: GateID, _ result: CommitResult?) {
         switch result {
         case .applied:
-            for turn in gates[id]?.release() ?? [] { release(turn, of: id.actor) }
-            if loners.first == id { wake(id) }
+            let turns = gates[id]?.release() ?? []
+            for turn in turns { release(turn, of: id.actor) }
+            // If the batch was repeated, the replica's own wake came while these turns still hid their items.
+            if loners.first == id || turns.contains(where: { $0.steps.contains(where: \.changesOwnInbox) }) { wake(id) }
         case .inboxFull:
             let text = "an inbox holds at most \(DurableLimit.inboxItems) messages and timers, and the turn needs more"
             refuse(id, ClusterError(.limit, text + ". Nothing has changed. Try again later"), .ordinary)

@@ -82,7 +82,18 @@ struct Flights {
     private mutating func propose(_ lane: Int, _ owner: Owner) {
         guard let batch = lanes[lane]?.batch else { return }
         lanes[lane]?.isWaitingForRetry = false
-        parts.server.propose(DurableCommand.commit(batch).encoded, EntryCompletion { owner.send(.proposed(lane, $0)) })
+        let (tenure, sequence) = (batch.tenure, batch.sequence)
+        let completion = CommandCompletion<ClusterMachine> { [parts] result in
+            guard case .success(.committed) = result else { return owner.send(.proposed(lane, result)) }
+            // With a full disk, the leader answers before this replica has the batch. The next turns load from here.
+            parts.readReplica(
+                DurableQuery { table in
+                    let isHere = table.lanes[tenure].map { $0[lane].sequence >= sequence } ?? true
+                    owner.send(.proposed(lane, isHere ? result : .failure(.timeout)))
+                }
+            )
+        }
+        parts.server.propose(DurableCommand.commit(batch).encoded, completion)
     }
 
     private mutating func ask(_ index: Int, _ owner: Owner) {
@@ -95,6 +106,6 @@ struct Flights {
 }
 
 extension ClusterParts {
-    /// Reads this server's replica as it is. What `query` sends is in order with the results of this server's commands.
+    /// Reads this server's replica as it is. What `query` sends is in order with the results of the commits.
     func readReplica(_ query: DurableQuery) { server.readLocally(QueryCompletion(.durable(query)) { _ in }) }
 }

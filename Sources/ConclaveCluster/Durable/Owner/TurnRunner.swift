@@ -88,7 +88,7 @@ struct TurnLoop<Actor: DurableBehavior> {
 
     private mutating func handle(_ held: inout HeldTurn) throws {
         var state = try opened.take() ?? OpenedState<Actor>(stored, of: key)
-        let replies = TurnReplies(in: cluster.system)
+        let replies = TurnReplies(in: cluster.parts.root)
         defer { replies.expire() }
         let message = try decode(held.letter?.message ?? held.item?.message ?? [], replies)
         var turn = Turn<Actor>(key: key.key.text, in: cluster)
@@ -132,17 +132,17 @@ private final class TurnReplies: ReplyReader {
         let byIndex = Mutex<[Int: Outcome]>([:])
     }
 
-    private let system: ActorSystem
+    private let root: ActorHandle
     private let outcomes = Outcomes()
     private var made: [(index: Int, reply: Any, relay: ReplyRelay)] = []
 
-    init(in system: ActorSystem) { self.system = system }
+    init(in root: ActorHandle) { self.root = root }
 
     func reply<Value: Codable>(at index: Int) throws -> Reply<Value> {
         // A type may read a field twice, for example to try two layouts.
         if let known = made.last(where: { $0.index == index })?.reply as? Reply<Value> { return known }
         guard (0..<Verdict.replyLimit).contains(index) else { throw UnreadableClusterData() }
-        let (reply, relay) = Reply<Value>.relayed(in: try ActorHandle(rootOf: system)) { [outcomes] result in
+        let (reply, relay) = Reply<Value>.relayed(in: root) { [outcomes] result in
             let outcome: Outcome
             switch result {
             case .value(let value): outcome = Outcome(value: value)

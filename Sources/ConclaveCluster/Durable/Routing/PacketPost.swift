@@ -46,7 +46,7 @@ extension ClusterParts {
     func post(at server: NodeID) -> ActorRef<[UInt8]> { remote.service(Packet.service, at: server, of: [UInt8].self) }
 
     func noteDeadLetter(for recipient: String, of type: Any.Type, _ error: any Error) {
-        (try? ActorHandle(rootOf: system))?.noteDeadLetter(for: recipient, of: type, .failed(error))
+        root.noteDeadLetter(for: recipient, of: type, .failed(error))
     }
 }
 

@@ -240,7 +240,7 @@ extension CommitStep {
         }
     }
 
-    fileprivate var changesOwnInbox: Bool {
+    var changesOwnInbox: Bool {
         switch self {
         case .save, .send, .remember: false
         default: true
