@@ -120,24 +120,6 @@ distributed actor Greeter {
 
     @Test("each example in the cluster's articles is in this file, line by line")
     func examplesAreCompiled() throws {
-        func lines(_ text: String) -> [String] {
-            text.split(separator: "\n").map { $0.trimmingCharacters(in: .whitespaces) }
-                .map { $0.hasPrefix("private ") ? String($0.dropFirst("private ".count)) : $0 }
-                .filter { !$0.isEmpty && !$0.hasPrefix("//") }
-        }
-        let file = URL(filePath: #filePath)
-        let root = (0..<4).reduce(file) { folder, _ in folder.deletingLastPathComponent() }
-        let article = root.appending(path: "Sources/ConclaveCluster/ConclaveCluster.docc/ActorsAcrossMachines.md")
-        let source = lines(try String(contentsOf: file, encoding: .utf8))
-        let examples = try String(contentsOf: article, encoding: .utf8).components(separatedBy: "```swift\n")
-            .dropFirst()
-        #expect(examples.count > 5)
-        for example in examples {
-            var rest = source[...]
-            for line in lines(example.components(separatedBy: "```")[0]) {
-                let place = try #require(rest.firstIndex(of: line), "not compiled: \(line)")
-                rest = rest[(place + 1)...]
-            }
-        }
+        try expectExamples(of: "ActorsAcrossMachines", in: #filePath)
     }
 }

@@ -1,0 +1,111 @@
+import ConclaveCluster
+import ConclaveSimulation
+import Foundation
+import Testing
+
+private struct Account: DurableBehavior {
+    static let kind = "account"
+    enum Message: Codable {
+        case credit(Int)
+        case pay(Int, to: String, Reply<Bool>)
+    }
+    var balance = 0
+
+    mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
+        switch message {
+        case .credit(let amount): balance += amount
+        case .pay(let amount, let other, let reply):
+            guard amount <= balance else { return reply(false) }
+            balance -= amount
+            try turn.send(.credit(amount), to: Account.self, key: other)
+            reply(true)
+        }
+    }
+}
+
+private struct Session: DurableBehavior {
+    static let kind = "session"
+    enum Message: Codable { case visit, expire }
+    var visits = 0
+
+    mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
+        switch message {
+        case .visit:
+            visits += 1
+            try turn.startTimer("idle", after: .seconds(1800), send: .expire)
+        case .expire: turn.delete()
+        }
+    }
+}
+
+/// The examples of the article "Durable actors".
+@Suite struct DurableArticleTests {
+    private func start(in system: ActorSystem) async throws -> Bool {
+        let cluster = try await ActorCluster(ActorClusterOptions(directory: "bank-data"), in: system)
+        let accounts = try cluster.host(Account.self)
+        accounts.send(.credit(20), to: "ann")
+        let paid = try await accounts.ask("ann") { .pay(5, to: "bob", $0) }
+        return paid
+    }
+
+    private func restore(_ path: String, into directory: String) throws -> ActorClusterOptions {
+        var options = ActorClusterOptions(directory: directory)
+        (options.id, options.peers) = (NodeID(2), [NodeID(2): "127.0.0.1:0"])
+        options.name = "bank-2"
+        try options.storage.restore(backup: path, cluster: options.name, id: options.id)
+        return options
+    }
+
+    @Test("the article's requests and operations work in a simulation")
+    func simulated() throws {
+        let simulation = Simulation(seed: 7)
+        let bank = try SimulatedActorCluster(simulation, servers: 3) { try $0.host(Account.self) }
+        try simulation.advance(by: .seconds(2))
+        bank.kill(NodeID(1))
+        let accounts = try #require(bank.program(on: NodeID(2)))
+        let cluster = try #require(bank.cluster(on: NodeID(2)))
+        try simulation.advance(by: .seconds(2))
+        try simulation.run {
+            try cluster.host(Session.self).send(.visit, to: "ann")
+            accounts.send(.credit(20), to: "ann")
+            for _ in 0..<2 {
+                let paid = try await accounts.ask("ann", requestID: "order-17") { .pay(5, to: "bob", $0) }
+                #expect(paid)
+            }
+            let directory = cluster.durableActors
+            let keys = try await directory.keys(of: "account", prefix: "a")
+            let ann = try await directory.actor("ann", of: "account")
+            for message in try await directory.setAsideMessages() { try await directory.retry(message) }
+            #expect(keys == ["ann"])
+            #expect(ann.stateJSON == #"{"balance":15}"#)
+        }
+    }
+
+    // Real sockets and files. The lease is long, so that a busy machine changes nothing. With another id, the
+    // restored server does not wait for the old one's lease.
+    @Test("a cluster starts from a directory, and another one from its backup")
+    func backup() async throws {
+        let root = FileManager.default.temporaryDirectory.appendingPathComponent("durable-\(UUID())").path
+        try FileManager.default.createDirectory(atPath: root, withIntermediateDirectories: true)
+        defer { try? FileManager.default.removeItem(atPath: root) }
+        let (path, patience) = (root + "/backup", Duration.seconds(120))
+        for isRestored in [false, true] {
+            var options =
+                try isRestored ? restore(path, into: root + "/2") : ActorClusterOptions(directory: root + "/1")
+            options.lease = .seconds(20)
+            let system = ActorSystem("bank", workers: 2)
+            let cluster = try await ActorCluster(options, in: system)
+            let accounts = try cluster.host(Account.self)
+            if !isRestored { accounts.send(.credit(7), to: "ann") }
+            let paid = try await accounts.ask("ann", timeout: patience) { .pay(isRestored ? 2 : 5, to: "bob", $0) }
+            #expect(paid)
+            if !isRestored { try await cluster.saveBackup(to: path, timeout: patience) }
+            await system.shutdown()
+        }
+    }
+
+    @Test("each example in the article on durable actors is in this file, line by line")
+    func examplesAreCompiled() throws {
+        try expectExamples(of: "DurableActors", in: #filePath)
+    }
+}

@@ -1,0 +1,217 @@
+import ConclaveRaft
+import TestSupport
+import Testing
+
+@testable import ConclaveCoding
+@testable import ConclaveCluster
+
+@Suite struct DurableTableTests {
+    private static func joined(_ parts: [UInt8]...) -> [UInt8] { parts.flatMap { $0 } }
+    private static func number(_ value: UInt8) -> [UInt8] { [value, 0, 0, 0, 0, 0, 0, 0] }
+
+    private static let join = ClusterCommand.join(NodeID(1), process: 7, leaseNanoseconds: 1_000_000_000).encoded
+    /// The kind "k" has the actors "d" and "f", in the shards 102 and 93.
+    private static let (d, f): ([UInt8], [UInt8]) = ([1, 0x6B, 1, 0x64], [1, 0x6B, 1, 0x66])
+
+    /// Never change these bytes: logs hold them.
+    private static let storedCommands: [[UInt8]] = [
+        joined([0, 32], number(0), [1, 0x6B, 1]),
+        joined(
+            [0, 33],
+            number(100),
+            [1, 0, 1],
+            d,
+            [103, 8],
+            [1, 3, 1, 42],
+            [4],
+            f,
+            [1, 5],
+            [4],
+            f,
+            [1, 6],
+            [4],
+            f,
+            [1, 7],
+            [5, 1, 0x74, 10, 20, 1, 8],
+            [5, 1, 0x75, 1, 0, 1, 9],
+            [6, 1, 0x75],
+            [7, 1, 0x72, 2, 1, 0]
+        ),
+        joined(
+            [0, 34],
+            number(110),
+            [1, 1, 2],
+            f,
+            [94, 5],
+            [3, 0x81, 2],
+            [9, 0x82, 2, 1, 0x21],
+            [8, 0x83, 2, 1, 5],
+            [10, 0x83, 2],
+            [2]
+        ),
+        joined([0, 35], number(0), f, [1]),
+        joined([0, 36], number(0), f, [1]),
+    ]
+
+    /// The part before the snapshot of format 1. Never change these bytes.
+    private static var storedTable: [UInt8] {
+        let shards = (1...256).flatMap { (epoch: Int) -> [UInt8] in
+            epoch < 128 ? [1, UInt8(epoch), 0, 0] : [1, UInt8(epoch & 127 | 128), UInt8(epoch >> 7), 0, 0]
+        }
+        let records = joined(
+            [1, 0x86, 2],
+            [2, 1, 0x6B, 1, 1],
+            shards,
+            [3, 1, 1, 1, 0, 2, 1, 0, 0, 0, 0, 0],
+            [5],
+            f,
+            [0x83, 2, 1, 7, 0, 115, 0, 1, 1, 0x86, 2, 0],
+            [5],
+            f,
+            [0x82, 2, 1, 6, 0, 0, 0, 0, 0, 0x82, 2, 1, 0x21],
+            [4],
+            d,
+            [3, 1, 42],
+            [5],
+            d,
+            [0x84, 2, 1, 8, 1, 0x74, 110, 20, 0, 0, 0x84, 2, 0],
+            [6],
+            d,
+            [1, 0x72, 100, 2, 1, 0]
+        )
+        return joined([2, UInt8(records.count & 255), UInt8(records.count >> 8), 0, 0], records, [0, 0, 0, 0])
+    }
+
+    private func machine(after commands: [[UInt8]]) throws -> ClusterMachine {
+        var machine = ClusterMachine()
+        for command in [Self.join] + commands { _ = try machine.apply(command[...], wantsResponse: true) }
+        return machine
+    }
+
+    private func snapshot(_ machine: ClusterMachine) throws -> [UInt8] {
+        var bytes: [UInt8] = []
+        try machine.writeSnapshot { bytes += $0 }
+        return bytes
+    }
+
+    private func restored(_ bytes: [UInt8], pieceBytes: Int = 1 << 16) throws -> ClusterMachine {
+        var machine = ClusterMachine()
+        try machine.restoreSnapshot { take in
+            for start in stride(from: 0, to: bytes.count, by: pieceBytes) {
+                try bytes[start...].prefix(pieceBytes).withUnsafeBytes(take)
+            }
+        }
+        return machine
+    }
+
+    private func commit(_ steps: [(String, CommitStep)], to table: inout DurableTable, at now: Microseconds = 0) throws
+    {
+        let commits = try steps.map { key, step in
+            let actor = try ActorKey(kind: "k", key: key)
+            return Commit(actor: actor, epoch: table.map[actor.shard].epoch, steps: [step])
+        }
+        let sequence = (table.lanes[1]?[0].sequence ?? 0) + 1
+        let batch = CommitBatch(tenure: 1, lane: 0, sequence: sequence, commits: commits)
+        _ = table.apply(.commit(batch), at: now, Ownership())
+    }
+
+    @Test("the durable commands and the snapshot of format 2 open, and are written alike")
+    func storedFormat() throws {
+        for command in Self.storedCommands {
+            let (decoded, time) = try DurableCommand.decode(command[...])
+            var encoded = decoded.encoded
+            encoded.withUnsafeMutableBytes { DurableCommand.stamp($0) { time } }
+            #expect(encoded == command)
+        }
+        let machine = try machine(after: Self.storedCommands)
+        let stored = try Self.storedTable + snapshot(self.machine(after: []))
+        #expect(try snapshot(machine) == stored)
+        let opened = try restored(stored, pieceBytes: 1)
+        #expect(try snapshot(opened) == stored)
+        #expect(opened.memoryBytes == machine.memoryBytes)
+    }
+
+    @Test("a repeated batch is applied once, and gets its first results")
+    func repeatedBatch() throws {
+        var machine = try machine(after: Array(Self.storedCommands.prefix(2)))
+        let before = try snapshot(machine)
+        #expect(try machine.apply(Self.storedCommands[1][...], wantsResponse: true) == .committed([0]))
+        #expect(try snapshot(machine) == before)
+    }
+
+    @Test("damaged commands, snapshots and packets are refused or harmless")
+    func garbage() throws {
+        var random = TestRandom.seeded()
+        func damaged(_ bytes: [UInt8]) -> [UInt8] {
+            var bytes = random.below(4) == 0 ? Array(bytes.prefix(1 + random.below(bytes.count))) : bytes
+            let place = bytes.count - 1 - random.below(min(bytes.count, 200))
+            bytes[place] = UInt8(random.below(2) == 0 ? random.below(12) : random.below(256))
+            return bytes
+        }
+        let start = try machine(after: Array(Self.storedCommands.prefix(2)))
+        let (stored, sender) = (try snapshot(start), ServerProcess(server: NodeID(1), process: 1))
+        let letter = Letter(actor: try ActorKey(kind: "k", key: "d"), requestID: nil, message: [1, 2])
+        let verdicts: [(number: UInt64, verdict: Verdict)] = [
+            (1, .done([.value([1]), .none])), (2, .failed(.stopped)),
+        ]
+        let packets = [Packet.letters([letter]), .verdicts(verdicts)].flatMap { $0.encoded(from: sender, to: 1) }
+        let value = try encodeDurable(["a": [1.5, .nan], "b": []])
+        for round in 0..<500 {
+            var (machine, command) = (start, damaged(Self.storedCommands[1 + round % 4]))
+            let isApplied = (try? machine.apply(command[...], wantsResponse: true)) != nil
+            #expect(isApplied == ClusterMachine.canApply(command[...]))
+            command = damaged(packets[round % 2])
+            _ = try? Packet.decode(command, for: 1)
+            _ = try? WireFormat.json(damaged(value)) { $0 }
+            guard round % 5 == 0 else { continue }
+            _ = try? restored(damaged(stored))
+            #expect(try restored(snapshot(machine)).memoryBytes == machine.memoryBytes)
+        }
+    }
+
+    @Test("request ids stay for ten minutes or 64 requests, also after a deletion")
+    func requestRetention() throws {
+        var table = try machine(after: [Self.storedCommands[0]]).durable
+        func remember(_ id: Int) throws -> CommitStep { .remember(try ClusterName("\(id)"), answer: [1]) }
+        let (kept, deleted) = (try ActorKey(kind: "k", key: "kept"), try ActorKey(kind: "k", key: "deleted"))
+        try commit([("kept", .save(StoredState(version: 0, bytes: []))), ("deleted", remember(0))], to: &table)
+        try commit((0..<100).map { ("kept", try remember($0)) }, to: &table, at: 1)
+        try commit([("kept", remember(100))], to: &table, at: RequestLog.retention - 1)
+        #expect(table.requests(of: kept)?.entries.count == 101)
+        #expect(table.requests(of: deleted) != nil)
+        try commit([("kept", remember(101))], to: &table, at: RequestLog.retention + 1)
+        #expect(table.requests(of: kept)?.entries.count == 64)
+        #expect(table.requests(of: deleted) == nil)
+    }
+
+    @Test("a snapshot has small chunks, and sizes grow in proportion to the actors")
+    func growth() throws {
+        let sizes = try [2000, 20_000].map { count in
+            var (table, chunks) = (try machine(after: [Self.storedCommands[0]]).durable, [Int]())
+            let save = CommitStep.save(StoredState(version: 0, bytes: [1, 2, 3]))
+            try commit((0..<count).map { ("\(100_000 + $0)", save) }, to: &table)
+            table.lanes = [:]
+            table.write { chunks.append($0.count) }
+            #expect(chunks.allSatisfy { $0 < 66_000 })
+            #expect(table.shards.values.allSatisfy { $0.states.count < count / 100 })
+            return (snapshot: chunks.reduce(0, +), memory: table.sizeBytes)
+        }
+        #expect(sizes[1].memory == 10 * sizes[0].memory)
+        #expect(sizes[1].snapshot <= 10 * sizes[0].snapshot)
+    }
+
+    @Test("an agenda returns each actor once, at its earliest time")
+    func agenda() throws {
+        var (random, agenda, earliest) = (TestRandom.seeded(), Agenda(), [ActorKey: Microseconds]())
+        for round in 0..<1000 {
+            let actor = try ActorKey(kind: "k", key: "\(random.below(20))")
+            let time = Microseconds(1000 - round + random.below(100))
+            agenda.add(actor, at: time)
+            earliest[actor] = min(time, earliest[actor] ?? .max)
+        }
+        var taken: [ActorKey] = []
+        while let actor = agenda.takeDue(at: 2000) { taken.append(actor) }
+        let expected = earliest.map { ($0.value, $0.key) }.sorted(by: <).map(\.1)
+        #expect(taken == expected)
+    }
+}

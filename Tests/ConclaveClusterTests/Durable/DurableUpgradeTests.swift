@@ -1,0 +1,131 @@
+import ConclaveCluster
+import ConclaveSimulation
+import Testing
+
+private enum Order: Codable {
+    case add(Int, Reply<Int>?)
+    case addLater(Int)
+    case delete(Reply<Int>)
+}
+
+/// One of several builds of the same kind.
+private protocol Build: DurableBehavior where Message == Order {
+    var total: Int { get set }
+}
+
+extension Build {
+    static var kind: String { "build" }
+
+    mutating func receive(_ message: consuming Order, _ turn: inout Turn<Self>) throws {
+        switch message {
+        case .add(let amount, let reply):
+            total += amount
+            reply?(total)
+        case .addLater(let amount): try turn.startTimer("later", after: .seconds(1), send: .add(amount, nil))
+        case .delete(let reply):
+            turn.delete()
+            reply(0)
+        }
+    }
+}
+
+private struct Old: Build {
+    struct Address: Codable { var street = "High Street" }
+    var total = 0
+    var address = Address()
+    var coupon: String?
+}
+
+private struct New: Build {
+    struct Address: Codable {
+        var street = ""
+        var country = "UK"
+    }
+    var total = 0
+    var address = Address()
+    var coupon: String? = "welcome"
+    var level = 3
+}
+
+private struct Renamed: Build {
+    enum CodingKeys: String, CodingKey { case total = "sum" }
+    var total = 0
+}
+
+private struct Retyped: Build {
+    var total = 0
+    var address = ""
+}
+
+private struct Reduced: Build {
+    static let version = 1
+    var total = 0
+}
+
+@Suite struct DurableUpgradeTests {
+    private typealias Actors = ActorRef<KeyedMessage<String, Order>>
+
+    private let simulation = Simulation(seed: 1)
+    private let servers: SimulatedActorCluster<Void>
+    private let id = NodeID(1)
+
+    init() throws { servers = try SimulatedActorCluster(simulation, servers: 1) { _ in } }
+
+    private func restart<Actor: Build>(with build: Actor.Type) throws -> Actors {
+        try simulation.run { await servers.stop(id) }
+        try servers.restart(id)
+        return try #require(servers.cluster(on: id)).host(build)
+    }
+
+    private func add(_ amount: Int, _ actors: Actors) throws -> Int {
+        try simulation.run { try await actors.ask("a") { .add(amount, $0) } }
+    }
+
+    private func json() throws -> String? {
+        let directory = try #require(servers.cluster(on: id)).durableActors
+        return try simulation.run { try await directory.actor("a", of: "build").stateJSON }
+    }
+
+    @Test("a newer build gives added fields their defaults, and leaves a nil as it is")
+    func addedFields() throws {
+        #expect(try add(5, restart(with: Old.self)) == 5)
+        #expect(try add(1, restart(with: New.self)) == 6)
+        #expect(try json() == #"{"total":6,"address":{"street":"High Street","country":"UK"},"level":3}"#)
+    }
+
+    @Test("an older build reads newer state, but never rewrites it")
+    func olderBuild() throws {
+        let new = try restart(with: New.self)
+        try simulation.run { new.send(.addLater(10), to: "a") }
+        #expect(try add(5, new) == 5)
+        let (before, old) = (try json(), try restart(with: Old.self))
+        #expect(try add(0, old) == 5)
+        let error = #expect(throws: ClusterError.self) { try add(1, old) }
+        #expect(error?.reason == .incompatible)
+        #expect(error?.description.contains("address.country, level") == true)
+        #expect(clusterFailure { try simulation.run { try await old.ask("a") { .delete($0) } } } == .incompatible)
+        // The timer waits for the newer build, and is not set aside.
+        try simulation.advance(by: .seconds(40))
+        #expect(try json() == before)
+        let again = try restart(with: New.self)
+        try simulation.advance(by: .seconds(6))
+        #expect(try add(0, again) == 15)
+    }
+
+    @Test("state with a renamed or retyped field is refused and kept")
+    func refusedState() throws {
+        #expect(try add(5, restart(with: Old.self)) == 5)
+        #expect(clusterFailure { try add(0, restart(with: Renamed.self)) } == .incompatible)
+        #expect(clusterFailure { try add(0, restart(with: Retyped.self)) } == .incompatible)
+        #expect(clusterFailure { try servers.cluster(on: id)?.host(Old.self) } == .nameTaken)
+        #expect(try add(0, restart(with: Old.self)) == 5)
+    }
+
+    @Test("a higher version may drop fields, and a lower one then refuses the state")
+    func versions() throws {
+        #expect(try add(5, restart(with: Old.self)) == 5)
+        #expect(try add(1, restart(with: Reduced.self)) == 6)
+        #expect(try json() == #"{"total":6}"#)
+        #expect(clusterFailure { try add(0, restart(with: Old.self)) } == .incompatible)
+    }
+}
