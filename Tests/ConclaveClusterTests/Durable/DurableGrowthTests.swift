@@ -48,7 +48,7 @@ private func measureGrowth(actors count: Int, in root: String) async throws {
     }
     await system.shutdown()
     print(
-        "\(count) actors: created in \(creation), \(memory) MB, backup of \(bytes) bytes in \(backup), restart \(restart)"
+        "\(count) actors: created in \(creation), \(memory) MB, backup \(bytes) B in \(backup), restart \(restart)"
     )
 }
 
