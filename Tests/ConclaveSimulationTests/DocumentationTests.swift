@@ -78,14 +78,15 @@ enum Documentation {
 
     @Test("each example in the module's comments is compiled")
     func commentExamplesAreCompiled() throws {
-        let snippets = lines(try Documentation.source("Tests/ConclaveSimulationTests"))
+        let folders = ["Tests/ConclaveSimulationTests", "Tests/ConclaveClusterTests"]
+        let snippets = lines(try folders.map(Documentation.source).joined(separator: "\n"))
         let examples = try Documentation.commentExamples()
         for example in examples {
             // The lines of an example must be adjacent, so that it works without others.
             let places = snippets.indices.filter { snippets[$0...].starts(with: example) }
             #expect(!places.isEmpty, "not compiled: \(example.joined(separator: " / "))")
         }
-        #expect(examples.count == 3)
+        #expect(examples.count == 4)
     }
 
     private func lines(_ text: String) -> [String] {

@@ -11,8 +11,8 @@ internal import Synchronization
 ///     let shop = try SimulatedActorCluster(simulation, servers: 3) { cluster in
 ///         try cluster.singleton("billing") { token in Billing(token: token) }
 ///     }
-///     try simulation.advance(by: .seconds(2))
-///     shop.kill(shop.servers[0])
+///     try simulation.advance(by: .seconds(3))
+///     shop.partition([NodeID(1)])
 ///
 /// Faults affect both Raft's links and the actors' links. Raft's invariants are checked after every step.
 public final class SimulatedActorCluster<Program: Sendable>: Sendable {
