@@ -61,6 +61,8 @@ public final class ActorCluster: Sendable {
         client = try RaftClient(server, in: system)
         parts = try ClusterParts(options, server, board, transport, process: process, in: system)
         actors = try ClusterActors(parts)
+        // A server whose Raft still answered would never be suspended, so its singletons would never move.
+        ActorHandle(actors.supervisor).watch { [node = server.node] in if !$0.isNormal { node.stop() } }
         system.describeInSnapshots { [weak parts] in parts?.status }
     }
 
@@ -82,13 +84,12 @@ public final class ActorCluster: Sendable {
     ///   which it is safe to retry.
     public func add(_ server: NodeID, at address: String, timeout: Duration = .seconds(10)) async throws {
         let address = try HostAddress(ofServer: address)
-        // The query brings this server's list of members up to date.
-        _ = try await query(.tenure(server), timeout: timeout)
-        let members = parts.server.status.current.configuration.members
-        guard members.count < ClusterState.serverLimit || members.contains(server) else {
+        guard !parts.isStopped else { throw ClusterError.stopped }
+        do {
+            try await client.add(server, at: address, as: .learner, timeout: timeout)
+        } catch AdminRefusal.tooManyMembers {
             throw ClusterError(.limit, "a cluster has at most \(ClusterState.serverLimit) servers. Remove one first")
         }
-        try await client.add(server, at: address, as: .learner, timeout: timeout)
     }
 
     /// Removes a server for good. Its id can be used again with empty storage.
@@ -119,8 +120,12 @@ public final class ActorCluster: Sendable {
     /// Hands this server's singletons over at once, stops its named actors, and stops the server. A shutdown of the
     /// system does the same.
     ///
+    /// A named actor that has not ended after half a lease is killed. Messages for singletons that cannot be passed on
+    /// in time become dead letters. A shutdown ends the routers first, so call this before it if singletons send to
+    /// each other.
+    ///
     /// The server stays a member, and rejoins when it is started again. Its ports are free when this value is released.
-    /// Do not await this in a handler of a singleton, which would wait for itself until its shutdown timeout.
+    /// Do not await this in a handler of a singleton or a named actor, which would wait for itself until it is killed.
     public func stop() async {
         await stopActors()
         await remote.stopped()

@@ -26,7 +26,8 @@ public struct ActorClusterOptions: Sendable {
     /// Whether a majority of the founders may found the cluster without the others. A sole founder needs this.
     ///
     /// Clear it after the first start, at the latest when you add a server. Otherwise a founder that loses its storage
-    /// starts a second cluster, with its own singletons and with tokens that begin again.
+    /// starts a second cluster, with its own singletons and with tokens that begin again. The log warns if it is set
+    /// while the cluster has members that are no founders.
     public var isNewCluster = false
     /// An open port to use instead of listening at this server's address; nil by default.
     ///
@@ -66,10 +67,13 @@ public struct ActorClusterOptions: Sendable {
         storage = .directory(directory)
     }
 
-    /// Settings for a cluster that starts as one server, with the id 1. Sets `isNewCluster`.
-    public init(address: String = "127.0.0.1:0", secret: Secret? = nil, directory: String) {
+    /// Settings for a cluster that starts as one server, with the id 1.
+    ///
+    /// Pass true for ``isNewCluster`` only at the first start, for example from a flag on the command line. With false,
+    /// an empty directory is an error.
+    public init(address: String = "127.0.0.1:0", secret: Secret? = nil, directory: String, isNewCluster: Bool) {
         self.init(id: NodeID(1), peers: [NodeID(1): address], secret: secret, directory: directory)
-        isNewCluster = true
+        self.isNewCluster = isNewCluster
     }
 
     /// Settings for a server that waits until `ActorCluster.add` adds it to a running cluster.
@@ -77,6 +81,9 @@ public struct ActorClusterOptions: Sendable {
         self.init(id: id, peers: [id: address], secret: secret, directory: directory)
         isFounder = false
     }
+
+    /// The founders, if this server would found a cluster from empty storage.
+    var unconfirmedFounders: Set<NodeID>? { isNewCluster && isFounder ? Set(peers.keys) : nil }
 
     var times: LeaseTimes { LeaseTimes(lease: lease.nanoseconds) }
 
@@ -99,6 +106,7 @@ public struct ActorClusterOptions: Sendable {
         raft.isNewCluster = isNewCluster && isFounder
         raft.heartbeat = .nanoseconds(times.tick)
         raft.requestTimeout = lease
+        raft.internals.memberLimit = ClusterState.serverLimit
         raft.snapshotAfterEntries = 100_000
         return raft
     }

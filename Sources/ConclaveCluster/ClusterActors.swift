@@ -21,7 +21,9 @@ struct ClusterActors: Sendable {
             let inbox = try context.spawn("inbox", options: options) { PeerInbox(groups: groups, steward: steward) }
             let durable = try DurableActors(parts, options, under: context)
             // Children stop in reverse order, so the others still run while this one stops.
-            try context.spawn("handover", options: SpawnOptions(shutdown: .infinite)) { Farewell(steward: steward) }
+            try context.spawn("handover", options: SpawnOptions(shutdown: .infinite)) {
+                Farewell(parts: parts, steward: steward)
+            }
             try durable.drainFirst(parts, under: context)
             context.link(names)
             context.link(groups)
@@ -36,7 +38,7 @@ struct ClusterActors: Sendable {
 }
 
 /// What the servers tell each other outside the log.
-enum PeerMessage: Codable, Sendable {
+enum PeerMessage: Codable, RoutineMessage, Sendable {
     static let service: UInt8 = 0
 
     case groups(server: UInt64, [GroupUpdate])
@@ -64,12 +66,22 @@ private struct PeerInbox: Behavior {
 
 /// Delays the end of the other actors until the steward has handed everything over.
 private struct Farewell: AsyncBehavior {
+    let parts: ClusterParts
     let steward: ActorRef<Steward.Message>
 
     func receive(_ message: consuming Never, _ context: borrowing Context<Never>) async {}
 
     func stopping(_ reason: ExitReason, _ context: borrowing Context<Never>) async throws {
-        // `GracefulStop` has its own deadlines. The ask fails at once if the steward has failed.
+        // The asks fail at once if the steward has failed.
+        let patience = Duration.nanoseconds(parts.times.patience)
+        try? await steward.ask(timeout: patience) { .flush($0) }
+        // `GracefulStop` has its own deadlines.
         try? await steward.ask(timeout: .seconds(86_400)) { .handOver($0) }
+        try? await steward.ask(timeout: patience) { .flush($0) }
+        // The end of an association drops what waits for it.
+        let deadline = parts.now + parts.times.patience
+        while parts.now < deadline, parts.remote.traffic.contains(where: { $0.queuedBytes > 0 }) {
+            do { try await parts.system.clock.sleep(for: patience / 100) } catch { return }
+        }
     }
 }

@@ -22,6 +22,7 @@ final class ClusterParts: Sendable {
     let process: UInt64
     let times: LeaseTimes
     let evictsEarly: Bool
+    let unconfirmedFounders: Set<NodeID>?
     let durable: DurableOptions
     let system: ActorSystem
     let root: ActorHandle
@@ -46,6 +47,7 @@ final class ClusterParts: Sendable {
         (self.process, self.system, self.server, self.board) = (process, system, server, board)
         durable = options.durable.fitting(options.remote)
         root = try ActorHandle(rootOf: system)
+        unconfirmedFounders = options.unconfirmedFounders
         shared = Mutex(Shared(lease: Lease(process: process)))
         remote = try RemoteNode(id: id, process: process, options: options.remote, transport: transport, in: system) {
             [remoteEvents] in remoteEvents.publish($0)

@@ -54,7 +54,7 @@ private struct GroupSeat<Message: Codable & Sendable>: AnyGroupSeat {
 
 /// Announces this server's members of groups to each peer, and joins the members that peers announce.
 struct GroupKeeper: Behavior {
-    enum Message: Sendable {
+    enum Message: RoutineMessage, Sendable {
         /// The group already has the members in `joined`, which may have left since.
         case opened(ClusterName, any AnyGroup, joined: [RemoteAddress])
         case changed(ClusterName, any AnyGroupSeat)

@@ -27,6 +27,10 @@ struct ClusterLog {
         let current = raft.configuration.members
         if exchange(&members, with: current) != current {
             parts.log(.info, "the members are \(current.map(\.description).joined(separator: ", "))")
+            if parts.unconfirmedFounders?.isSuperset(of: current) == false {
+                let risk = "If this server lost its storage, it could found a second cluster"
+                parts.log(.warning, "isNewCluster is set, but the cluster has grown. \(risk). Start it without")
+            }
         }
         if hasMajority != false, now >= startedAt + parts.times.lease, !parts.hasMajority {
             hasMajority = false

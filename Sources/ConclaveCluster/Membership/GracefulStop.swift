@@ -2,15 +2,15 @@
 ///
 ///     draining → stoppingSingletons → leaving → passingLeadership → done
 ///
-/// Each step ends after `LeaseTimes.patience`, except that the singletons have their own shutdown timeouts. If a server
-/// crashes at any step, its tenure is suspended and evicted as usual.
+/// Each step ends after `LeaseTimes.patience`, except that singletons and named actors have their own timeouts. If a
+/// server crashes at any step, its tenure is suspended and evicted as usual.
 struct GracefulStop {
     enum Step {
         /// `retire` is proposed. All routers pause, and report when their last message has left.
         case draining
         /// The instances receive their mail and stop. The lease is still renewed.
         case stoppingSingletons
-        /// The lease is surrendered, and `leave` is proposed.
+        /// The lease is surrendered. When the named actors have ended, `leave` is proposed.
         case leaving
         case passingLeadership
         case done
@@ -23,6 +23,7 @@ struct GracefulStop {
         var phase: Tenure.Phase?
         var isDrained = false
         var runsSingletons = false
+        var runsNamedActors = false
         /// Whether this server leads, and another voter could.
         var shouldPassLeadership = false
     }
@@ -52,6 +53,9 @@ struct GracefulStop {
         case .stoppingSingletons:
             guard !facts.runsSingletons else { return nil }
             step = .leaving
+        case .leaving where facts.runsNamedActors:
+            deadline = now + patience
+            return nil
         case .leaving:
             guard isLate || isCutOff || facts.phase == nil else { return nil }
             step = facts.shouldPassLeadership ? .passingLeadership : .done

@@ -25,6 +25,8 @@ struct Lease: Sendable {
     private(set) var lastEnded: UInt64 = 0
     /// The server stops gracefully, and takes no lease again.
     private(set) var isSurrendered = false
+    /// When the surrendered lease would have ended. Until then no other server can take its names.
+    private(set) var surrenderedUntil: UInt64 = 0
 
     init(process: UInt64) { self.process = process }
 
@@ -55,7 +57,7 @@ struct Lease: Sendable {
     }
 
     mutating func surrender() {
-        isSurrendered = true
+        (isSurrendered, surrenderedUntil) = (true, held?.until ?? 0)
         end(through: .max)
     }
 }

@@ -10,7 +10,7 @@ import Synchronization
 /// Messages only record facts. After each batch, the steward compares them with the replica and proposes what is
 /// missing. So a lost command, a new leader and a replayed log need no special handling.
 struct Steward: Behavior {
-    enum Message: Sendable {
+    enum Message: RoutineMessage, Sendable {
         /// Peers may connect from now on.
         case begin
         case tick
@@ -27,6 +27,8 @@ struct Steward: Behavior {
         case instanceStarted(ClusterName, StoredAddress)
         case hostEnded(ClusterName)
         case targetEnded(ClusterName)
+        /// Answered when the routers have passed on the messages that wait now.
+        case flush(Reply<Void>)
         case handOver(Reply<Void>)
         case drained(NodeID, epoch: UInt64)
     }
@@ -97,6 +99,7 @@ struct Steward: Behavior {
         case .instanceStarted(let name, let address): singletons.started(name, at: address)
         case .hostEnded(let name): singletons.hostEnded(name, at: now)
         case .targetEnded(let name): singletons.targetEnded(name)
+        case .flush(let reply): flush(reply)
         case .handOver(let reply): stop = (GracefulStop(times: parts.times, at: now), reply)
         case .drained(let server, let epoch):
             if raft.configuration.members.contains(server) { drainedBy[server] = epoch }
@@ -107,7 +110,8 @@ struct Steward: Behavior {
         let (ownership, now) = (parts.board.content.ownership, context.now.nanoseconds)
         let own = ownership.tenure(of: parts.id)
         followLease(own, at: now, context)
-        singletons.route(ownership, hasLease: lease.epoch != nil, context)
+        // A server that has left still passes its waiting messages to the new owners.
+        singletons.route(ownership, isCurrent: lease.epoch != nil || stop != nil && own == nil, context)
         reportDrained(ownership)
         if stop != nil { continueStopping(ownership, at: now, context) }
 
@@ -259,6 +263,12 @@ struct Steward: Behavior {
 
     // MARK: Graceful stops
 
+    /// Does not wait for singletons that will get no owner.
+    private func flush(_ reply: Reply<Void>) {
+        let (placed, hasMajority) = (parts.board.content.ownership.singletons, parts.hasMajority)
+        singletons.keepBehindMail(MailMarker { reply() }) { hasMajority && (stop == nil || placed[$0]?.owner != nil) }
+    }
+
     /// Tells retiring servers that this one's routers are paused. The report follows their messages on the wire.
     private mutating func reportDrained(_ ownership: Ownership) {
         for tenure in ownership.tenures where tenure.phase == .retiring && drainedFor[tenure.server] != tenure.epoch {
@@ -293,6 +303,7 @@ struct Steward: Behavior {
             phase: own?.phase,
             isDrained: senders.allSatisfy { drainedBy[$0.server] == own?.epoch },
             runsSingletons: singletons.isRunningAny,
+            runsNamedActors: namesEnded.through != .max,
             shouldPassLeadership: hasSuccessor && parts.server.status.current.role == .leader
         )
         while let step = stop?.steps.advance(facts, at: now) {

@@ -8,7 +8,8 @@ extension ActorCluster {
     ///
     /// Returns when a majority has the name on disk. The actor keeps it across its restarts, until it is
     /// unregistered. The name is freed shortly after the actor ends. If this server's lease ends, the actor is killed
-    /// and loses the name. Registering the same actor again changes nothing.
+    /// and loses the name. If its supervisor then restarts it, it has no name until it is registered again.
+    /// Registering an actor that has the name changes nothing, so an actor can register itself at each start.
     ///
     /// A cluster holds at most 1,000,000 names.
     ///

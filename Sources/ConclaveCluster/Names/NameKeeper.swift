@@ -5,13 +5,20 @@ import Synchronization
 
 /// An actor of any message type that has a name.
 protocol NamedActor: Sendable {
-    func stop()
+    /// Calls `stopped` when the actor has ended, or has been restarted if it is permanent.
+    func stop(then stopped: @escaping @Sendable () -> Void)
     func kill()
     /// Returns what cancels the watch. A snapshot would list a monitor for each name.
     func watch(_ ended: @escaping @Sendable () -> Void) -> @Sendable () -> Void
 }
 
 extension ActorRef: NamedActor {
+    func stop(then stopped: @escaping @Sendable () -> Void) {
+        let actor = ActorHandle(self)
+        stop()
+        if actor.isPermanent { actor.keepBehindMail(MailMarker(stopped)) } else { actor.watch { _ in stopped() } }
+    }
+
     func watch(_ ended: @escaping @Sendable () -> Void) -> @Sendable () -> Void {
         ActorHandle(self).watch { _ in ended() }
     }
@@ -21,15 +28,18 @@ extension ActorRef: NamedActor {
 ///
 /// It is separate from the `Steward`, so that a flood of registrations delays no renewal.
 struct NameKeeper: Behavior {
-    enum Message: Sendable {
+    enum Message: RoutineMessage, Sendable {
         case register(NameClaims.Request, ClusterName, StoredAddress, any NamedActor, Reply<UInt64>)
         case unregister(NameClaims.Request, ClusterName, Reply<UInt64>)
         case abandon(NameClaims.Request, ClusterName)
         case answered(ticket: UInt64, Result<ClusterAnswer, RaftError>)
         case actorEnded(ClusterName, token: UInt64)
         case retry
-        /// The steward gets `namesEnded` when all actors of the epochs up to this one have been told to end.
+        /// The steward gets `namesEnded` when all actors of the epochs up to this one were killed or have stopped.
         case leaseChanged(lastEnded: UInt64, ActorRef<Steward.Message>)
+        case stopped(ClusterName)
+        case stopTimedOut
+        case killedHaveEnded
     }
 
     private let parts: ClusterParts
@@ -37,6 +47,10 @@ struct NameKeeper: Behavior {
     private var requests: [NameClaims.Request: (name: ClusterName, actor: (any NamedActor)?, reply: Reply<UInt64>)] =
         [:]
     private var holders: [ClusterName: (actor: any NamedActor, unwatch: @Sendable () -> Void)] = [:]
+    /// The former holders that a graceful stop waits for.
+    private var leaving: [ClusterName: any NamedActor] = [:]
+    /// What the steward has yet to learn.
+    private var report: (lastEnded: UInt64, steward: ActorRef<Steward.Message>)?
     private var isRetryDue = false
 
     init(_ parts: ClusterParts) { self.parts = parts }
@@ -61,29 +75,53 @@ struct NameKeeper: Behavior {
         case .retry:
             isRetryDue = false
             perform(claims.retry(), context)
-        case .leaseChanged(let lastEnded, let steward): steward.send(.namesEnded(through: lastEnded))
+        case .leaseChanged(let lastEnded, let steward): report = (lastEnded, steward)
+        case .stopped(let name): leaving[name] = nil
+        case .stopTimedOut:
+            killLeaving()
+            context.after(.nanoseconds(parts.times.margin), send: .killedHaveEnded)
+        case .killedHaveEnded: leaving = [:]
         }
+        if leaving.isEmpty, let (lastEnded, steward) = report.take() { steward.send(.namesEnded(through: lastEnded)) }
         if claims.needsRetry, !exchange(&isRetryDue, with: true) {
             context.after(.nanoseconds(parts.times.tick), send: .retry)
         }
     }
 
-    mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) { endHolders() }
+    mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) {
+        killLeaving()
+        for (_, actor) in takeHolders() { actor.kill() }
+    }
 
     private mutating func followLease(_ context: borrowing Context<Message>) {
         let epoch = parts.epoch
         guard epoch != claims.epoch else { return }
-        endHolders()
+        endHolders(context)
         perform(claims.setEpoch(epoch), context)
     }
 
-    private mutating func endHolders() {
-        let isGraceful = parts.shared.withLock { $0.lease.isSurrendered }
-        for (_, holder) in exchange(&holders, with: [:]).sorted(by: { $0.key < $1.key }) {
-            holder.unwatch()
-            if isGraceful { holder.actor.stop() } else { holder.actor.kill() }
+    /// After a surrender, the actors may stop by themselves for as long as their names are safe.
+    private mutating func endHolders(_ context: borrowing Context<Message>) {
+        let (until, now, myself) = (parts.shared.withLock { $0.lease.surrenderedUntil }, parts.now, context.myself)
+        guard until > now else {
+            for (_, actor) in takeHolders() { actor.kill() }
+            return
+        }
+        context.after(.nanoseconds(min(until - now, parts.times.patience)), send: .stopTimedOut)
+        for (name, actor) in takeHolders() {
+            leaving[name] = actor
+            actor.stop { myself.send(.stopped(name)) }
         }
     }
+
+    private mutating func takeHolders() -> [(ClusterName, any NamedActor)] {
+        exchange(&holders, with: [:]).sorted { $0.key < $1.key }.map { name, holder in
+            holder.unwatch()
+            return (name, holder.actor)
+        }
+    }
+
+    private func killLeaving() { for (_, actor) in leaving.sorted(by: { $0.key < $1.key }) { actor.kill() } }
 
     private mutating func perform(_ steps: [NameClaims.Step], _ context: borrowing Context<Message>) {
         let myself = context.myself

@@ -11,7 +11,8 @@ extension ActorCluster {
     /// The reference is a local router, which lives until this server stops. Its `stop`, `kill` and monitors concern
     /// only the router. While no instance is reachable, up to 10,000 messages wait in it; beyond that it is a full
     /// mailbox with the rule `suspendSender`. Each message arrives at most once. A failure loses those on their way. A
-    /// graceful stop loses none from other servers, if they reach the instance's mailbox within half a lease.
+    /// graceful stop loses none that were sent before it or from other servers, if they reach the instance's mailbox
+    /// within half a lease.
     ///
     /// - Parameters:
     ///   - name: 1 to 255 bytes.
@@ -68,7 +69,7 @@ extension ActorCluster {
         _ name: ClusterName,
         of type: Message.Type
     ) throws -> (any AnyRoute)? {
-        let new = try Route<Message>(in: system, steward: actors.steward)
+        let new = try Route<Message>(parts, steward: actors.steward)
         let route: (any AnyRoute)? = routers.withLock { routers in
             if routers[name] == nil, routers.count < ClusterState.singletonLimit { routers[name] = new }
             return routers[name]

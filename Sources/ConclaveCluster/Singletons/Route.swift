@@ -15,6 +15,9 @@ protocol AnyRoute: AnyObject, Sendable {
     func pause()
     /// Whether a message from before `pause` has not left yet. When it has, the steward gets `check`.
     var isDraining: Bool { get }
+    /// Keeps `marker` until the messages that wait now have left.
+    func keepBehindMail(_ marker: MailMarker)
+    /// Turns the waiting messages into dead letters.
     func close()
 }
 
@@ -25,9 +28,11 @@ final class Route<Message: Codable & Sendable>: AnyRoute {
     let router: ActorRef<Message>
     private let gate = RouteGate<Message>()
 
-    init(in system: ActorSystem, steward: ActorRef<Steward.Message>) throws {
-        let options = SpawnOptions(mailbox: .bounded(Self.bufferedMessages, overflow: .suspendSender))
-        router = try system.spawn(options: options) { [gate] in SingletonRouter(gate: gate, steward: steward) }
+    init(_ parts: ClusterParts, steward: ActorRef<Steward.Message>) throws {
+        var options = SpawnOptions(mailbox: .bounded(Self.bufferedMessages, overflow: .suspendSender))
+        // A shutdown stops the router before the cluster, which can then still carry its mail.
+        (options.stopsAfterMail, options.shutdown) = (true, .timeout(.nanoseconds(parts.times.patience)))
+        router = try parts.system.spawn(options: options) { [gate] in SingletonRouter(gate: gate, steward: steward) }
     }
 
     func open(
@@ -45,7 +50,9 @@ final class Route<Message: Codable & Sendable>: AnyRoute {
 
     var isDraining: Bool { gate.isDraining }
 
-    func close() { router.stop() }
+    func keepBehindMail(_ marker: MailMarker) { ActorHandle(router).keepBehindMail(marker) }
+
+    func close() { ActorHandle(router).stopAtOnce() }
 }
 
 private final class RouteGate<Message: Sendable>: Sendable {
@@ -104,15 +111,21 @@ private struct SingletonRouter<Message: Sendable>: AsyncBehavior {
     let gate: RouteGate<Message>
     let steward: ActorRef<Steward.Message>
 
-    func receive(_ message: consuming Message, _ context: borrowing Context<Message>) async throws {
+    func receive(_ message: consuming Message, _ context: borrowing Context<Message>) async {
+        let (sent, kept) = (copy message, copy message)
         var target = gate.beginSending()
-        while target == nil {
-            try await gate.waitForChange()
-            target = gate.beginSending()
+        do {
+            while target == nil {
+                try await gate.waitForChange()
+                target = gate.beginSending()
+            }
+            try await target?.sendWhenRoom(sent)
+        } catch is CancellationError {
+            // The router is ending, so the message becomes a dead letter like those behind it.
+            context.myself.send(kept)
+        } catch {
+            // The message is a dead letter already.
         }
-        // If the target ends first, the message becomes a dead letter.
-        let sent = copy message
-        try? await target?.sendWhenRoom(sent)
         if gate.endSending() { steward.send(.check) }
     }
 }

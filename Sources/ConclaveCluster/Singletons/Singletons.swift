@@ -68,11 +68,16 @@ struct Singletons {
 
     func closeRoutes() { for slot in slots { slot.route.close() } }
 
-    /// Points each router at its instance, or pauses it.
-    mutating func route(_ ownership: Ownership, hasLease: Bool, _ context: borrowing StewardContext) {
+    /// Keeps `marker` until the routers of these singletons have passed on the messages that wait now.
+    func keepBehindMail(_ marker: MailMarker, where isIncluded: (ClusterName) -> Bool) {
+        for slot in slots where isIncluded(slot.name) { slot.route.keepBehindMail(marker) }
+    }
+
+    /// Points each router at its instance, or pauses it. All pause unless `ownership` is known to be current.
+    mutating func route(_ ownership: Ownership, isCurrent: Bool, _ context: borrowing StewardContext) {
         for index in slots.indices {
             let name = slots[index].name
-            guard hasLease, let placement = ownership.singletons[name], !placement.address.isEmpty,
+            guard isCurrent, let placement = ownership.singletons[name], !placement.address.isEmpty,
                 let owner = ownership.tenure(epoch: placement.owner), owner.phase == .active,
                 parts.reaches(owner.server, process: owner.process)
             else {

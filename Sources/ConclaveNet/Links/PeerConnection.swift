@@ -5,7 +5,7 @@ package import Conclave
 ///
 /// Anything unexpected closes the connection and is reported to the owner.
 package struct PeerConnection: Behavior {
-    package enum Message: Sendable {
+    package enum Message: RoutineMessage, Sendable {
         case socketReady
         case handshakeTimeout
         /// Time to find out whether the peer is alive.

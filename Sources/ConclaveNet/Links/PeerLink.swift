@@ -11,7 +11,7 @@ package import Conclave
 ///
 /// Without a connection, frames are dropped. All frames of one mailbox batch are written in one system call.
 package struct PeerLink: Behavior {
-    package enum Message: Sendable {
+    package enum Message: RoutineMessage, Sendable {
         /// Sends a frame; dropped if the peer speaks an older version.
         case send([UInt8], since: ProtocolVersion)
         /// Like `send`, for a small frame that may overtake those of `send`. Urgent frames keep their own order.

@@ -15,6 +15,7 @@ struct ChangeRequest {
         /// The change names another host, and the cluster has no secret.
         case needsSecret
         case noLiveMajority
+        case tooManyMembers
         case notDone(NotDone.Reason)
         case unknown
     }
@@ -99,6 +100,7 @@ struct ChangeRequest {
         case .notVoter: .end(.refused(.notVoter))
         case .unreachable: .end(.refused(.unreachable))
         case .noLiveMajority: .end(.noLiveMajority)
+        case .tooManyMembers: .end(.tooManyMembers)
         case .transferFailed: .end(.refused(.notTakenOver))
         case .anotherLeads: .end(.refused(.anotherLeads))
         case .addressTaken: .end(.refused(.portTaken))
@@ -117,6 +119,7 @@ extension ChangeRequest.Outcome {
         case .needsSecret:
             .failure(ChangeRefused(.unreachable, "an address other than loopback needs nodes with a secret"))
         case .noLiveMajority: .failure(ChangeRefused.noLiveMajority)
+        case .tooManyMembers: .failure(AdminRefusal.tooManyMembers)
         case .notDone(let reason): .failure(NotDone(reason))
         case .unknown: .failure(OutcomeUnknown())
         }

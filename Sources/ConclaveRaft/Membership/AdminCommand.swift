@@ -64,6 +64,8 @@ package enum AdminRefusal: UInt8, Error, Hashable, Sendable, CaseIterable {
     case noSecret = 19
     /// See `RollCall`. Between servers this is `unreachable`, which the previous release can read.
     case noLiveMajority = 20
+    /// Only an actor cluster has such a limit.
+    case tooManyMembers = 21
 }
 
 extension AdminRefusal: CustomStringConvertible {
@@ -90,6 +92,7 @@ extension AdminRefusal: CustomStringConvertible {
         case .noLiveMajority:
             "the change would stop the cluster: no majority of the remaining voters is running and up to date. "
                 + "First restart or remove the servers that are down"
+        case .tooManyMembers: "the cluster has its maximum of members"
         case .noSecret:
             "an address other than loopback needs servers with --host, --password-file and --cluster-secret-file"
         }

@@ -40,11 +40,15 @@ struct Administration<Client> {
     private var transfer: (target: NodeID, requester: Requester, deadline: UInt64)?
     private var forwarded: [UInt64: (client: Client, command: AdminCommand, leader: NodeID, deadline: UInt64)] = [:]
     private var lastRequest: UInt64
+    private let memberLimit: Int
     /// The index of the last change that this leader initiated itself. Requests wait until that change commits.
     private var ownChange = LogIndex.zero
 
     /// `process` is random and seeds the request numbers, so a reply from before a restart matches no request.
-    init(process: UInt64) { lastRequest = process }
+    init(process: UInt64, memberLimit: Int = .max) {
+        lastRequest = process
+        self.memberLimit = memberLimit
+    }
 
     var isIdle: Bool { waiting.isEmpty && committing.isEmpty && forwarded.isEmpty && transfer == nil }
 
@@ -130,6 +134,7 @@ struct Administration<Client> {
         let isSettled = !core.configuration.isJoint && core.configurationIndex <= core.commitIndex
         if isSettled, let refusal = refusal(of: steps, core.configuration) { return .refused(refusal) }
         if let changed = try? core.checkedConfiguration(after: steps) {
+            if changed.members.count > memberLimit { return .refused(.tooManyMembers) }
             switch core.call(&waiting[0].rollCall, for: changed) {
             case .majority: break
             case .open: return .waits

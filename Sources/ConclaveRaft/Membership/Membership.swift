@@ -78,9 +78,10 @@ struct Membership {
         process: UInt64,
         patience: UInt64,
         outbox: Outbox,
-        incarnations: KnownIncarnations
+        incarnations: KnownIncarnations,
+        memberLimit: Int = .max
     ) {
-        administration = Administration(process: process)
+        administration = Administration(process: process, memberLimit: memberLimit)
         self.own = own
         self.operatorRecords = operatorRecords
         self.patience = patience

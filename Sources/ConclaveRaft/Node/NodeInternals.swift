@@ -13,6 +13,8 @@ package struct NodeInternals: Sendable {
     package var observer: (any NodeObserver)?
     /// See `ConsensusOptions.waitsForLeader`. A `RaftClient` retries instead.
     package var waitsForLeader = false
+    /// See `ConsensusOptions.memberLimit`.
+    package var memberLimit = Int.max
     /// The limit of connections from peers. Nil keeps the transport's default.
     package var maximumConnections: Int?
     /// A fault proxy for all links.

@@ -100,6 +100,7 @@ public struct RaftNodeOptions: Sendable {
         )
         consensus.requestTimeout = requestTimeout
         consensus.waitsForLeader = internals.waitsForLeader
+        consensus.memberLimit = internals.memberLimit
         consensus.snapshotPolicy.logBytes = snapshotAfterBytes
         consensus.snapshotPolicy.entries = snapshotAfterEntries
         consensus.logTail = LogTail(entries: logTailEntries, bytes: logTailBytes)

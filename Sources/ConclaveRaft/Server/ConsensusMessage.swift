@@ -2,7 +2,7 @@ import Conclave
 package import RaftCore
 package import RaftLog
 
-enum ConsensusMessage: Sendable {
+enum ConsensusMessage: RoutineMessage, Sendable {
     case peer(RaftMessage)
     case forwarded(ForwardedProposal, from: NodeID)
     case refused(RefusedProposal)
@@ -61,6 +61,8 @@ package struct ConsensusOptions: Sendable {
     package var uncommittedEntries = 262_144
     /// Nil means no limit.
     package var memoryLimit: MemoryLimit?
+    /// A leader refuses a change that would give the cluster more members.
+    package var memberLimit = Int.max
     package var snapshotPolicy = SnapshotPolicy()
     /// How much of the log to keep before a snapshot, in memory and on disk, for followers that are slightly behind.
     package var logTail = LogTail()

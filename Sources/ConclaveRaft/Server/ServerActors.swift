@@ -100,7 +100,8 @@ struct ServerActors<Machine: StateMachine>: Sendable {
                     process: configuration.process,
                     patience: 2 * UInt64(options.timing.electionTicks.upperBound),
                     outbox: outbox,
-                    incarnations: incarnations
+                    incarnations: incarnations,
+                    memberLimit: options.memberLimit
                 ),
                 outbox: outbox,
                 applier: applier,

@@ -7,7 +7,7 @@ import RaftCore
 /// One actor delivers the peer's messages and ends its sessions. So no message follows a `noConnection`, and no message
 /// of an earlier association follows one of a later association.
 struct PeerBehavior: Behavior {
-    enum Message: Sendable {
+    enum Message: RoutineMessage, Sendable {
         case frame(FrameHeader, [UInt8])
         /// The session has something to send. Each batch ends with sending.
         case flush

@@ -35,7 +35,7 @@ public final class SimulatedActorCluster<Program: Sendable>: Sendable {
         setUp: @escaping @Sendable (ActorCluster) async throws -> Program
     ) throws {
         precondition((1...9).contains(count), "a cluster has 1 to 9 servers, not \(count)")
-        var common = ActorClusterOptions(directory: "")
+        var common = ActorClusterOptions(directory: "", isNewCluster: false)
         options(&common)
         world = try ActorWorld(simulation, common, setUp)
         let ids = (1...count).map { NodeID(UInt64($0)) }

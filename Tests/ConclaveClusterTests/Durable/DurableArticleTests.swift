@@ -41,7 +41,8 @@ private struct Session: DurableBehavior {
 /// The examples of the article "Durable actors".
 @Suite struct DurableArticleTests {
     private func start(in system: ActorSystem) async throws -> Bool {
-        let cluster = try await ActorCluster(ActorClusterOptions(directory: "bank-data"), in: system)
+        let options = ActorClusterOptions(directory: "bank-data", isNewCluster: CommandLine.arguments.contains("--new"))
+        let cluster = try await ActorCluster(options, in: system)
         let accounts = try cluster.host(Account.self)
         accounts.send(.credit(20), to: "ann")
         let paid = try await accounts.ask("ann") { .pay(5, to: "bob", $0) }
@@ -49,7 +50,7 @@ private struct Session: DurableBehavior {
     }
 
     private func restore(_ path: String, into directory: String) throws -> ActorClusterOptions {
-        var options = ActorClusterOptions(directory: directory)
+        var options = ActorClusterOptions(directory: directory, isNewCluster: false)
         (options.id, options.peers) = (NodeID(2), [NodeID(2): "127.0.0.1:0"])
         options.name = "bank-2"
         try options.storage.restore(backup: path, cluster: options.name, id: options.id)
@@ -91,7 +92,8 @@ private struct Session: DurableBehavior {
         let (path, patience) = (root + "/backup", Duration.seconds(120))
         for isRestored in [false, true] {
             var options =
-                try isRestored ? restore(path, into: root + "/2") : ActorClusterOptions(directory: root + "/1")
+                try isRestored
+                ? restore(path, into: root + "/2") : ActorClusterOptions(directory: root + "/1", isNewCluster: true)
             options.lease = .seconds(20)
             let system = ActorSystem("bank", workers: 2)
             let cluster = try await ActorCluster(options, in: system)

@@ -21,7 +21,7 @@ private func measureGrowth(actors count: Int, in root: String) async throws {
         let fields = (try? String(contentsOfFile: "/proc/self/statm", encoding: .utf8))?.split(separator: " ")
         return (fields.flatMap { Int($0[1]) } ?? 0) * 4096 / 1_000_000
     }
-    let (options, clock) = (ActorClusterOptions(directory: "\(root)/\(count)"), ContinuousClock())
+    let (options, clock) = (ActorClusterOptions(directory: "\(root)/\(count)", isNewCluster: true), ContinuousClock())
     var system = ActorSystem("growth")
     let cluster = try await ActorCluster(options, in: system)
     let tallies = try cluster.host(Tally.self)

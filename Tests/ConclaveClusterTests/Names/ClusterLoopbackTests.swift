@@ -29,7 +29,7 @@ import Testing
         defer { try? FileManager.default.removeItem(atPath: root) }
         let (old, new) = (Secret("the old secret of the test".utf8), Secret("the new secret of the test".utf8))
         var options = [
-            ActorClusterOptions(address: "localhost:0", secret: old, directory: root + "/1"),
+            ActorClusterOptions(address: "localhost:0", secret: old, directory: root + "/1", isNewCluster: true),
             ActorClusterOptions(joiningAs: NodeID(2), secret: new, directory: root + "/2"),
         ]
         options[1].oldSecret = old
@@ -60,7 +60,7 @@ import Testing
             { $0.id = NodeID(2) }, { $0.lease = .zero }, { $0.lease = .seconds(-1) }, { $0.messageLimitBytes = 0 },
             { $0.peers[NodeID(2)] = "no port" }, { for id: UInt64 in 2...10 { $0.peers[NodeID(id)] = "localhost:1" } },
         ]
-        var valid = ActorClusterOptions(directory: "")
+        var valid = ActorClusterOptions(directory: "", isNewCluster: true)
         valid.storage = .memory()
         for change in changes {
             var options = valid
@@ -68,6 +68,10 @@ import Testing
             let error = await #expect(throws: ClusterError.self) { try await ActorCluster(options, in: system) }
             #expect(error?.reason == .invalid)
         }
+        var lost = ActorClusterOptions(directory: "", isNewCluster: false)
+        lost.storage = .memory()
+        let refusal = await #expect(throws: RaftNodeError.self) { try await ActorCluster(lost, in: system) }
+        #expect(refusal?.description.contains("isNewCluster") == true)
         // Refused before any name is looked up.
         var open = valid
         open.peers[NodeID(2)] = "other.invalid:7101"

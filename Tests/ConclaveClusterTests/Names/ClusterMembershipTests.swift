@@ -33,6 +33,32 @@ import Testing
         #expect(clusterFailure { try addServer(to: world) } == .limit)
     }
 
+    @Test("of two servers that are added to eight at once, one is refused")
+    func racingAdds() throws {
+        let world = try CounterCluster(servers: 8)
+        let member = try world.cluster(n1)
+        let (ninth, tenth) = (try world.servers.startJoiningServer(), try world.servers.startJoiningServer())
+        let failure = clusterFailure {
+            try world.simulation.run {
+                async let first: Void = member.add(ninth.id, at: ninth.address)
+                async let second: Void = member.add(tenth.id, at: tenth.address)
+                _ = try await (first, second)
+            }
+        }
+        #expect(failure == .limit)
+        try world.simulation.advance(by: .milliseconds(300))
+        #expect(member.status.members.count == 9)
+    }
+
+    @Test("a founder that keeps isNewCluster is warned when the cluster grows")
+    func keptNewCluster() throws {
+        let world = try CounterCluster(servers: 1) { $0.isNewCluster = true }
+        func isWarned() -> Bool { world.ledger.now.lines.contains { $0.hasPrefix("n1: isNewCluster is set") } }
+        #expect(!isWarned())
+        try addServer(to: world)
+        try world.wait(.seconds(1), isWarned)
+    }
+
     @Test("of seven founders five vote, and a learner replaces a voter that leaves")
     func leaves() throws {
         let world = try CounterCluster(servers: 7)

@@ -158,7 +158,8 @@ extension ActorCell {
                 recipient: path,
                 sender: sender?.pointee.cell.path,
                 reason: reason
-            )
+            ),
+            isRoutine: takesRoutineMessages
         )
     }
 }

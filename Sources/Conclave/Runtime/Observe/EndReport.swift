@@ -43,6 +43,9 @@ final class EndReport: Sendable {
     }
 }
 
+/// The messages of a library actor that gets ticks or frames until it ends. The log does not report them as dropped.
+package protocol RoutineMessage {}
+
 struct DroppedMail {
     var count: Int
     let firstRecipient: String
@@ -71,11 +74,13 @@ final class ShutdownQuota: Sendable {
 }
 
 extension ActorCell {
+    var takesRoutineMessages: Bool { header.pointee.runtime.messageType is any RoutineMessage.Type }
+
     /// Counts messages that were waiting for this actor or its `child` when it ended, unless this actor chose to end.
     ///
     /// During a shutdown, `ActorSystem.publishDeadLetter` counts all dead letters instead.
     func noteLeftBehind(_ count: Int = 1, for child: ActorCell? = nil) {
-        guard count > 0, !system.endReport.isShuttingDown else { return }
+        guard count > 0, !system.endReport.isShuttingDown, !(child ?? self).takesRoutineMessages else { return }
         if case .normal = exitReason { return }
         system.endReport.noteDropped(count, for: (child ?? self).path, by: self)
     }

@@ -69,9 +69,9 @@ extension ActorSystem {
         events.publish(event())
     }
 
-    func publishDeadLetter(_ letter: @autoclosure () -> DeadLetter) {
+    func publishDeadLetter(_ letter: @autoclosure () -> DeadLetter, isRoutine: @autoclosure () -> Bool = false) {
         counters.deadLetters.add(1, ordering: .relaxed)
-        if endReport.isShuttingDown { endReport.noteDropped(for: letter().recipient) }
+        if endReport.isShuttingDown, !isRoutine() { endReport.noteDropped(for: letter().recipient) }
         publish(.deadLetter(letter()))
     }
 

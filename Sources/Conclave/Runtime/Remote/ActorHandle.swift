@@ -42,6 +42,15 @@ package struct ActorHandle: Hashable, Sendable {
         }
     }
 
+    /// Whether a stop restarts it.
+    package var isPermanent: Bool { cell.restart == .permanent }
+
+    /// Like `ActorRef.stop` without the option `stopsAfterMail`.
+    package func stopAtOnce() { cell.header.post(.stop) }
+
+    /// Keeps `marker` until a local actor has received the messages that are waiting now, or has ended.
+    package func keepBehindMail(_ marker: MailMarker) { cell.deliver(MarkerSignal(marker)) }
+
     /// Calls `ended` on the thread where the actor ends, after the actor's last send. Returns a closure that cancels.
     @discardableResult
     package func watch(_ ended: @escaping @Sendable (ExitReason) -> Void) -> @Sendable () -> Void {
@@ -63,6 +72,23 @@ package struct ActorHandle: Hashable, Sendable {
     }
 
     package func noteLateReply() { cell.system.noteLateReply() }
+}
+
+/// Calls a closure when it is released. See `ActorHandle.keepBehindMail`.
+package final class MailMarker: Sendable {
+    private let released: @Sendable () -> Void
+
+    package init(_ released: @escaping @Sendable () -> Void) { self.released = released }
+
+    deinit { released() }
+}
+
+private final class MarkerSignal: Signal {
+    private let marker: MailMarker
+
+    init(_ marker: MailMarker) { self.marker = marker }
+
+    override func makeMessage(at destination: UnsafeMutableRawPointer) -> Bool { false }
 }
 
 /// A link between a local actor and a proxy.

@@ -1,0 +1,128 @@
+import ConclaveRemote
+import ConclaveSimulation
+import Synchronization
+import Testing
+
+@testable import ConclaveCluster
+
+/// What the end of a server means for waiting messages and for named actors.
+@Suite struct ClusterStopTests {
+    /// Records a 1 when its slow `stopping` is over.
+    private struct SlowToStop: AsyncBehavior {
+        let ledger: CounterLedger
+        let time: Duration
+
+        func receive(_ message: consuming Int, _ context: borrowing Context<Int>) async {}
+
+        func stopping(_ reason: ExitReason, _ context: borrowing Context<Int>) async throws {
+            try await context.system.clock.sleep(for: time)
+            ledger.content.withLock { $0.numbers.append(1) }
+        }
+    }
+
+    private static func stop(_ cluster: ActorCluster, withSystem: Bool) async {
+        if withSystem { await cluster.system.shutdown() } else { await cluster.stop() }
+    }
+
+    @Test("a graceful stop passes on what waits in the server's own routers", arguments: [1, 3], [false, true])
+    func ownMessages(servers: Int, withSystem: Bool) throws {
+        // With a short queue, the messages must wait in the router.
+        let world = try CounterCluster(servers: servers) { $0.remote.queueLimitBytes = 1000 }
+        let server = world.others(than: world.host).first ?? world.host
+        let (cluster, router) = (try world.cluster(server), try world.router(server))
+        try world.simulation.run {
+            for number in 0..<1500 { router.send(.add(number)) }
+            await Self.stop(cluster, withSystem: withSystem)
+        }
+        try world.simulation.advance(by: .milliseconds(50))
+        let hasAll = world.ledger.now.numbers == Array(0..<1500)
+        #expect(hasAll, "\(world.ledger.now.numbers.count) arrived")
+    }
+
+    @Test("what a stopping host sends during the move reaches the new instance")
+    func duringMove() throws {
+        let world = try CounterCluster()
+        let (host, router) = (try world.cluster(world.host), try world.router(world.host))
+        try world.simulation.run {
+            async let stopped: Void = host.stop()
+            while host.status.members.allSatisfy(\.isActive) { await world.simulation.sleep(for: .microseconds(50)) }
+            await world.simulation.sleep(for: .microseconds(200))
+            router.send(.add(7))
+            await stopped
+        }
+        try world.wait(.milliseconds(50)) { world.ledger.now.numbers == [7] }
+    }
+
+    @Test("each message that a stop cannot pass on is a dead letter", arguments: [false, true])
+    func deadLetters(withSystem: Bool) throws {
+        let world = try CounterCluster(servers: 1)
+        let (cluster, letters) = (try world.cluster(world.host), CounterLedger())
+        cluster.system.onLog { line in
+            if line.text.contains("dropped") { letters.content.withLock { $0.lines.append(line.text) } }
+        }
+        let router = try cluster.singleton("not offered", of: Int.self)
+        try world.simulation.run {
+            for number in 0..<3 { router.send(number) }
+            await Self.stop(cluster, withSystem: withSystem)
+        }
+        try world.simulation.advance(by: .milliseconds(50))
+        let counts = letters.now.lines.map { String($0.prefix(10)) }
+        #expect(counts == ["3 messages"], "\(letters.now.lines)")
+    }
+
+    @Test("a clean stop under traffic reports no dropped messages", arguments: [false, true])
+    func quiet(withSystem: Bool) throws {
+        let world = try CounterCluster()
+        for server in world.servers.servers {
+            let cluster = try world.cluster(server)
+            try world.simulation.run { await Self.stop(cluster, withSystem: withSystem) }
+        }
+        let dropped = world.ledger.now.lines.filter { $0.contains("dropped") }
+        #expect(dropped == [])
+    }
+
+    @Test("a graceful stop frees a name only after its actor has stopped", arguments: [false, true])
+    func slowNamedActor(isPermanent: Bool) throws {
+        let world = try CounterCluster()
+        let (first, second, ledger) = (try world.cluster(NodeID(1)), try world.cluster(NodeID(2)), CounterLedger())
+        let actor = try first.system.spawn(options: isPermanent ? .permanent : SpawnOptions()) {
+            SlowToStop(ledger: ledger, time: .milliseconds(300))
+        }
+        let (stops, time) = try world.simulation.run {
+            try await first.register(actor, as: "a")
+            let start = world.simulation.time
+            async let stopped: Void = first.stop()
+            while second.status.nameCount == 0 { await world.simulation.sleep(for: .milliseconds(1)) }
+            while second.status.nameCount == 1 { await world.simulation.sleep(for: .milliseconds(1)) }
+            let stops = ledger.now.numbers
+            await stopped
+            return (stops, world.simulation.time - start)
+        }
+        #expect(stops == [1])
+        #expect(time < .seconds(1))
+    }
+
+    @Test("a graceful stop kills a named actor that does not end within half a lease")
+    func stuckNamedActor() throws {
+        let world = try CounterCluster()
+        let (first, second) = (try world.cluster(NodeID(1)), try world.cluster(NodeID(2)))
+        let actor = try first.system.spawn { SlowToStop(ledger: CounterLedger(), time: .seconds(60)) }
+        let reason = try world.simulation.run {
+            try await first.register(actor, as: "a")
+            async let reason = actor.terminated()
+            await first.stop()
+            return try await reason
+        }
+        #expect("\(reason)" == "\(ExitReason.killed)")
+        try world.wait(.milliseconds(200)) { second.status.nameCount == 0 }
+    }
+
+    @Test("if the cluster's own actors fail on a server, its singletons move")
+    func failedSteward() throws {
+        let world = try CounterCluster()
+        let (host, token) = (try world.cluster(world.host), world.token)
+        try world.simulation.run { host.actors.steward.kill() }
+        try world.wait(.seconds(5)) { world.token > token }
+        world.expectOneAtATime()
+    }
+}
