@@ -8,6 +8,8 @@ struct Desk: Behavior {
     enum Message: Codable, Sendable {
         case note(DeliveryLedger.Stamp, padding: String)
         case echo(DeliveryLedger.Stamp, Reply<Int>)
+        /// The reply travels along these desks, and the last one answers.
+        case pass(Int, along: [ActorRef<Message>], Reply<Int>)
         case hire(ActorRef<Caller.Message>, Reply<ActorRef<Visitor.Message>>)
     }
 
@@ -21,8 +23,25 @@ struct Desk: Behavior {
         case .echo(let stamp, let reply):
             deliveries.arrived(stamp, at: process, latest: &latest)
             reply(stamp.number)
+        case .pass(let number, var desks, let reply):
+            guard let next = desks.popLast() else { return reply(number) }
+            next.send(.pass(number, along: desks, reply))
         case .hire(let caller, let reply): reply(try context.spawn { Visitor(caller: caller) })
         }
+    }
+}
+
+/// Has a small mailbox, so that its senders wait for room.
+struct Clerk: Behavior {
+    static let options = SpawnOptions(mailbox: .bounded(2, overflow: .suspendSender))
+
+    let deliveries: DeliveryLedger
+    let process: SimulatedProcess
+
+    func receive(_ stamp: consuming DeliveryLedger.Stamp, _ context: borrowing Context<DeliveryLedger.Stamp>) {
+        // Each task has its own stream, and tasks have no order among each other.
+        var none: [SimulatedProcess: DeliveryLedger.Stamp] = [:]
+        deliveries.arrived(stamp, at: process, latest: &none)
     }
 }
 
@@ -124,13 +143,15 @@ struct Caller: Behavior {
         if dice.oneIn(3) {
             let myself = context.myself
             context.ask(desk, timeout: Self.never, { .hire(myself, $0) }, { .hired(wait: wait, try? $0.get()) })
-        } else {
-            let stamp = deliveries.stamp(stream)
-            context.ask(desk, timeout: Self.never) {
-                .echo(stamp, $0)
-            } _: {
-                .answered(wait: wait, isRight: (try? $0.get()) ?? stamp.number == stamp.number)
-            }
+            return
+        }
+        let path = dice.oneIn(3) ? (0..<2).compactMap { _ in dice.pick(desks.members) } : []
+        let stamp = path.isEmpty ? deliveries.stamp(stream) : nil
+        let number = stamp?.number ?? wait
+        context.ask(desk, timeout: Self.never) { reply in
+            if let stamp { .echo(stamp, reply) } else { .pass(number, along: path, reply) }
+        } _: {
+            .answered(wait: wait, isRight: (try? $0.get()) ?? number == number)
         }
     }
 

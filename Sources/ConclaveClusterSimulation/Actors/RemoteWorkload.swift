@@ -8,7 +8,8 @@ struct RemoteWorkload: ActorWorkload {
         let cluster: ActorCluster
         let process: SimulatedProcess
         let desks: Group<Desk.Message>
-        /// The cluster's own services, the desk and the caller.
+        let clerks: Group<DeliveryLedger.Stamp>
+        /// The cluster's own services, the desk, the clerk and the caller.
         let lastingExports: Int
         let caller: ActorRef<Caller.Message>
         let routers: [(name: String, router: ActorRef<Holder.Message>, stream: Int)]
@@ -18,11 +19,16 @@ struct RemoteWorkload: ActorWorkload {
 
         fileprivate init(_ cluster: ActorCluster, _ process: SimulatedProcess, _ workload: RemoteWorkload) throws {
             (self.cluster, self.process) = (cluster, process)
-            lastingExports = cluster.remote.exportCount + 2
+            lastingExports = cluster.remote.exportCount + 3
             let (stage, deliveries, owners) = (workload.stage, workload.deliveries, workload.owners)
             let desks = try cluster.group("desks", of: Desk.Message.self)
             self.desks = desks
             desks.join(try cluster.system.spawn("desk") { Desk(deliveries: deliveries, process: process) })
+            clerks = try cluster.group("clerks", of: DeliveryLedger.Stamp.self)
+            let clerk = try cluster.system.spawn("clerk", options: Clerk.options) {
+                Clerk(deliveries: deliveries, process: process)
+            }
+            clerks.join(clerk)
             caller = try cluster.system.spawn("caller") { Caller(stage, deliveries, process, desks: desks) }
             routers = try RemoteWorkload.singletons.map { name in
                 let router = try cluster.singleton(name) { token in
@@ -72,7 +78,11 @@ struct RemoteWorkload: ActorWorkload {
             stage.launch(what, on: program.cluster, in: program.process) { try? await body() }
         }
         switch dice.number(1...40) {
-        case 1...20: program.caller.send(.work(seed: dice.next()))
+        case 1...18: program.caller.send(.work(seed: dice.next()))
+        case 19, 20:
+            guard let clerk = dice.pick(program.clerks.members) else { return }
+            let stream = deliveries.open(from: program.process)
+            launch("a wait for room") { for _ in 0..<6 { try await clerk.sendWhenRoom(deliveries.stamp(stream)) } }
         case 21...26: route.router.send(.note(deliveries.stamp(route.stream)))
         case 27...29: launch("an ask of a singleton") { _ = try await route.router.ask { .claim($0) } }
         case 30: route.router.send(.fail)
