@@ -33,6 +33,7 @@ package enum ActorRun {
         do {
             switch options.workload {
             case .actors: return try play(RemoteWorkload(stage, bug: options.bug), stage, options)
+            case .durable: return try play(DurableWorkload(stage, bug: options.bug), stage, options)
             }
         } catch {
             let (kind, complaint): (RaftRunFailure.Kind, String) =

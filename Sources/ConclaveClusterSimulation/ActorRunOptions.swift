@@ -4,6 +4,8 @@ package import ConclaveSimulation
 package enum ActorWorkloadKind: String, CaseIterable, Sendable {
     /// References, groups, names and singletons.
     case actors
+    /// Durable accounts, with transfers, timers and request ids.
+    case durable
 
     package var bugs: [ActorBug] { ActorBug.allCases.filter { $0.workload == self } }
 }
@@ -11,8 +13,14 @@ package enum ActorWorkloadKind: String, CaseIterable, Sendable {
 /// Known bugs of an actor cluster, which the workloads' checkers must catch.
 package enum ActorBug: String, CaseIterable, Sendable {
     case twiceAfterReconnect, lostMonitor, earlyEviction, ignoredGap
+    case noEpochCheck, earlyReply, uncheckedRead, sendOutsideCommit
 
-    package var workload: ActorWorkloadKind { .actors }
+    package var workload: ActorWorkloadKind {
+        switch self {
+        case .twiceAfterReconnect, .lostMonitor, .earlyEviction, .ignoredGap: .actors
+        case .noEpochCheck, .earlyReply, .uncheckedRead, .sendOutsideCommit: .durable
+        }
+    }
 
     /// A part of the complaint that shows this bug. A bug may have other effects too.
     var symptom: String {
@@ -21,6 +29,8 @@ package enum ActorBug: String, CaseIterable, Sendable {
         case .lostMonitor: "a monitor of"
         case .earlyEviction: "one owner"
         case .ignoredGap: "no gap"
+        case .noEpochCheck, .earlyReply, .uncheckedRead: "linearizability"
+        case .sendOutsideCommit: "in all, not"
         }
     }
 }

@@ -195,7 +195,11 @@ enum Verb: String, CaseIterable {
         OptionSpec(name: "--minutes", placeholder: "M", help: "simulated minutes under faults in each run (default 1)"),
         OptionSpec(name: "--nodes", short: "-n", placeholder: "N", help: "number of servers, 1 to 9 (default 3)"),
         OptionSpec(name: "--profile", placeholder: "NAME", help: "which faults: calm, net, disk or all (default all)"),
-        OptionSpec(name: "--workload", placeholder: "NAME", help: "store (default), register (Raft alone) or actors"),
+        OptionSpec(
+            name: "--workload",
+            placeholder: "NAME",
+            help: "store (default), register (Raft alone), actors or durable"
+        ),
         OptionSpec(name: "--twice", help: "run each seed twice; fail if the steps differ"),
         OptionSpec(name: "--plan", placeholder: "FILE", help: "use the faults in FILE instead of those of the seed"),
         OptionSpec(name: "--scenario", placeholder: "FILE", help: "run the scenario of an earlier failure"),

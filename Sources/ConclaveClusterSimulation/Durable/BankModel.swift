@@ -1,0 +1,131 @@
+/// The one history of each account, as far as replies have shown it. A pure value.
+///
+/// Replies name the order of the turns, so no search is needed. The calls on a key are linearizable if all replies
+/// agree with one history, each call sees all that was seen before it began, and a payment sees itself last.
+struct BankModel {
+    /// The checker's name, and what it found.
+    struct Violation: Error {
+        let checker: String
+        let finding: String
+    }
+
+    struct Payment {
+        let payer: String
+        let transfer: Account.Transfer
+        /// The length of the payer's history when the first attempt began.
+        let known: Int
+        let startedAt: Duration
+        /// Set for a plain `send`. One process's sends to a key keep their order.
+        var sender: SimulatedProcess?
+        /// The handler has thrown, and there is no other attempt.
+        var isRefused = false
+    }
+
+    private struct History {
+        var entries: [Account.Entry] = []
+        /// The balance after each number of entries.
+        var balances = [Account.openingBalance]
+        var lastSend: [SimulatedProcess: Int] = [:]
+    }
+
+    private struct Route: Hashable {
+        let payer: String
+        let receiver: String
+    }
+
+    /// By id.
+    private(set) var payments: [Payment] = []
+    private(set) var tickCount = 0
+    private var histories: [String: History] = [:]
+    private var seen: Set<Account.Entry> = []
+    private var sent: [Route: [Int]] = [:]
+    private var credited: [Route: [Int]] = [:]
+
+    func length(of key: String) -> Int { histories[key]?.entries.count ?? 0 }
+
+    mutating func add(_ payment: Payment) { payments.append(payment) }
+
+    mutating func refuse(_ id: Int) throws(Violation) {
+        payments[id].isRefused = true
+        if seen.contains(.paid(id)) { throw Violation(checker: "turns", finding: "payment \(id) threw, but counts") }
+    }
+
+    /// Takes a reply.
+    ///
+    /// - Parameters:
+    ///   - account: the reply.
+    ///   - key: its sender.
+    ///   - known: the length of the history when the call began.
+    ///   - payment: nil for a read.
+    ///   - now: the time of its arrival.
+    mutating func observe(_ account: Account, of key: String, known: Int, payment: Int?, at now: Duration)
+        throws(Violation)
+    {
+        func violation(_ finding: String) -> Violation { Violation(checker: "linearizability", finding: finding) }
+        let (entries, end) = (account.entries.map(Account.Entry.init), account.forgotten + account.entries.count)
+        guard end >= known + (payment == nil ? 0 : 1) else {
+            throw violation("a call saw \(end) turns of \(key), although an earlier call saw \(known)")
+        }
+        if let payment, entries.last != .paid(payment) { throw violation("payment \(payment) got another's reply") }
+        for (place, entry) in zip(account.forgotten..., entries) {
+            if place == length(of: key) { try append(entry, to: key, at: now) }
+            guard let first = histories[key]?.entries[place], first != entry else { continue }
+            throw violation("turn \(place) of \(key) was \(first), and is now \(entry)")
+        }
+        let balance = histories[key, default: History()].balances[end]
+        guard account.balance == balance, balance >= 0 else {
+            throw Violation(checker: "sum", finding: "\(key) has \(account.balance), but its turns give \(balance)")
+        }
+    }
+
+    private mutating func append(_ entry: Account.Entry, to key: String, at now: Duration) throws(Violation) {
+        guard entry == .ticked || seen.insert(entry).inserted else {
+            throw Violation(checker: "exactly once", finding: "\(key) has the turn \(entry) twice")
+        }
+        var change = 0
+        switch entry {
+        case .paid(let id):
+            let payment = payments[id]
+            if payment.isRefused { try refuse(id) }
+            if let sender = payment.sender, histories[key, default: History()].lastSend[sender] ?? -1 > id {
+                throw Violation(checker: "order", finding: "\(key) got send \(id) of \(sender) after a later one")
+            }
+            if let sender = payment.sender { histories[key, default: History()].lastSend[sender] = id }
+            if payment.transfer.delayMilliseconds == nil { sent[route(of: id), default: []].append(id) }
+            change = -payment.transfer.amount
+        case .timerFired(let id):
+            guard now >= payments[id].startedAt + .milliseconds(payments[id].transfer.delayMilliseconds ?? 0) else {
+                throw Violation(checker: "timers", finding: "the timer of payment \(id) fired early")
+            }
+            sent[route(of: id), default: []].append(id)
+        case .credited(let id):
+            credited[route(of: id), default: []].append(id)
+            change = payments[id].transfer.amount
+        case .ticked:
+            tickCount += 1
+            if Account.tickInterval * tickCount > now { throw Violation(checker: "timers", finding: "too many ticks") }
+        }
+        histories[key, default: History()].entries.append(entry)
+        let balance = histories[key]?.balances.last ?? 0
+        histories[key]?.balances.append(balance + change)
+    }
+
+    private func route(of id: Int) -> Route {
+        Route(payer: payments[id].payer, receiver: payments[id].transfer.receiver)
+    }
+
+    /// Throws if the receivers' histories differ from what the payers' histories have sent. Otherwise forgets both.
+    /// - Parameter inOrder: false if an operator has put a message back at the end of its inbox.
+    mutating func settleSends(inOrder: Bool) throws(Unsettled) {
+        for route in Set(sent.keys).union(credited.keys).sorted(by: {
+            ($0.payer, $0.receiver) < ($1.payer, $1.receiver)
+        }) {
+            let (sent, credited) = (sent[route] ?? [], credited[route] ?? [])
+            try Unsettled.unless(
+                inOrder ? sent == credited : sent.sorted() == credited.sorted(),
+                "\(route.payer) has sent \(sent) to \(route.receiver), which got \(credited)"
+            )
+        }
+        (sent, credited) = ([:], [:])
+    }
+}
