@@ -76,18 +76,23 @@ func rate(milliseconds: Int, _ work: (_ end: UInt64) async throws -> Int) async 
         case ("round-trips", 2): return try await remote.roundTrips(milliseconds: numbers[0], pairs: numbers[1])
         case ("one-way", 1): return try await remote.oneWay(milliseconds: numbers[0])
         case ("pings", 2): return try await remote.pings(milliseconds: numbers[0], besideBytes: numbers[1])
-        case ("register", 1): return try await remote.register(milliseconds: numbers[0])
+        case ("register", 1): return try await onWorkers { try await remote.register(milliseconds: numbers[0]) }
         case ("host", 0): return try await durable.host()
         case ("write", 4):
-            return try await durable.write(
-                milliseconds: numbers[0],
-                callers: numbers[1],
-                keys: numbers[2],
-                sizeBytes: numbers[3]
-            )
+            return try await onWorkers {
+                try await durable.write(
+                    milliseconds: numbers[0],
+                    callers: numbers[1],
+                    keys: numbers[2],
+                    sizeBytes: numbers[3]
+                )
+            }
         case ("transfer", 3):
-            return try await durable.transfer(milliseconds: numbers[0], callers: numbers[1], keys: numbers[2])
-        case ("fill", 3): return try await durable.fill(numbers[0]..<numbers[1], callers: numbers[2])
+            return try await onWorkers {
+                try await durable.transfer(milliseconds: numbers[0], callers: numbers[1], keys: numbers[2])
+            }
+        case ("fill", 3):
+            return try await onWorkers { try await durable.fill(numbers[0]..<numbers[1], callers: numbers[2]) }
         case ("use-tokens", 0): try TokenLoad(cluster: cluster, journal: journal).start()
         case ("use-bank", 0): try bank.start()
         case ("stop-bank", 0): await bank.stop()
@@ -95,6 +100,11 @@ func rate(milliseconds: Int, _ work: (_ end: UInt64) async throws -> Int) async 
         default: throw Failure(description: "there is no command '\(command)' with \(numbers.count) numbers")
         }
         return [:]
+    }
+
+    /// Callers on the system's own workers ask without waking another thread.
+    private func onWorkers(_ work: () async throws -> Figures) async throws -> Figures {
+        try await withTaskExecutorPreference(cluster.system.taskExecutor, operation: work)
     }
 
     private func status() async -> Figures {
