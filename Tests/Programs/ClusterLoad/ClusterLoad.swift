@@ -1,7 +1,7 @@
 // One server of an `ActorCluster`, for the scripts bench-cluster, bench-durable and cluster-hosts.
 //
 // It uses only the public API. It reads one command from each line of its input, and answers with one line of JSON.
-// Its log goes to standard error.
+// Its log goes to standard error. The variable LOAD_WORKERS sets its number of workers.
 
 import ConclaveCluster
 import Foundation
@@ -49,7 +49,8 @@ func rate(milliseconds: Int, _ work: (_ end: UInt64) async throws -> Int) async 
         var options = ActorClusterOptions(id: NodeID(id), peers: peers, secret: secret, directory: words[1])
         options.isNewCluster = peers.count == 1
         options.messageLimitBytes = 128 << 20
-        let system = ActorSystem("load", failureOutput: .none)
+        let workers = ProcessInfo.processInfo.environment["LOAD_WORKERS"].flatMap { Int($0) }
+        let system = ActorSystem("load", workers: workers ?? ActorSystem.processorCount, failureOutput: .none)
         system.onLog { FileHandle.standardError.write(Data("\(now() / 1_000_000) \($0.level): \($0.text)\n".utf8)) }
         let journal = try Journal(words[1] + ".journal")
         let cluster = try await ActorCluster(options, in: system)
