@@ -64,7 +64,8 @@ struct BankModel {
         func violation(_ finding: String) -> Violation { Violation(checker: "linearizability", finding: finding) }
         let (entries, end) = (account.entries.map(Account.Entry.init), account.forgotten + account.entries.count)
         guard end >= known + (payment == nil ? 0 : 1) else {
-            throw violation("a call saw \(end) turns of \(key), although an earlier call saw \(known)")
+            let before = payment == nil ? end : end - 1
+            throw violation("a call came after \(before) turns of \(key), although an earlier call saw \(known)")
         }
         if let payment, entries.last != .paid(payment) { throw violation("payment \(payment) got another's reply") }
         for (place, entry) in zip(account.forgotten..., entries) {

@@ -193,6 +193,7 @@ struct Membership {
         if now >= nextSwitchAt {
             nextSwitchAt = now + patience
             switchAddresses()
+            repeatIntroduction(core)
         }
         follow(core)
     }
@@ -200,6 +201,14 @@ struct Membership {
     /// Whether the record is from this server or from a connected one.
     private func isConnected(_ record: MemberRecord) -> Bool {
         record.id == own?.id || (incarnationsUp[record.id] != nil && incarnationsUp[record.id] == record.incarnation)
+    }
+
+    /// A transport may lose the introduction and keep its link. Only that message brings the client address to the log.
+    private func repeatIntroduction(_ core: RaftCore) {
+        guard let own, let leader = core.leader, leader != own.id,
+            core.configuration.record(of: own.id)?.clientAddress ?? "" != own.clientAddress
+        else { return }
+        outbox.send(.introduction(introduction(own, for: leader)), to: leader)
     }
 
     private mutating func switchAddresses() {

@@ -131,6 +131,21 @@ import Testing
         #expect(clusterFailure { try world.cluster(n3).group("room", of: Int.self) } == .nameTaken)
     }
 
+    @Test("the servers' actors connect although the first frames of all links are lost")
+    func lostIntroductions() throws {
+        let simulation = Simulation(seed: 1)
+        let servers = try SimulatedActorCluster(simulation, servers: 3) { _ in }
+        var faults = NetworkFaults()
+        faults.dropsPerMille = 1000
+        servers.setNetworkFaults(faults)
+        try simulation.advance(by: .seconds(1))
+        servers.setNetworkFaults(NetworkFaults())
+        try simulation.advance(by: .seconds(8))
+        let members = servers.servers.compactMap(servers.cluster).flatMap(\.status.members)
+        let connected = members.filter(\.isConnected)
+        #expect(connected.count == 9)
+    }
+
     @Test("after a cut of an hour, a server rejoins by itself")
     func longCut() throws {
         // Rare heartbeats make an hour cheap.
