@@ -14,11 +14,13 @@ package final class PayloadCoder {
 
     package func encode(_ value: some Encodable) throws(RemoteError) -> [UInt8] {
         var bytes: [UInt8] = []
+        let encoding = Encoding(directory)
         do {
-            try WireFormat.encode(value, into: &bytes, limit: directory.options.messageLimitBytes, context: self)
+            try WireFormat.encode(value, into: &bytes, limit: directory.options.messageLimitBytes, context: encoding)
         } catch {
             throw RemoteError(error)
         }
+        encoding.isSent = true
         return bytes
     }
 

@@ -20,11 +20,9 @@ extension ActorRef: Codable where Message: Codable {
     ///
     /// - Throws: `EncodingError` with any other encoder, such as JSON's.
     public func encode(to encoder: any Encoder) throws {
-        let directory =
-            try (wireContext(of: encoder) as? PayloadCoder)?.directory
-            ?? Parcel.of(encoder, writing: Self.self).directory
+        let encoding = try wireContext(of: encoder) as? Encoding ?? Parcel.of(encoder, writing: Self.self)
         var bytes: [UInt8] = []
-        directory.export(self).write(to: &bytes)
+        encoding.export(self).write(to: &bytes)
         var container = encoder.singleValueContainer()
         try container.encode(bytes)
     }

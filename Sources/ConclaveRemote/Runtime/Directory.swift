@@ -49,9 +49,10 @@ final class Directory: Sendable {
     /// - Parameters:
     ///   - actor: a local actor or a proxy.
     ///   - recipient: nil if the address is only for a link.
-    func address(of actor: ActorHandle, _ recipient: (any Recipient)?) -> RemoteAddress {
+    ///   - isClaim: the address may never be used. The caller must pass its number to `Exports.endClaims`.
+    func address(of actor: ActorHandle, _ recipient: (any Recipient)?, isClaim: Bool = false) -> RemoteAddress {
         if let outlet = actor.outlet as? ProxyOutlet { return outlet.original.address }
-        return exports.add(actor, recipient) { number in
+        return exports.add(actor, recipient, isClaim: isClaim) { number in
             var address = RemoteAddress(server: id, process: process, export: number, path: actor.path)
             if case .bounded(let capacity, let overflow) = actor.mailbox, overflow != .dropOldest {
                 address.places = capacity

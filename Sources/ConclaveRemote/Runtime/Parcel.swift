@@ -4,9 +4,9 @@ import ConclaveCoding
 /// An encoded message or value, with the replies inside it.
 ///
 /// The replies get their numbers only when a session accepts the parcel, so a failed send leaves nothing in its tables.
-final class Parcel: @unchecked Sendable {
-    // SAFETY: only the initialiser changes the variables, and the encoder that it calls.
-    let directory: Directory
+final class Parcel: Encoding, @unchecked Sendable {
+    // SAFETY: only the initialiser changes the variables, and the encoder that it calls. `isSent` is set
+    // under the session's lock, and read only in `deinit`.
     /// Nil for tasks and threads, which count as one sender.
     let sender = ActorHandle.current
     private(set) var payload: [UInt8] = []
@@ -18,8 +18,8 @@ final class Parcel: @unchecked Sendable {
 
     /// Runs the value's own code, so the caller must hold no lock.
     init(_ value: some Encodable, for session: Session, to proxy: ActorHandle? = nil) throws(RemoteError) {
-        directory = session.directory
         self.proxy = proxy
+        super.init(session.directory)
         var bytes: [UInt8] = []
         do {
             try WireFormat.encode(value, into: &bytes, limit: session.messageLimitBytes, context: self)

@@ -7,6 +7,8 @@ final class Original: @unchecked Sendable {
     var endReason: ExitReason?
     /// Patient messages that may still wait for room in the actor's mailbox. Invariant: at most `address.places`.
     var placesTaken = 0
+    /// The senders in the session's `waiters` that need a place. A new sender must not pass them.
+    var sendersInLine = 0
 
     init(_ address: RemoteAddress, endReason: ExitReason? = nil) {
         self.address = address

@@ -11,12 +11,13 @@ extension Session {
 
     /// Removes the replies whose asks have timed out, were cancelled, or were answered through another copy.
     func sweep() {
-        let over = state.withLock { state in state.replies.filter { !$0.value.isAwaited } }
-        for number in over.keys.sorted() {
-            update { state in
-                state.replies[number] = nil
+        let over = state.withLock { state in state.replies.compactMap { $0.value.isAwaited ? nil : $0.key } }
+        for number in over.sorted() {
+            // Released outside the lock: the reply may own the asker's closure, and all that it has captured.
+            _ = update { state in
                 // The request may still wait in any sender's lane, and its cancel must not overtake it.
                 post(.cancel(reply: number), .afterAll, &state)
+                return state.replies.removeValue(forKey: number)
             }
         }
     }
@@ -42,7 +43,11 @@ extension Session {
     }
 
     /// The asker no longer waits.
-    func expire(_ number: UInt64) { state.withLock { $0.relays[number]?.relay }?.expire() }
+    func expire(_ number: UInt64) {
+        state.withLock { $0.relays[number]?.relay }?.expire()
+        // The entry is still there if the encoding of its value has trapped.
+        endRelay(number) { _ in }
+    }
 
     private func relay<Value: Encodable>(_ outcome: RelayedOutcome<Value>, _ number: UInt64) {
         switch outcome {
@@ -70,6 +75,6 @@ extension Session {
             answer(&state)
             return state.relays.removeValue(forKey: number)
         }
-        ended?.request?.withdraw()
+        ended?.request?.message.withdraw()
     }
 }

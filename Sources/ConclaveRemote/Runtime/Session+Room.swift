@@ -29,6 +29,8 @@ final class WaitingSender: @unchecked Sendable {
         self.original = original
     }
 
+    fileprivate func countInLine(_ change: Int) { if kind == .patient { original.sendersInLine += change } }
+
     func wake() { signal.continuation.finish() }
 }
 
@@ -37,8 +39,9 @@ extension Session {
 
     func add(_ waiter: WaitingSender) {
         let isOver = update { state in
-            if serve(waiter, &state) { return true }
+            if waiter.original.sendersInLine == 0 || state.phase != .open, serve(waiter, &state) { return true }
             state.waiters.append(waiter)
+            waiter.countInLine(1)
             return false
         }
         if isOver { waiter.wake() }
@@ -48,7 +51,10 @@ extension Session {
     func outcome(of waiter: WaitingSender) async -> WaitingSender.Outcome {
         for await _ in waiter.signal.stream {}
         return state.withLock { state in
-            if case .waiting = waiter.outcome { state.waiters.removeAll { $0 === waiter } }
+            if case .waiting = waiter.outcome {
+                state.waiters.removeAll { $0 === waiter }
+                waiter.countInLine(-1)
+            }
             return waiter.outcome
         }
     }
@@ -61,6 +67,7 @@ extension Session {
                 if serve(waiter, &state) { served.append(waiter) } else { left.append(waiter) }
             }
             state.waiters = left
+            for waiter in served { waiter.countInLine(-1) }
             return served
         }
         for waiter in served { waiter.wake() }
@@ -114,6 +121,10 @@ extension Session {
     func makeWaitingRequest(for actor: ActorHandle, reply: UInt64) -> WaitingMessage? {
         guard case .bounded(_, .suspendSender) = actor.mailbox, let request = WaitingMessage(for: actor, done: nil)
         else { return nil }
-        return state.withLock { ($0.relays[reply]?.request = request) == nil ? nil : request }
+        return state.withLock { state in
+            state.lastNumber += 1
+            let number = state.lastNumber
+            return (state.relays[reply]?.request = (number, request)) == nil ? nil : request
+        }
     }
 }

@@ -28,14 +28,14 @@ final class Session: Sendable {
         var replies: [UInt64: any OpenReply] = [:]
         var nextReply: UInt64 = 0
         /// Replies that this server owes, each with its request if that may still wait for room.
-        var relays: [UInt64: (relay: ReplyRelay, request: WaitingMessage?)] = [:]
+        var relays: [UInt64: (relay: ReplyRelay, request: (number: UInt64, message: WaitingMessage)?)] = [:]
         /// Patient messages that wait for room, and how many wait for each export.
         var patients: [UInt64: WaitingMessage] = [:]
         var patientCounts: [UInt64: Int] = [:]
         /// By the numbers that this server sends: even for its own links.
         var links: [UInt64: LinkHandle] = [:]
         var linkNumbers: [LinkHandle: UInt64] = [:]
-        /// For patient messages and links.
+        /// For links, and for messages that wait, in order of arrival.
         var lastNumber: UInt64 = 0
     }
 
@@ -72,7 +72,12 @@ final class Session: Sendable {
 
     /// Queues a message. Returns nil, or why the caller keeps the parcel.
     func admit(_ parcel: Parcel, _ kind: Letter.Kind, to original: Original) -> Refusal? {
-        update { admit(parcel, kind, to: original, &$0) }
+        update { state in
+            if kind == .patient, original.sendersInLine > 0, state.phase == .open, original.endReason == nil {
+                return .full
+            }
+            return admit(parcel, kind, to: original, &state)
+        }
     }
 
     func admit(_ parcel: Parcel, _ kind: Letter.Kind, to original: Original, _ state: inout State) -> Refusal? {
@@ -99,6 +104,7 @@ final class Session: Sendable {
     }
 
     private func append(_ record: Record, _ parcel: Parcel, _ state: inout State) {
+        parcel.isSent = true
         for reply in parcel.replies {
             state.replies[state.nextReply] = reply
             state.nextReply += 1
@@ -145,11 +151,11 @@ final class Session: Sendable {
             for waiter in state.waiters { waiter.outcome = .ended(.noConnection) }
             return state
         }
-        for message in ended.patients.inOrder.reversed() { message.withdraw() }
-        for (relay, request) in ended.relays.inOrder {
-            relay.expire()
-            request?.withdraw()
-        }
+        var waiting = ended.patients
+        for case (_, let request?) in ended.relays.values { waiting[request.number] = request.message }
+        // The latest first. The receivers go on, and must not get a message after an earlier one was withdrawn.
+        for message in waiting.inOrder.reversed() { message.withdraw() }
+        for (relay, _) in ended.relays.inOrder { relay.expire() }
         if directory.options.plantedBug != .lostMonitor {
             // Before the asks fail, so that an asker that looks again finds no such proxy in a group or registry.
             for proxy in ended.proxies.inOrder.joined() { proxy.actor.endProxy(.noConnection) }

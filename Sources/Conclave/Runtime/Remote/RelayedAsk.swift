@@ -1,5 +1,7 @@
 // A reply whose asker lives on another server.
 
+internal import ConclavePlatform
+
 /// How a relayed reply was settled.
 package enum RelayedOutcome<Value> {
     case value(Value)
@@ -21,6 +23,10 @@ private final class RelayedAsk<Value>: AskPromise, @unchecked Sendable {
 
     override func conclude(_ outcome: AskOutcome, isAwaited: Bool) {
         cancelTimer()
+        // The relay runs a user's `encode(to:)` or `description`. A trap there must end only the actor. The asker has
+        // a timer of its own.
+        conclave_leave_section()
+        defer { conclave_enter_section() }
         switch outcome {
         case .value(let node): relay(.value(NodePool.take(Value.self, node)))
         case .failure(let error): relay(.thrown(error))
