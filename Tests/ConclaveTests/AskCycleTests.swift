@@ -58,6 +58,14 @@ private func outcome(_ body: () async throws -> Int) async -> String {
         await expect(["/b /a", "2"])
     }
 
+    @Test("a handler's ask of an ended actor fails with noProcess, as a task's does")
+    func endedTarget() async {
+        b.stop()
+        world.settle()
+        a.act { _ in results.note(await b.call()) }
+        await expect(["noProcess"])
+    }
+
     @Test("a handler can await its asker after it has published the token")
     func published() async {
         let (topic, tokens) = (Topic<Reply<Int>>(), Journal<Reply<Int>>())

@@ -109,10 +109,21 @@ extension ActorRef {
     /// Makes and sends the request of an ask by an actor's code, unless the ask closes a cycle.
     @inlinable @inline(never)
     func sendFromHandler<Value>(_ promise: AwaitedAsk, _ request: (Reply<Value>) -> sending Message) {
+        let (node, wait) = makeRequest(promise, request)
+        if let wait { wait.send(node) } else { promise.send(node) }
+    }
+
+    /// A function of its own, because a debug build keeps `message` until its scope ends. The node must have the last
+    /// copy of the token: that copy decides with which error an unanswered ask fails.
+    @inlinable
+    func makeRequest<Value>(
+        _ promise: AwaitedAsk,
+        _ request: (Reply<Value>) -> sending Message
+    ) -> (NodePointer, HandlerWait?) {
         let begun = HandlerWait.begin(promise)
         let message = request(Reply(promise))
-        guard let wait = begun?.confirmed() else { return promise.send(makeNode(message)) }
-        wait.send(makeNode(message, awaitedBy: wait))
+        let wait = begun?.confirmed()
+        return (makeNode(message, awaitedBy: wait), wait)
     }
 
     /// Like `makeNode`, for a request that may be part of a cycle.
