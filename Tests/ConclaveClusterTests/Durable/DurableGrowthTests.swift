@@ -53,7 +53,10 @@ private func measureGrowth(actors count: Int, in root: String) async throws {
 }
 
 @Suite struct DurableGrowthTests {
-    @Test("time and memory from 100,000 to a million durable actors", .enabled(if: TestSettings.measures))
+    @Test(
+        "time and memory from 100,000 to a million durable actors",
+        .enabled(if: TestSettings.measures, "CONCLAVE_MEASURE=1 runs it")
+    )
     func growth() async throws {
         #if !DEBUG
             let root = FileManager.default.temporaryDirectory.appendingPathComponent("growth-\(UUID())").path
