@@ -88,9 +88,12 @@ import Testing
             run.perform { $0.abandon(given.request, given.name) }
         case 3: if let token = run.held[name] { run.perform { $0.actorEnded(name, token: token) } }
         case 4: run.perform { $0.retry() }
-        case 5 where !run.late.isEmpty: _ = run.state.apply(run.late[run.late.count - 1 - random.below(min(3, run.late.count))])
+        case 5 where !run.late.isEmpty:
+            _ = run.state.apply(run.late[run.late.count - 1 - random.below(min(3, run.late.count))])
         default:
-            if !run.commands.isEmpty { run.deliver(at: random.below(run.commands.count), isAnswered: random.below(3) > 0) }
+            if !run.commands.isEmpty {
+                run.deliver(at: random.below(run.commands.count), isAnswered: random.below(3) > 0)
+            }
         }
     }
 }
