@@ -89,6 +89,7 @@ final class Town: Sendable {
                     await onOwnThread {
                         var visitor = Visitor(town: self, random: random)
                         while ContinuousClock.now < end {
+                            // The sleep leaves the processor to the workers. No check depends on its length.
                             if self.isBacklogged { usleep(1000) } else { visitor.act() }
                         }
                     }

@@ -16,6 +16,7 @@ final class BankLoad: Sendable {
         let accounts = try cluster.host(AuditedAccount.self)
         for account in 0..<AuditedAccount.count {
             let caller = Task {
+                // Paces the load on real processes. Cancellation ends the sleep, and with it the loop.
                 while (try? await Task.sleep(for: .milliseconds(Int.random(in: 10...70)))) != nil {
                     if Bool.random() { await pay(from: account, accounts) } else { try? await read(account, accounts) }
                 }
@@ -71,6 +72,7 @@ final class BankLoad: Sendable {
             } catch let error as ClusterError where error.reason == .alreadyDone {
                 return
             } catch {}
+            // Pauses before the retry, so that a server without a majority is not asked in a tight loop.
         } while (try? await Task.sleep(for: .milliseconds(10))) != nil
     }
 }

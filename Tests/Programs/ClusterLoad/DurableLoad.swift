@@ -76,7 +76,7 @@ struct DurableLoad {
 }
 
 extension ActorCluster {
-    /// Waits until no send between durable actors is on its way.
+    /// Waits until no send between durable actors is on its way. Polls, because the public API has no such event.
     func deliveredAll() async throws {
         while try await durableActors.kinds().contains(where: { $0.waitingMessages > 0 }) {
             try await Task.sleep(for: .milliseconds(10))

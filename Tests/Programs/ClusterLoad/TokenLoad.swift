@@ -22,6 +22,7 @@ struct TokenLoad {
         Task {
             while true {
                 try? await step()
+                // Paces the load on real processes.
                 try await Task.sleep(for: .milliseconds(10))
             }
         }
