@@ -37,7 +37,8 @@ struct Benchmark: Sendable {
 
     static let all: [Benchmark] = [
         pingPong, pingPong100, oneToOne, eightToOne, ring, spawnStop, idleMemory, big, skynet, askFromTask,
-        askFromExecutor, askFromActor, askFromThread, agentSend, parallelSum, instrumented,
+        askFromExecutor, askFromActor, askFromThread, askFromMany, askAsync, askChain, askKeyed, poolAsync,
+        agentSend, parallelSum, instrumented,
     ]
 }
 

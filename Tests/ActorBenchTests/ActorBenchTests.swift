@@ -26,6 +26,7 @@ import Testing
         let benches = [
             "ping-pong", "ping-pong-100", "1-to-1", "8-to-1", "ring", "spawn-stop", "idle-memory", "big", "skynet",
             "ask-task", "ask-executor", "ask-actor", "ask-thread", "agent-send", "parallel-sum", "instrument",
+            "ask-64", "ask-async", "ask-chain", "ask-keyed", "pool-async",
         ]
         let implementations = ["conclave", "swift-actor", "async-stream", "dispatch-queue"]
         for bench in benches {
@@ -35,6 +36,8 @@ import Testing
                 case "ask-task": implementations + ["borrowing"]
                 case "ask-executor": ["conclave", "borrowing", "swift-actor"]
                 case "ask-actor", "ask-thread": ["conclave"]
+                case "ask-64", "ask-async", "ask-chain", "ask-keyed": ["conclave", "swift-actor"]
+                case "pool-async": ["conclave", "task"]
                 case "instrument": ["conclave", "empty", "waiting-times"]
                 case "agent-send": implementations + ["with-argument"]
                 default: implementations
