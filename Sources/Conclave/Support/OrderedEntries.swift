@@ -13,7 +13,8 @@ struct OrderedEntries<Entry> {
     var isEmpty: Bool { numbers.isEmpty }
     var count: Int { numbers.count }
 
-    var all: some Sequence<Entry> { chunks.lazy.joined().map(\.entry) }
+    // A key path would be built at run time for each call.
+    var all: some Sequence<Entry> { chunks.lazy.joined().map { $0.entry } }
 
     subscript(id: ObjectIdentifier) -> Entry? {
         guard let number = numbers[id] else { return nil }

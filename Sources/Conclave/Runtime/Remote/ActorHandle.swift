@@ -42,6 +42,9 @@ package struct ActorHandle: Hashable, Sendable {
         }
     }
 
+    /// May still be false shortly after the end.
+    package var isKnownToHaveEnded: Bool { cell.isKnownToHaveEnded }
+
     /// Whether a stop restarts it.
     package var isPermanent: Bool { cell.restart == .permanent }
 
