@@ -19,6 +19,8 @@ public final class ActorSystem: @unchecked Sendable {
     public let name: String
     @usableFromInline let timers: TimerService
     package let scheduler: any Scheduler
+    /// `scheduler` without reference counting, if both it and the clock are real.
+    let realScheduler: Unmanaged<DispatchScheduler>?
     /// See `Scheduler`.
     let onOutsider: (@Sendable () -> Void)?
     /// The default for `SpawnOptions.borrowsTaskThreads`.
@@ -142,6 +144,7 @@ public final class ActorSystem: @unchecked Sendable {
             return UnsafePointer(memory)
         }
         timers = TimerService(source: time)
+        realScheduler = timers.isReal ? (scheduler as? DispatchScheduler).map(Unmanaged.passUnretained) : nil
         let options = SpawnOptions(intensity: restartIntensity)
         let root = ActorCell(
             runtime: Supervisor.self,

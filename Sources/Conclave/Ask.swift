@@ -16,12 +16,12 @@ extension ActorRef {
         _ request: (Reply<Value>) -> sending Message
     ) async throws -> sending Value {
         let promise = try AwaitedAsk.begin(asking: cell)
+        promise.timeoutBeforeTimer = timeout
         if cell.canBorrowThread {
-            promise.timeoutAfterLoan = timeout
             cell.sendLendingThread(Self.makeNode(request(Reply(promise)), ThreadState.current))
-            if !promise.isConcluded { await promise.wait(timeout) { _ in } }
+            if !promise.isConcluded { await promise.wait(isSent: true) { _ in } }
         } else {
-            await promise.wait(timeout) {
+            await promise.wait(isSent: false) {
                 if $0.isFromActor { sendFromHandler($0, request) } else { $0.send(makeNode(request(Reply($0)))) }
             }
         }

@@ -1,9 +1,10 @@
 // Replaces Mutex, which on Linux is slow under contention and invisible to the thread sanitizer.
 
 /// A value guarded by a `SpinLock`. For sections of a few instructions that neither block nor call out.
-package struct Guarded<Value>: ~Copyable {
-    private let lock = SpinLock()
-    private let value: UnsafeMutablePointer<Value>
+@usableFromInline
+package struct Guarded<Value: ~Copyable>: ~Copyable {
+    @usableFromInline let lock = SpinLock()
+    @usableFromInline let value: UnsafeMutablePointer<Value>
 
     package init(_ value: consuming sending Value) {
         self.value = .allocate(capacity: 1)
@@ -15,6 +16,7 @@ package struct Guarded<Value>: ~Copyable {
         value.deallocate()
     }
 
+    @inlinable
     package borrowing func withLock<Result: ~Copyable, Failure: Error>(
         _ body: (inout sending Value) throws(Failure) -> sending Result
     ) throws(Failure) -> sending Result {
@@ -25,4 +27,4 @@ package struct Guarded<Value>: ~Copyable {
 }
 
 // SAFETY: `value` is only dereferenced under `lock`. The value was sent in, and only sent values leave.
-extension Guarded: @unchecked Sendable {}
+extension Guarded: @unchecked Sendable where Value: ~Copyable {}

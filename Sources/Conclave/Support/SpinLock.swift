@@ -13,6 +13,7 @@ internal import Synchronization
 /// priorities the holder may only get a processor if the waiting thread gives up its own.
 ///
 /// The process does not survive a trap in such a section, for example a stack overflow. See `conclave_enter_section`.
+@usableFromInline
 struct SpinLock: ~Copyable, Sendable {
     private enum State {
         static var free: UInt32 { 0 }
@@ -30,6 +31,7 @@ struct SpinLock: ~Copyable, Sendable {
         return try body()
     }
 
+    @usableFromInline
     func lock() {
         conclave_enter_section()
         // Acquiring: we see what the previous holder wrote before its releasing store.
@@ -38,6 +40,7 @@ struct SpinLock: ~Copyable, Sendable {
 
     /// The object that contains the lock must outlive this call, although another thread may take the lock before the
     /// call returns.
+    @usableFromInline
     func unlock() {
         state.store(State.free, ordering: .releasing)
         // Relaxed: a full fence would cost as much as the lock. A missed sleeper wakes after a timeout.

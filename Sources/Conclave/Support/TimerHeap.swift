@@ -1,8 +1,11 @@
 @usableFromInline
 class TimerEntry: @unchecked Sendable {
-    // SAFETY: `deadline` and `position` are only accessed by the heap that holds the entry, under its owner's lock.
-    fileprivate(set) final var deadline: UInt64 = 0
-    fileprivate final var position: Int?
+    // SAFETY: the variables are only accessed by the collection that holds the entry, under its owner's lock. So they
+    // need no exclusivity checks.
+    @exclusivity(unchecked) final var deadline: UInt64 = 0
+    @exclusivity(unchecked) fileprivate final var position: Int?
+    /// See `RecentTimers`.
+    @exclusivity(unchecked) final var recentSlot: UInt8 = 0
 
     init() {}
 

@@ -61,7 +61,7 @@ class AskPromise: TimerEntry, @unchecked Sendable {
 
     final func startTimer(_ timeout: Duration) {
         asked.owningSystem._withUnsafeGuaranteedRef { system in
-            system.timers.add(self, deadline: system.timers.deadline(after: timeout))
+            _ = system.timers.addTimeout(self, deadline: system.timers.deadline(after: timeout))
         }
     }
 
@@ -69,7 +69,7 @@ class AskPromise: TimerEntry, @unchecked Sendable {
     final var remainingTime: Duration {
         guard isPending else { return .zero }
         let timers = asked.system.timers
-        guard let deadline = timers.deadline(of: self) else { return (self as? AwaitedAsk)?.timeoutAfterLoan ?? .zero }
+        guard let deadline = timers.deadline(of: self) else { return (self as? AwaitedAsk)?.timeoutBeforeTimer ?? .zero }
         return .nanoseconds(deadline - min(deadline, timers.now))
     }
 

@@ -1,22 +1,23 @@
 internal import Synchronization
 
-/// A task's ask. If the task can lend its thread, the ask is settled without suspending it.
+/// A task's ask. If the task lends its thread or spins, the ask can be settled without suspending it.
 @usableFromInline
 final class AwaitedAsk: AskPromise, @unchecked Sendable {
     // SAFETY: `continuation` is written before `beginAwaiting` and read by the thread that settles the ask. That thread
     // writes `value` and `error` before it concludes, and the asking task reads them after that. `request` belongs to
     // the asking task until it is suspended, then to the thread that settles. Only the asking task uses
-    // `isFromActor` and `handlerWait`. It writes `timeoutAfterLoan` before it sends the request.
-    private var continuation: UnsafeContinuation<Void, Never>?
-    private var value: NodePointer?
-    private var error: (any Error)?
+    // `isFromActor` and `handlerWait`. It writes `timeoutBeforeTimer` before it sends the request. No two accesses
+    // overlap, so none needs an exclusivity check.
+    @exclusivity(unchecked) private var continuation: UnsafeContinuation<Void, Never>?
+    @exclusivity(unchecked) private var value: NodePointer?
+    @exclusivity(unchecked) private var error: (any Error)?
     /// The request, if it may have to wait for room in a bounded mailbox.
-    private var request: WaitingRequest?
+    @exclusivity(unchecked) private var request: WaitingRequest?
     /// The asking task runs as an actor's code.
     @exclusivity(unchecked) @usableFromInline private(set) var isFromActor = false
     @exclusivity(unchecked) var handlerWait: HandlerWait?
-    /// The timeout of an ask that lends its thread. Its timer starts only when the loan is over.
-    @exclusivity(unchecked) @usableFromInline var timeoutAfterLoan = Duration.zero
+    /// The timeout. Its timer starts only when the task is suspended.
+    @exclusivity(unchecked) @usableFromInline var timeoutBeforeTimer = Duration.zero
 
     /// - Throws: `AskError.selfCall`, or `CancellationError` if the task is already cancelled.
     @usableFromInline
@@ -48,19 +49,25 @@ final class AwaitedAsk: AskPromise, @unchecked Sendable {
         request?.withdraw()
     }
 
-    /// Suspends the calling task until the ask is settled.
+    /// Returns when the ask is settled.
     ///
-    /// - Parameter send: sends the request, unless the ask is already settled. Called last, so that the timer and
-    ///   `request` are in place before a reply can clear them.
+    /// - Parameters:
+    ///   - isSent: the request was sent during a loan.
+    ///   - send: sends the request, unless the ask is already settled. The cancellation handler is in place by then.
+    ///     So are the timer and `request`, unless the task spins.
     @usableFromInline
-    nonisolated(nonsending) func wait(_ timeout: Duration, _ send: (AwaitedAsk) -> Void) async {
-        ThreadState.endLoanSeries()
-        request = asked.makeWaitingRequest()
-        startTimer(timeout)
+    nonisolated(nonsending) func wait(isSent: Bool, _ send: (AwaitedAsk) -> Void) async {
         await withTaskCancellationHandler {
+            let start = asked.owningSystem._withUnsafeGuaranteedRef { $0.timers.now }
+            let spins = !isSent && isPending && maySpin(at: start)
+            if spins {
+                send(self)
+                if spin(since: start) { return }
+            }
+            prepareSuspension(since: start, hasSpun: spins)
             await withUnsafeContinuation { continuation in
                 self.continuation = continuation
-                if beginAwaiting() { return send(self) }
+                if beginAwaiting() { return spins ? () : send(self) }
                 var pause = Pause()
                 while !isConcluded { pause.wait() }
                 clear()
@@ -69,6 +76,15 @@ final class AwaitedAsk: AskPromise, @unchecked Sendable {
         } onCancel: {
             end(throwing: CancellationError())
         }
+    }
+
+    private func prepareSuspension(since start: UInt64, hasSpun: Bool) {
+        ThreadState.endLoanSeries()
+        request = asked.makeWaitingRequest()
+        let deadline = start.addingWithoutOverflow(timeoutBeforeTimer.nanoseconds)
+        let isRunning = asked.owningSystem._withUnsafeGuaranteedRef { $0.timers.addTimeout(self, deadline: deadline) }
+        // A shutdown ends the asks that were sent before it, but this one had no timer then.
+        if hasSpun, !isRunning { fire() }
     }
 
     @usableFromInline

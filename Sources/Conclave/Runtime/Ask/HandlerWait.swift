@@ -147,7 +147,7 @@ extension UnsafeMutablePointer where Pointee == NodeHeader {
 
 extension ActorCell {
     /// Only such an actor can be part of a cycle.
-    @usableFromInline var isAsynchronous: Bool { header.pointee.runtime is any AsyncBehavior.Type }
+    @usableFromInline var isAsynchronous: Bool { header.pointee.runtime.runsHandlersInTasks }
 
     fileprivate enum TaskRole { case handler, child }
 

@@ -97,7 +97,7 @@ extension RunnableCell {
 
 extension UnsafeMutablePointer where Pointee == CellHeader {
     /// Makes the actor idle if no message waits. Returns false if the caller keeps the scheduling right.
-    fileprivate func becomeIdleIfEmpty(_ thread: ThreadPointer) -> Bool {
+    func becomeIdleIfEmpty(_ thread: ThreadPointer) -> Bool {
         let last = pointee.head.unsafelyUnwrapped
         guard last.pointee.kind == .hollow, pointee.systemLane.load(ordering: .relaxed) == 0, becomeIdle(after: last)
         else { return false }

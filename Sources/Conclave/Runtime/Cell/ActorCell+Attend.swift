@@ -52,7 +52,11 @@ extension ActorCell {
                 if incarnation.pointee.isAbandoned { return .isAbandoned }
             case .running:
                 // System mail resumes a suspended handler. Yield to other actors even if mail is waiting.
-                return incarnation.pointee.isAwaiting && header.park() ? .isDone : .goesOn
+                if incarnation.pointee.isAwaiting { return header.park() ? .isDone : .goesOn }
+                // A handler's task ends here. To queue the actor only to find its mailbox empty would wake a worker.
+                let isIdle =
+                    isAsynchronous && !incarnation.pointee.owesBatchEnd && header.becomeIdleIfEmpty(ThreadState.current)
+                return isIdle ? .isDone : .goesOn
             case .ending:
                 let isAlone = isLastChildGone  // also stops children while a handler awaits
                 if incarnation.pointee.isAwaiting {
@@ -91,6 +95,7 @@ extension ActorCell {
     /// Handles system mail. While one item runs actor code, which may be abandoned, the rest waits in `unreadMail`.
     private func handleMail(in incarnation: IncarnationPointer) {
         guard header.hasSystemMail || relations?.unreadMail.isEmpty == false else { return }
+        if relations?.unreadMail.isEmpty == true, let job = header.takeSingleJob() { return job.run(for: self) }
         var mail = header.takeSystemMail()[...]
         codeDeadline.receive(mail)
         if let relations, !relations.unreadMail.isEmpty {

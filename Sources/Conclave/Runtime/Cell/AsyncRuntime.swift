@@ -11,6 +11,9 @@ enum AsyncStep<Message> {
 }
 
 extension AsyncBehavior {
+    /// True: handlers may await.
+    @inlinable public static var runsHandlersInTasks: Bool { true }
+
     /// Starts a task for the waiting messages, unless one is running.
     @inlinable
     public static func runBatch(_ runnable: RunnableCell) -> BatchEnd { runBatch(runnable, NoProbe()) }

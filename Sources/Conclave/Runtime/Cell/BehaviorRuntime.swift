@@ -33,6 +33,13 @@ public protocol BehaviorRuntime {
     static var behaviorLayout: (size: Int, alignment: Int) { get }
     /// Whether the actor only supervises children, and so has no shutdown timeout by default.
     static var isSupervisor: Bool { get }
+    /// Whether the behaviour is an `AsyncBehavior`.
+    static var runsHandlersInTasks: Bool { get }
+}
+
+extension BehaviorRuntime {
+    /// False: handlers run to their end without a suspension.
+    @inlinable public static var runsHandlersInTasks: Bool { false }
 }
 
 /// Why a batch ended, which determines what happens to the scheduling right.

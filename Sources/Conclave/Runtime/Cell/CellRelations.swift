@@ -1,6 +1,8 @@
 internal import Dispatch
 
 /// Guarded by the actor's scheduling right, except the child table, which has its own lock.
+///
+/// The fields that each job of a handler uses have no exclusivity checks: see `ActorCell`.
 final class CellRelations {
     var children: ChildTable?
     /// The limit on restarts of children, unless the incarnation sets another.
@@ -34,12 +36,12 @@ final class CellRelations {
     /// Messages that `started` has sent to its own actor. Held until it returns.
     var sentInStart: NodeChain?
     /// Asks whose tokens the current handler has dropped without an answer.
-    var droppedAsks: [AskPromise] = []
+    @exclusivity(unchecked) var droppedAsks: [AskPromise] = []
     /// Set only for the root of a system, which keeps the system alive for all its actors.
     var system: ActorSystem?
     /// The task that runs an asynchronous handler.
-    var handler: Task<Void, Never>?
-    var handlerExecutor: HandlerExecutor?
+    @exclusivity(unchecked) var handler: Task<Void, Never>?
+    @exclusivity(unchecked) var handlerExecutor: HandlerExecutor?
     /// This incarnation's `stopping` hook was suspended, and may have returned since.
     var hasBegunStopping = false
     /// The failure that ends this incarnation was reported while `stopping` was suspended.
@@ -47,7 +49,7 @@ final class CellRelations {
     /// The actor has just reached its `EndOfMail`, and must call `batchEnded` before it stops.
     var owesLastBatchEnd = false
     /// System mail that was taken out of its lane and waits until the running code returns.
-    var unreadMail: ArraySlice<SystemMail> = []
+    @exclusivity(unchecked) var unreadMail: ArraySlice<SystemMail> = []
     var ownQueue: DispatchQueue?
 
     func clearTimers(_ service: TimerService) {

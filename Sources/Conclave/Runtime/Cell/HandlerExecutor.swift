@@ -7,7 +7,7 @@ final class HandlerExecutor: TaskExecutor, @unchecked Sendable {
     private let header: CellPointer
     /// Takes the jobs once the actor has continued without the handler.
     let abandoned = AtomicLazyReference<AbandonedCode>()
-    private var keepsFirstJob: Bool
+    @exclusivity(unchecked) private var keepsFirstJob: Bool
     private var firstJob: UnownedJob?
     /// Counts the jobs. See `HandlerProgress`, also for the ordering.
     let jobs = Atomic<UInt>(0)

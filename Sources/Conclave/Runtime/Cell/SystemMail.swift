@@ -90,9 +90,12 @@ extension CellHeader {
 /// An element of the system lane. The lane is a stack that its consumer takes whole and reverses.
 final class SystemMessage {
     let mail: SystemMail
-    var next: UInt = 0
+    @exclusivity(unchecked) var next: UInt = 0
 
     init(_ mail: SystemMail) { self.mail = mail }
+
+    /// Nil unless this is a job and no older mail follows.
+    fileprivate var onlyJob: HandlerJob? { if next == 0, case .job(let job) = mail { job } else { nil } }
 }
 
 extension UnsafeMutablePointer where Pointee == CellHeader {
@@ -142,6 +145,22 @@ extension UnsafeMutablePointer where Pointee == CellHeader {
             address = message.next
         }
         return mail
+    }
+
+    /// Takes the mail if it is one job, as it usually is for an asynchronous actor. This needs no array.
+    func takeSingleJob() -> HandlerJob? {
+        // Acquiring: see `post`.
+        let lane = pointee.systemLane.load(ordering: .acquiring)
+        guard let opaque = UnsafeRawPointer(bitPattern: CellHeader.firstMessage(lane)) else { return nil }
+        // SAFETY: as in `peekSystemMail`.
+        let message = Unmanaged<SystemMessage>.fromOpaque(opaque)
+        guard let job = message._withUnsafeGuaranteedRef(\.onlyJob) else { return nil }
+        // Relaxed: the load has acquired the message.
+        guard pointee.systemLane.compareExchange(expected: lane, desired: 0, ordering: .relaxed).exchanged else {
+            return nil
+        }
+        message.release()
+        return job
     }
 
     /// Everything in the system lane, oldest first.

@@ -29,13 +29,14 @@ extension DispatchScheduler {
         var batches = worker.pointee.batches.load(ordering: .relaxed)
         var nextSlotRuns = 0
         var lastSteal: UInt64?
+        var spinBackoff = SpinBackoff()
         while true {
             batches &+= 1
             // Relaxed: the watchdog only checks whether the count changes.
             worker.pointee.batches.store(batches, ordering: .relaxed)
             guard let item = take(worker, batches, &nextSlotRuns) ?? search(worker, &isSearching, &lastSteal) else {
                 isSearching = true
-                if park(seat) { continue } else { return }
+                if spin(worker, &spinBackoff) || park(seat) { continue } else { return }
             }
             if isSearching {
                 isSearching = false

@@ -37,7 +37,7 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
     let loans = LoanWatch()
 
     private let sharedLock = SpinLock()
-    private var shared = WorkRing()
+    @exclusivity(unchecked) private var shared = WorkRing()
     /// A hint that lets a worker skip the lock if the queue is empty.
     private let sharedCount = Atomic<Int>(0)
 
@@ -141,8 +141,11 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
         return true
     }
 
+    /// Relaxed: a hint.
+    var hasSharedWork: Bool { sharedCount.load(ordering: .relaxed) > 0 }
+
     func takeShared() -> WorkItem? {
-        guard sharedCount.load(ordering: .relaxed) > 0 else { return nil }
+        guard hasSharedWork else { return nil }
         sharedLock.lock()
         defer { sharedLock.unlock() }
         guard let first = shared.popFirst() else { return nil }

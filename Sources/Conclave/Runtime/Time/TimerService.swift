@@ -1,23 +1,46 @@
 /// All timers of a system, in one heap with one alarm.
 @usableFromInline
 final class TimerService: Sendable {
-    private struct State {
+    private struct State: ~Copyable {
         var heap = TimerHeap()
+        var recent = RecentTimers()
+        var isReleased = false
         var alarm: UInt64?
         /// The number of threads that are firing timers. They retain entries that have left the heap, and those entries
         /// retain actors.
         var firing = 0
         var waiters: [CheckedContinuation<Void, Never>] = []
+
+        /// Returns true if the caller must set the alarm again.
+        mutating func advanceAlarm(to deadline: UInt64) -> Bool {
+            guard alarm.map({ deadline < $0 }) ?? true else { return false }
+            alarm = deadline
+            return true
+        }
+
+        mutating func takeDue(at now: UInt64) -> [TimerEntry] {
+            recent.moveAll(to: &heap)
+            var due: [TimerEntry] = []
+            while let entry = heap.popDue(at: now) { due.append(entry) }
+            alarm = heap.nextDeadline
+            return due
+        }
     }
 
     let source: any TimeSource
     private let state = Guarded(State())
 
-    init(source: any TimeSource) { self.source = source }
+    /// Whether `source` is the monotonic clock.
+    let isReal: Bool
 
-    var now: UInt64 { source.now }
+    init(source: any TimeSource) {
+        self.source = source
+        isReal = source is DispatchTimeSource
+    }
+
+    var now: UInt64 { isReal ? MonotonicClock.now : source.now }
     /// Timers that have neither fired nor been cancelled.
-    var count: Int { state.withLock { $0.heap.count } }
+    var count: Int { state.withLock { $0.heap.count + $0.recent.count } }
 
     /// The time after `delay`. A negative delay counts as 0.
     func deadline(after delay: Duration) -> UInt64 {
@@ -31,18 +54,27 @@ final class TimerService: Sendable {
     }
 
     func add(_ entry: TimerEntry, deadline: UInt64) {
-        let alarm: UInt64? = state.withLock { state in
+        let isEarliest = state.withLock { state in
             state.heap.insert(entry, deadline: deadline)
-            guard state.alarm.map({ deadline < $0 }) ?? true else { return nil }
-            state.alarm = deadline
-            return deadline
+            return state.advanceAlarm(to: deadline)
         }
-        if alarm != nil { rearm() }
+        if isEarliest { rearm() }
+    }
+
+    /// Like `add`, for a timer that will probably be cancelled. Returns false if `release` has run already.
+    @discardableResult
+    func addTimeout(_ entry: TimerEntry, deadline: UInt64) -> Bool {
+        let (isEarliest, isReleased) = state.withLock { state in
+            state.recent.insert(entry, deadline: deadline, overflowingInto: &state.heap)
+            return (state.advanceAlarm(to: deadline), state.isReleased)
+        }
+        if isEarliest { rearm() }
+        return !isReleased
     }
 
     /// Returns false if the timer has already fired or been cancelled.
     @discardableResult
-    func cancel(_ entry: TimerEntry) -> Bool { state.withLock { $0.heap.remove(entry) } }
+    func cancel(_ entry: TimerEntry) -> Bool { state.withLock { $0.recent.remove(entry) || $0.heap.remove(entry) } }
 
     /// Like `release`, but also waits for timers that are firing, so that no timer is retained afterwards.
     func shutdown() async {
@@ -61,8 +93,8 @@ final class TimerService: Sendable {
     func release() {
         var left: [TimerEntry] = []
         state.withLock { state in
-            while let entry = state.heap.popDue(at: .max) { left.append(entry) }
-            state.alarm = nil
+            left = state.takeDue(at: .max)
+            state.isReleased = true
             source.setAlarm(at: nil) {}
         }
         for entry in left { entry.fire() }
@@ -77,13 +109,7 @@ final class TimerService: Sendable {
     }
 
     private func fireDue() {
-        fire { state in
-            let now = source.now
-            var due: [TimerEntry] = []
-            while let entry = state.heap.popDue(at: now) { due.append(entry) }
-            state.alarm = state.heap.nextDeadline
-            return due
-        }
+        fireEntries()
         rearm()
         let waiters = state.withLock { state in
             state.firing -= 1
@@ -93,10 +119,11 @@ final class TimerService: Sendable {
         for waiter in waiters { waiter.resume() }
     }
 
-    private func fire(_ take: (inout State) -> [TimerEntry]) {
+    /// A function of its own, so that the entries are released before `firing` falls.
+    private func fireEntries() {
         let due = state.withLock { state in
             state.firing += 1
-            return take(&state)
+            return state.takeDue(at: source.now)
         }
         for entry in due { entry.fire() }
     }

@@ -1,0 +1,68 @@
+// A task waits for a quick reply on its thread, because that costs less than to suspend and resume it.
+
+internal import ConclavePlatform
+internal import Synchronization
+
+/// What a thread of Swift's global executor remembers about the asks of its tasks.
+struct AskSpin {
+    /// Nanoseconds that one ask may spin: about what a suspension costs.
+    fileprivate static var limit: UInt64 { 3_000 }
+    /// Nanoseconds after which a task that asks in a loop is suspended, so that other tasks get the thread.
+    private static var seriesLimit: UInt64 { 200_000 }
+
+    private var backoff = SpinBackoff()
+    /// When the first ask since the last suspension began, or 0.
+    private var seriesStart: UInt64 = 0
+
+    mutating func allowsSpin(at now: UInt64) -> Bool {
+        if seriesStart == 0 { seriesStart = now }
+        if now &- seriesStart < Self.seriesLimit, backoff.allowsSpin() { return true }
+        seriesStart = 0
+        return false
+    }
+
+    mutating func note(hasPaid: Bool) {
+        backoff.note(hasPaid: hasPaid)
+        if !hasPaid { seriesStart = 0 }
+    }
+}
+
+// Never inlined: the task may resume on another thread, and the compiler must not reuse this thread's state.
+extension AwaitedAsk {
+    /// Whether the reply may come within `AskSpin.limit`, and the calling task may keep its thread until then.
+    @inline(never)
+    func maySpin(at now: UInt64) -> Bool {
+        let thread = ThreadState.current
+        // Relaxed: hints. A sleeping worker takes longer to wake up than the limit.
+        guard thread.pointee.worker == nil, !isFromActor, asked.isPlain.load(ordering: .relaxed),
+            asked.owningSystem._withUnsafeGuaranteedRef({ $0.hasAwakeWorker }), ActorSystem.processorCount > 1,
+            conclave_task_is_on_global_executor() != 0
+        else { return false }
+        var spin = thread.pointee.askSpin
+        defer { thread.pointee.askSpin = spin }
+        return spin.allowsSpin(at: now)
+    }
+
+    /// Returns false if the ask is not concluded in time.
+    @inline(never)
+    func spin(since start: UInt64) -> Bool {
+        var checks = 0
+        while !isConcluded {
+            checks += 1
+            if checks % 8 == 0, MonotonicClock.now &- start > AskSpin.limit { break }
+            conclave_cpu_relax()
+        }
+        let (thread, hasPaid) = (ThreadState.current, isConcluded)
+        var spin = thread.pointee.askSpin
+        spin.note(hasPaid: hasPaid)
+        thread.pointee.askSpin = spin
+        return hasPaid
+    }
+}
+
+extension ActorSystem {
+    /// False unless the system has real threads and a real clock.
+    fileprivate var hasAwakeWorker: Bool {
+        realScheduler?._withUnsafeGuaranteedRef { $0.awake.load(ordering: .relaxed) > 0 } ?? false
+    }
+}
