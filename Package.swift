@@ -36,7 +36,7 @@ let package = Package(
         // Escaping and formatting of text, and the format of scenario files.
         .target(name: "ConclaveText"),
         // The binary format of `Codable` messages.
-        .target(name: "ConclaveCoding"),
+        .target(name: "ConclaveCoding", dependencies: ["ConclaveText"]),
 
         .target(name: "Conclave", dependencies: ["ConclavePlatform", "SeededRandom"]),
         .target(name: "ConclaveNet", dependencies: ["Conclave", "ConclavePlatform"]),

@@ -1,3 +1,5 @@
+import ConclaveText
+
 /// Why ``WireFormat`` could not encode or decode a value.
 package struct CodingFailure: Error, CustomStringConvertible {
     package enum Kind: Sendable {
@@ -14,7 +16,7 @@ package struct CodingFailure: Error, CustomStringConvertible {
     }
 
     package let kind: Kind
-    /// One line of at most 300 printable ASCII characters.
+    /// One printable line of at most 300 bytes.
     package let description: String
     /// The error that came out of the type's `encode(to:)` or `init(from:)`, if any. Its text is not escaped.
     package let underlying: (any Error)?
@@ -22,7 +24,7 @@ package struct CodingFailure: Error, CustomStringConvertible {
     init(_ kind: Kind, _ reason: String, at path: [any CodingKey] = [], underlying: (any Error)? = nil) {
         self.kind = kind
         self.underlying = underlying
-        description = Self.escape(reason, limit: 160) + (path.isEmpty ? "" : " at \(Self.describe(path))")
+        description = reason.printable(limitBytes: 160) + (path.isEmpty ? "" : " at \(Self.describe(path))")
     }
 
     static var tooDeep: CodingFailure {
@@ -65,18 +67,6 @@ package struct CodingFailure: Error, CustomStringConvertible {
                 text += (text.isEmpty ? "" : ".") + String(decoding: key.stringValue.utf8.prefix(40), as: UTF8.self)
             }
         }
-        return escape(text, limit: 130)
-    }
-
-    /// `text` in printable ASCII. It ends with three dots if it needs more than `limit` characters.
-    private static func escape(_ text: String, limit: Int) -> String {
-        var result = ""
-        for scalar in text.unicodeScalars {
-            let isPlain = (0x20..<0x7F).contains(scalar.value) && scalar != "\\"
-            let piece = isPlain ? String(scalar) : "\\u{\(String(scalar.value, radix: 16))}"
-            guard result.utf8.count + piece.utf8.count <= limit else { return result + "..." }
-            result += piece
-        }
-        return result
+        return text.printable(limitBytes: 130)
     }
 }

@@ -4,12 +4,18 @@ extension Draft {
         guard halt == nil else { throw haltError }
         let size = try measure()
         guard size <= limit else { throw CodingFailure.tooLarge(limit: limit) }
+        // SAFETY: `place` writes the `size` bytes that `measure` counted.
+        guard size >= [UInt8].largeCount else {
+            return withUnsafeTemporaryAllocation(of: UInt8.self, capacity: [UInt8].largeCount) { room in
+                parts[Self.root].cursor = 0
+                place(UnsafeRawBufferPointer(bytes.elements), in: UnsafeMutableRawBufferPointer(room))
+                output.append(contentsOf: UnsafeBufferPointer(rebasing: room[..<size]))
+            }
+        }
         let start = output.count
-        // Filling the bytes first would take half a second for each megabyte in a debug build.
-        let room = [UInt8](unsafeUninitializedCapacity: size) { _, count in count = size }
+        let room = [UInt8](unfilled: size)
         if output.capacity == 0 { output = consume room } else { output.append(contentsOf: room) }
         parts[Self.root].cursor = start
-        // SAFETY: `place` writes the `size` bytes that `measure` counted.
         output.withUnsafeMutableBytes { place(UnsafeRawBufferPointer(bytes.elements), in: $0) }
     }
 
@@ -25,6 +31,7 @@ extension Draft {
             switch part.kind {
             case .dropped: continue
             case .run, .single: break
+            case .kept: size += kept[Int(part.count)].count
             case .rawBytes:
                 if parts[parent].kind == .list { size += bytes.elements[own].count { $0 >= Tag.positive } }
             case .empty, .bytes, .list, .record:
@@ -64,6 +71,12 @@ extension Draft {
             }
             switch part.kind {
             case .run, .rawBytes, .single, .dropped: break
+            case .kept:
+                let array = kept[Int(part.count)]
+                array.withUnsafeBytes {
+                    UnsafeMutableRawBufferPointer(rebasing: output[cursor...]).copyMemory(from: $0)
+                }
+                cursor += array.count
             case .empty, .bytes, .list, .record:
                 write(part.kind == .bytes ? Tag.bytes : part.kind == .list ? Tag.list : Tag.record)
                 Self.writeLength(part.cursor, to: write)

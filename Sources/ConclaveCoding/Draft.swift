@@ -8,6 +8,8 @@ final class Draft {
         case run
         /// Elements of the parent that are bytes without tags.
         case rawBytes
+        /// The content of a large array, which is in `kept` at the index `count`. Its tag and length precede it.
+        case kept
         /// A value that has no content yet. If it stays so, it becomes an empty record.
         case empty
         /// A value that consists of its one child.
@@ -55,8 +57,9 @@ final class Draft {
     @exclusivity(unchecked) var bytes: Scratch<UInt8>
     @exclusivity(unchecked) var parts: Scratch<Part>
     @exclusivity(unchecked) private var calls = 0
-    /// The tags and lengths of containers take at least this many bytes.
-    @exclusivity(unchecked) private var headerBytes = 0
+    @exclusivity(unchecked) private(set) var kept: [[UInt8]] = []
+    /// The arrays in `kept`, and the tags and lengths of containers, take at least this many bytes.
+    @exclusivity(unchecked) private var otherBytes = 0
     /// The nested containers of each record, except its first.
     private var nested: [NestedName: Int]?
 
@@ -173,7 +176,11 @@ final class Draft {
         try beginScalar(size: 2 + value.count, parent, name)
         bytes.append(Tag.bytes)
         Self.writeLength(value.count) { bytes.append($0) }
-        value.withUnsafeBufferPointer { bytes.append(contentsOf: $0) }
+        if value.count < [UInt8].largeCount { return value.withUnsafeBufferPointer { bytes.append(contentsOf: $0) } }
+        addPart(.kept, to: parent)
+        parts[parts.count - 1].count = Int32(kept.count)
+        kept.append(value)
+        otherBytes += value.count
     }
 
     // MARK: Containers
@@ -211,7 +218,7 @@ final class Draft {
         switch (parts[part].kind, kind) {
         case (.empty, _):
             parts[part].kind = kind
-            if kind != .single { headerBytes += 2 }
+            if kind != .single { otherBytes += 2 }
         case (.record, .record), (.list, .list), (.bytes, .list): break
         default: stop(.conflict)
         }
@@ -264,7 +271,7 @@ final class Draft {
     /// Checks a lower bound of the size, before memory is taken. `finish` checks the exact size.
     @inline(__always)
     private func hasRoom(for size: Int) -> Bool {
-        if bytes.count + headerBytes + size > limit { stop(.tooLarge) }
+        if bytes.count + otherBytes + size > limit { stop(.tooLarge) }
         return halt == nil
     }
 

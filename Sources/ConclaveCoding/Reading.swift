@@ -79,7 +79,7 @@ final class Reading {
         if T.self == UInt128.self { return cast(try integer(UInt128.self, place)) }
         if tag(at: place) == Tag.bytes {
             let content = input[input.content(at: place.offset)]
-            if T.self == [UInt8].self { return cast([UInt8](content)) }
+            if T.self == [UInt8].self { return cast([UInt8](copying: content)) }
             if let data = Self.foundationData, T.self == data {
                 noteRead(at: place.offset)
                 return Self.copy(content, into: data)
@@ -92,6 +92,14 @@ final class Reading {
         guard !isHalted && tag(at: place) == Tag.null else { return false }
         noteRead(at: place.offset)
         return true
+    }
+
+    /// Valid until `run` returns.
+    func readBytes(at place: Place) throws -> UnsafeRawBufferPointer {
+        try check()
+        guard tag(at: place) == Tag.bytes else { throw mismatch([UInt8].self, "bytes", place) }
+        noteRead(at: place.offset)
+        return input[input.content(at: place.offset)]
     }
 
     func openRecord(at place: Place) throws -> Record {

@@ -9,7 +9,7 @@ struct WireDecoder: Decoder, SingleValueDecodingContainer {
     var userInfo: [CodingUserInfoKey: Any] { (reading.context as? any DecodingContext)?.userInfo ?? [:] }
 
     func container<Key: CodingKey>(keyedBy type: Key.Type) throws -> KeyedDecodingContainer<Key> {
-        KeyedDecodingContainer(RecordDecoder(reading: reading, record: try reading.openRecord(at: place)))
+        AnyContainers.of(type).decoding(try reading.openRecord(at: place), in: reading)
     }
 
     func unkeyedContainer() throws -> any UnkeyedDecodingContainer { try ListDecoder(reading, at: place) }
@@ -21,7 +21,7 @@ struct WireDecoder: Decoder, SingleValueDecodingContainer {
     func decode(_ type: UInt128.Type) throws -> UInt128 { try reading.read(type, at: place) }
 }
 
-private struct RecordDecoder<Key: CodingKey>: KeyedDecodingContainerProtocol {
+struct RecordDecoder<Key: CodingKey>: RecordDecoding {
     let reading: Reading
     let record: Record
 

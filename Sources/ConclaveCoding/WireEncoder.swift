@@ -10,7 +10,7 @@ struct WireEncoder: Encoder, SingleValueEncodingContainer {
 
     func container<Key: CodingKey>(keyedBy type: Key.Type) -> KeyedEncodingContainer<Key> {
         draft.open(part, as: .record)
-        return KeyedEncodingContainer(RecordEncoder(draft: draft, part: part))
+        return AnyContainers.of(type).encoding(part, of: draft)
     }
 
     func unkeyedContainer() -> any UnkeyedEncodingContainer {
@@ -35,7 +35,7 @@ struct WireEncoder: Encoder, SingleValueEncodingContainer {
     }
 }
 
-private struct RecordEncoder<Key: CodingKey>: KeyedEncodingContainerProtocol {
+struct RecordEncoder<Key: CodingKey>: RecordEncoding {
     let draft: Draft
     let part: Int
 
@@ -53,7 +53,7 @@ private struct RecordEncoder<Key: CodingKey>: KeyedEncodingContainerProtocol {
 
     func nestedContainer<Nested: CodingKey>(keyedBy: Nested.Type, forKey key: Key) -> KeyedEncodingContainer<Nested> {
         let nested = draft.nestedContainer(.record, in: part, name: key.stringValue)
-        return KeyedEncodingContainer(RecordEncoder<Nested>(draft: draft, part: nested))
+        return AnyContainers.of(keyedBy).encoding(nested, of: draft)
     }
 
     func nestedUnkeyedContainer(forKey key: Key) -> any UnkeyedEncodingContainer {

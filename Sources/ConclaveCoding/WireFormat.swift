@@ -86,10 +86,27 @@ package enum WireFormat {
 }
 
 /// The context that was passed to ``WireFormat``, or nil if `encoder` belongs to another format.
-package func wireContext(of encoder: any Encoder) -> AnyObject? { (encoder as? WireEncoder)?.draft.context }
+package func wireContext(of encoder: some Encoder) -> AnyObject? { exactly(encoder, WireEncoder.self)?.draft.context }
 
 /// The context that was passed to ``WireFormat``, or nil if `decoder` belongs to another format.
-package func wireContext(of decoder: any Decoder) -> AnyObject? { (decoder as? WireDecoder)?.reading.context }
+package func wireContext(of decoder: some Decoder) -> AnyObject? {
+    exactly(decoder, WireDecoder.self)?.reading.context
+}
+
+/// The bytes at which `decoder` stands, without a copy. They are valid until the caller's `init(from:)` returns.
+///
+/// `decoder` must have a `wireContext`.
+package func wireBytes(of decoder: some Decoder) throws -> UnsafeRawBufferPointer {
+    guard let decoder = exactly(decoder, WireDecoder.self) else { preconditionFailure("not a decoder of WireFormat") }
+    return try decoder.reading.readBytes(at: decoder.place)
+}
+
+/// Like `as?`, without a search at run time.
+@inline(__always)
+private func exactly<Value, Wanted>(_ value: Value, _ type: Wanted.Type) -> Wanted? {
+    // SAFETY: the cast is to the type that `Value` is.
+    Value.self == type ? unsafeBitCast(value, to: type) : nil
+}
 
 /// A context that supplies `Decoder.userInfo`.
 package protocol DecodingContext: AnyObject {

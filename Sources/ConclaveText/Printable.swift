@@ -4,6 +4,17 @@ extension String {
     /// The text as one line, with escapes for control characters and for bytes that are not UTF-8.
     package var printable: String { escaping { _ in true } }
 
+    /// Like `printable`. It is cut and ends with three dots if it needs more than `limitBytes`.
+    package func printable(limitBytes: Int) -> String {
+        var text = ""
+        for scalar in unicodeScalars {
+            let piece = String(scalar).printable
+            guard text.utf8.count + piece.utf8.count <= limitBytes else { return text + "..." }
+            text += piece
+        }
+        return text
+    }
+
     /// Like `printable`, but keeps line feeds and tabs.
     package var printableLines: String { escaping { $0 != "\n" && $0 != "\t" } }
 

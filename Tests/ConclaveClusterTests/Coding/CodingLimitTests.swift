@@ -142,9 +142,12 @@ struct CodingLimitTests {
     }
 
     private func expectPrintable(_ failure: CodingFailure?) {
-        let text = failure?.description.utf8 ?? "".utf8
-        let isPrintable = text.allSatisfy { $0 >= 0x20 && $0 < 0x7F }
-        #expect(isPrintable && !text.isEmpty && text.count <= 300)
+        let text = failure?.description ?? ""
+        let refused: [Unicode.GeneralCategory] = [.control, .lineSeparator, .paragraphSeparator]
+        let isPrintable = !text.unicodeScalars.contains {
+            refused.contains($0.properties.generalCategory) || $0 == "\u{202E}"
+        }
+        #expect(isPrintable && !text.isEmpty && text.utf8.count <= 300)
     }
 
     private func mutate(_ valid: [UInt8], _ random: inout TestRandom) -> [UInt8] {

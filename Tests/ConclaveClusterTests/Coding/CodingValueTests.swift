@@ -48,6 +48,44 @@ struct CodingValueTests {
         #expect(try Coding.encode(false) == [0xA1])
     }
 
+    @Test("large arrays of bytes keep their places, and count against the limit")
+    func largeBytes() throws {
+        struct Parts: Codable, Equatable {
+            var before = 1
+            var lists = [1023, 1024, 0, 5000].map(RemoteDesk.pattern)
+            var field: [UInt8]? = RemoteDesk.pattern(9 << 20)
+            var after = "x"
+        }
+        let parts = Parts()
+        var bytes: [UInt8] = []
+        try WireFormat.encode(parts, into: &bytes, limit: .max, context: nil)
+        let read = try Coding.decode(Parts.self, bytes)
+        let isWhole =
+            read.lists == parts.lists && read.field?.count == 9 << 20 && RemoteDesk.isPattern(read.field ?? [])
+        #expect(isWhole)
+        #expect(read.before == 1)
+        #expect(read.after == "x")
+        var output: [UInt8] = []
+        #expect(throws: CodingFailure.self) {
+            try WireFormat.encode(parts, into: &output, limit: bytes.count - 1, context: nil)
+        }
+    }
+
+    private struct Tagged<Tag>: Codable { var number: Int }
+
+    /// Of these 255 types, some share a slot in the table of containers.
+    @Test("each type of keys gets its own containers")
+    func manyKeyTypes() throws {
+        func convert<Tag>(_: Tag.Type, _ number: Int) throws {
+            let read = try Coding.convert(Tagged<Tag>(number: number), to: Tagged<Tag>.self)
+            #expect(read.number == number)
+            guard number < 8 else { return }
+            try convert([Tag].self, number + 1)
+            try convert(Tag?.self, number + 1)
+        }
+        try convert(Int.self, 1)
+    }
+
     @Test("integers of each type survive at each width")
     func integers() throws {
         func check<T: FixedWidthInteger & Codable>(_: T.Type) throws {
@@ -176,7 +214,7 @@ struct CodingValueTests {
         #expect(try Coding.unread([String: [Old]].self, bytes) == paths)
         #expect(try Coding.unread([String: [New]].self, bytes).isEmpty)
         #expect(try Coding.unread([Old].self, Coding.encode(Array(repeating: New(), count: 50))).count == 16)
-        #expect(try Coding.unread(Old.self, Coding.encode(["id": 1, "a\n": nil])) == ["a\\u{a}"])
+        #expect(try Coding.unread(Old.self, Coding.encode(["id": 1, "a\n": nil])) == ["a\\n"])
         #expect(try Coding.unread(Coding.Move.self, [0xA6, 1, 5]).isEmpty)
     }
 
