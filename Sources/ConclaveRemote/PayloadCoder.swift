@@ -1,3 +1,4 @@
+import Conclave
 import ConclaveCoding
 
 /// Codes a value that travels as bytes inside a message, because its receiver learns its type only later.
@@ -25,10 +26,25 @@ package final class PayloadCoder {
     }
 
     package func decode<Value: Decodable>(_ type: Value.Type, from bytes: [UInt8]) throws(RemoteError) -> Value {
-        do { return try bytes.withUnsafeBytes { try WireFormat.decode(type, from: $0, context: self) } } catch {
+        let reading = PayloadReading(self)
+        do { return try bytes.withUnsafeBytes { try WireFormat.decode(type, from: $0, context: reading) } } catch {
             throw RemoteError(error)
         }
     }
 }
 
-extension PayloadCoder: DecodingContext {}
+/// The context in which one such value is decoded.
+final class PayloadReading: DecodingContext {
+    private let coder: PayloadCoder
+    private var references = ReferenceCount()
+
+    fileprivate init(_ coder: PayloadCoder) { self.coder = coder }
+
+    var userInfo: [CodingUserInfoKey: Any] { coder.userInfo }
+
+    func reference<Message: Codable>(at address: UnsafeRawBufferPointer) throws -> ActorRef<Message> {
+        try references.add()
+        var reader = RecordReader(address)
+        return coder.directory.resolve(try RemoteAddress(from: &reader), of: Message.self)
+    }
+}

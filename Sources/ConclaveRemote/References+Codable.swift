@@ -6,14 +6,14 @@ extension ActorRef: Codable where Message: Codable {
     ///
     /// - Throws: `DecodingError` with any other decoder, such as JSON's.
     public init(from decoder: any Decoder) throws {
-        let directory =
-            try (wireContext(of: decoder) as? PayloadCoder)?.directory
-            ?? Arrival.of(decoder, reading: Self.self).session.directory
-        let address = try decoder.singleValueContainer().decode([UInt8].self).withUnsafeBytes { bytes in
-            var reader = RecordReader(bytes)
-            return try RemoteAddress(from: &reader)
+        let context = wireContext(of: decoder)
+        if let arrival = context as? Arrival {
+            self = try arrival.reference(at: wireBytes(of: decoder))
+        } else if let payload = context as? PayloadReading {
+            self = try payload.reference(at: wireBytes(of: decoder))
+        } else {
+            throw Arrival.missing(in: decoder, reading: Self.self)
         }
-        self = directory.resolve(address, of: Message.self)
     }
 
     /// Writes the reference into a message for another server.
@@ -21,10 +21,8 @@ extension ActorRef: Codable where Message: Codable {
     /// - Throws: `EncodingError` with any other encoder, such as JSON's.
     public func encode(to encoder: any Encoder) throws {
         let encoding = try wireContext(of: encoder) as? Encoding ?? Parcel.of(encoder, writing: Self.self)
-        var bytes: [UInt8] = []
-        encoding.export(self).write(to: &bytes)
         var container = encoder.singleValueContainer()
-        try container.encode(bytes)
+        try container.encode(encoding.export(self))
     }
 }
 
@@ -34,12 +32,13 @@ extension Reply: Codable where Value: Codable {
     /// - Throws: `DecodingError` with any other decoder, such as JSON's.
     public init(from decoder: any Decoder) throws {
         let context = wireContext(of: decoder)
-        if !(context is Arrival), let reader = context as? any ReplyReader {
+        if let arrival = context as? Arrival {
+            self = try arrival.reply(at: decoder.singleValueContainer().decode(Int.self))
+        } else if let reader = context as? any ReplyReader {
             self = try reader.reply(at: decoder.singleValueContainer().decode(Int.self))
-            return
+        } else {
+            throw Arrival.missing(in: decoder, reading: Self.self)
         }
-        let arrival = try Arrival.of(decoder, reading: Self.self)
-        self = try arrival.reply(at: decoder.singleValueContainer().decode(Int.self))
     }
 
     /// Writes the reply into a message for another server.
@@ -65,10 +64,9 @@ package protocol ReplyReader: AnyObject {
 }
 
 extension Arrival {
-    fileprivate static func of(_ decoder: any Decoder, reading type: Any.Type) throws -> Arrival {
-        if let arrival = wireContext(of: decoder) as? Arrival { return arrival }
+    fileprivate static func missing(in decoder: any Decoder, reading type: Any.Type) -> DecodingError {
         let text = "\(type) can only be read from a message between servers"
-        throw DecodingError.dataCorrupted(DecodingError.Context(codingPath: decoder.codingPath, debugDescription: text))
+        return .dataCorrupted(DecodingError.Context(codingPath: decoder.codingPath, debugDescription: text))
     }
 }
 

@@ -30,6 +30,13 @@ package struct RemoteAddress: Hashable, Codable, Sendable {
 }
 
 extension RemoteAddress {
+    var bytes: [UInt8] {
+        var bytes: [UInt8] = []
+        bytes.reserveCapacity(32 + path.utf8.count)
+        write(to: &bytes)
+        return bytes
+    }
+
     func write(to bytes: inout [UInt8]) {
         bytes.append(varint: serverNumber)
         bytes.append(varint: process)

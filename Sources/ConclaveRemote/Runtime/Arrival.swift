@@ -1,25 +1,40 @@
 import Conclave
+import RaftCore
 
 /// A letter between its receipt and its delivery. Also the context in which its references and replies are decoded.
 final class Arrival: @unchecked Sendable {
     // SAFETY: one actor uses it at a time. The peer's actor makes and delivers it, and may let a child decode it.
     let session: Session
     private let letter: Letter
-    private let export: Exports.Export?
+    private let export: Export?
     private let recipient: (any Recipient)?
+    // SAFETY: no access to these properties spans a call of a user's code, so accesses cannot overlap.
     /// The replies that the decoder has read. Kept until it is known whether the whole value is readable.
-    private var replies: [Int: Any] = [:]
+    @exclusivity(unchecked) private var replies: [Int: Any] = [:]
+    @exclusivity(unchecked) private var references = ReferenceCount()
     private var result: Result<Recipient.Delivery, RemoteError>?
 
     init(_ letter: Letter, _ session: Session) {
         self.session = session
         self.letter = letter
-        export = letter.kind == .value ? nil : session.directory.exports.find(letter.target)
-        recipient = letter.kind == .value ? session.openReply(letter.target) : export?.recipient
+        if letter.kind == .value {
+            (export, recipient) = (nil, session.openReply(letter.target))
+        } else if let found = session.directory.exports.find(letter.target) {
+            (export, recipient) = (found.export, found.recipient)
+        } else {
+            (export, recipient) = (nil, nil)
+        }
     }
 
     var isMessage: Bool { letter.kind != .value }
 
+    /// Delivers the value, or makes it a dead letter and fails its asks.
+    func deliver(_ payload: UnsafeRawBufferPointer) {
+        guard let recipient else { return finishWithoutRecipient() }
+        do { try recipient.deliver(payload, for: self) } catch { fail(RemoteError(error), recipient) }
+    }
+
+    /// The first half of `deliver`, for any thread.
     func decode(_ payload: UnsafeRawBufferPointer) {
         guard let recipient else { return }
         do { result = .success(try recipient.decode(payload, for: self)) } catch {
@@ -27,7 +42,29 @@ final class Arrival: @unchecked Sendable {
         }
     }
 
-    /// Called by the decoder.
+    /// The second half of `deliver`.
+    func finish() {
+        guard let recipient else { return finishWithoutRecipient() }
+        switch result.take() ?? .failure(RemoteError(typeName: "DecodingFailed", text: "the decoder did not return")) {
+        case .success(let deliver): deliver(self)
+        case .failure(let error): fail(error, recipient)
+        }
+    }
+
+    // MARK: For the decoder
+
+    func reference<Message: Codable>(at address: UnsafeRawBufferPointer) throws -> ActorRef<Message> {
+        try references.add()
+        var reader = RecordReader(address)
+        if try reader.varint() == session.server.rawValue, try reader.varint() == session.process,
+            let known = session.knownProxy(of: try reader.varint(), taking: Message.self)?.reference(of: Message.self)
+        {
+            return known
+        }
+        reader = RecordReader(address)
+        return session.directory.resolve(try RemoteAddress(from: &reader), of: Message.self)
+    }
+
     func reply<Value: Encodable>(at index: Int) throws(RemoteError) -> Reply<Value> {
         // A type may read a field twice, for example to try two layouts.
         if let known = replies[index] as? Reply<Value> { return known }
@@ -41,30 +78,41 @@ final class Arrival: @unchecked Sendable {
 
     private func number(_ index: Int) -> UInt64 { letter.firstReply + UInt64(index) }
 
-    /// Delivers the value, or makes it a dead letter and fails its asks.
-    func finish() {
-        guard let recipient else { return finishWithoutRecipient() }
-        switch result.take() ?? .failure(RemoteError(typeName: "DecodingFailed", text: "the decoder did not return")) {
-        case .success(let deliver):
-            dropReplies(.unanswered) { replies[$0] == nil }
-            release()
-            guard let export else { return session.takeReply(letter.target) == nil ? noteLate() : deliver(nil) }
-            deliver(waitingMessage(for: export))
-        case .failure(let error):
-            for index in letter.replyTimes.indices {
-                session.expire(number(index))
-                session.post(.thrown(reply: number(index), .other(error)), .none)
-            }
-            release()
-            let path = export?.actor.path ?? "an asker"
-            session.directory.root.noteDeadLetter(for: path, of: recipient.valueType, .failed(error))
-            if letter.kind == .value { session.takeReply(letter.target)?.fail(error) }
-            freePlace()
+    // MARK: For the recipient
+
+    /// Call this when a message is decoded. If there is a result, send the message through it.
+    func acceptMessage() -> WaitingMessage? {
+        accept()
+        return export.flatMap(waitingMessage)
+    }
+
+    /// Call this when the value of a reply is decoded. Returns whether the reply is still open.
+    func acceptValue() -> Bool {
+        accept()
+        if session.takeReply(letter.target) != nil { return true }
+        noteLate()
+        return false
+    }
+
+    private func accept() {
+        dropReplies(.unanswered) { replies[$0] == nil }
+        release()
+    }
+
+    private func fail(_ error: RemoteError, _ recipient: any Recipient) {
+        for index in letter.replyTimes.indices {
+            session.expire(number(index))
+            session.post(.thrown(reply: number(index), .other(error)), .none)
         }
+        release()
+        let path = export?.actor.path ?? "an asker"
+        session.directory.root.noteDeadLetter(for: path, of: recipient.valueType, .failed(error))
+        if letter.kind == .value { session.takeReply(letter.target)?.fail(error) }
+        freePlace()
     }
 
     /// In order, because a reply that the value did not keep fails its ask here.
-    private func release() { for index in letter.replyTimes.indices { replies[index] = nil } }
+    private func release() { for index in letter.replyTimes.indices { _ = replies.removeValue(forKey: index) } }
 
     private func finishWithoutRecipient() {
         dropReplies(isMessage ? .noProcess : .unanswered) { _ in true }
@@ -73,7 +121,7 @@ final class Arrival: @unchecked Sendable {
         freePlace()
     }
 
-    private func waitingMessage(for export: Exports.Export) -> WaitingMessage? {
+    private func waitingMessage(for export: Export) -> WaitingMessage? {
         switch letter.kind {
         case .message, .value: return nil
         case .request: return session.makeWaitingRequest(for: export.actor, reply: letter.firstReply)

@@ -65,7 +65,7 @@ final class Directory: Sendable {
     func resolve<Message: Codable>(_ address: RemoteAddress, of type: Message.Type) -> ActorRef<Message> {
         var reason = ExitReason.noConnection
         if address.server == id, address.process == process {
-            let actor = exports.find(address.export)?.actor
+            let actor = exports.actor(address.export)
             if let original = actor?.reference(of: type) { return original }
             reason = actor.map { .failed(Self.wrongType(type, for: $0)) } ?? .noProcess
         } else if let session = peer(address.server)?.session, session.process == address.process,

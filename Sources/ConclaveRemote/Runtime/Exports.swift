@@ -1,53 +1,78 @@
 import Conclave
 
-/// The local actors that have an address. An entry lasts until its actor ends, unless its address is never used.
+/// A local actor that has an address.
+final class Export: @unchecked Sendable {
+    // SAFETY: the lock of `Exports` guards the variables.
+    let actor: ActorHandle
+    let address: RemoteAddress
+    /// The address as it travels.
+    let bytes: [UInt8]
+    /// Nil while the actor is known only as the end of a link.
+    @exclusivity(unchecked) fileprivate var recipient: (any Recipient)?
+    /// How often the address is in values that may still be sent. Nil once it is in use.
+    @exclusivity(unchecked) fileprivate var claims: Int?
+    /// The sessions that have a proxy, each with the number by which it knows the actor.
+    fileprivate var watchers: [(session: Session, number: UInt64)] = []
+    fileprivate var cancelWatch: (@Sendable () -> Void)?
+
+    fileprivate init(_ actor: ActorHandle, _ address: RemoteAddress, _ recipient: (any Recipient)?, isClaim: Bool) {
+        self.actor = actor
+        self.address = address
+        self.recipient = recipient
+        bytes = address.bytes
+        claims = isClaim ? 1 : nil
+    }
+}
+
+/// The local actors that have an address. An export lasts until its actor ends, unless its address is never used.
 final class Exports: Sendable {
-    struct Export {
-        let actor: ActorHandle
-        let address: RemoteAddress
-        /// Nil while the actor is known only as the end of a link.
-        var recipient: (any Recipient)?
-    }
-
-    private struct Entry {
-        var export: Export
-        /// How often the address is in values that may still be sent. Nil once it is in use.
-        var claims: Int?
-        /// The sessions that have a proxy, each with the number by which it knows the actor.
-        var watchers: [(session: Session, number: UInt64)] = []
-        var cancelWatch: (@Sendable () -> Void)?
-    }
-
     private struct State {
-        var entries: [UInt64: Entry] = [:]
-        var numbers: [ActorHandle: UInt64] = [:]
+        var byNumber: [UInt64: Export] = [:]
+        var byActor: [ActorHandle: Export] = [:]
         var services: [UInt64: UInt64] = [:]
         /// Lower numbers stand for services.
         var lastNumber = UInt64(UInt8.max)
         var isClosed = false
 
-        func resolve(_ number: UInt64) -> UInt64 { number <= UInt8.max ? services[number] ?? number : number }
+        func find(_ number: UInt64) -> Export? { byNumber[number <= UInt8.max ? services[number] ?? number : number] }
 
-        /// Nil unless the actor has an entry.
-        mutating func complete(_ actor: ActorHandle, _ recipient: (any Recipient)?, _ isClaim: Bool) -> RemoteAddress? {
-            guard let number = numbers[actor], let export = entries[number]?.export else { return nil }
-            if export.recipient == nil { entries[number]?.export.recipient = recipient }
-            if let claims = entries[number]?.claims { entries[number]?.claims = isClaim ? claims + 1 : nil }
-            return export.address
+        /// Nil unless the actor has an export.
+        func complete(_ actor: ActorHandle, _ recipient: (any Recipient)?, _ isClaim: Bool) -> Export? {
+            guard let export = byActor[actor] else { return nil }
+            if export.recipient == nil { export.recipient = recipient }
+            if let claims = export.claims { export.claims = isClaim ? claims + 1 : nil }
+            return export
         }
 
-        mutating func remove(_ number: UInt64) -> Entry? {
-            let entry = entries.removeValue(forKey: number)
-            if let entry { numbers[entry.export.actor] = nil }
-            return entry
+        /// Afterwards, only the caller uses the export's variables.
+        mutating func remove(_ number: UInt64) -> Export? {
+            let export = byNumber.removeValue(forKey: number)
+            if let export { byActor[export.actor] = nil }
+            return export
         }
     }
 
     private let state = Guarded(State())
 
-    var count: Int { state.withLock { $0.entries.count } }
+    var count: Int { state.withLock { $0.byNumber.count } }
 
-    func find(_ number: UInt64) -> Export? { state.withLock { $0.entries[$0.resolve(number)]?.export } }
+    func actor(_ number: UInt64) -> ActorHandle? { state.withLock { $0.find(number) }?.actor }
+
+    /// Nil unless the actor takes messages from peers.
+    func find(_ number: UInt64) -> (export: Export, recipient: any Recipient)? {
+        state.withLock { state in
+            guard let export = state.find(number), let recipient = export.recipient else { return nil }
+            return (export, recipient)
+        }
+    }
+
+    /// The actor's address, if sending it changes nothing here.
+    func bytesInUse(of actor: ActorHandle) -> [UInt8]? {
+        state.withLock { state in
+            guard let export = state.byActor[actor], export.claims == nil, export.recipient != nil else { return nil }
+            return export.bytes
+        }
+    }
 
     func serve(_ export: UInt64, as service: UInt8) { state.withLock { $0.services[UInt64(service)] = export } }
 
@@ -55,32 +80,30 @@ final class Exports: Sendable {
     func add(_ actor: ActorHandle, _ recipient: (any Recipient)?, isClaim: Bool, makeAddress: (UInt64) -> RemoteAddress)
         -> RemoteAddress
     {
-        if let known = state.withLock({ $0.complete(actor, recipient, isClaim) }) { return known }
+        if let known = state.withLock({ $0.complete(actor, recipient, isClaim) }) { return known.address }
         let number = state.withLock { state in
             state.lastNumber += 1
             return state.lastNumber
         }
-        let address = makeAddress(number)
-        let other: RemoteAddress? = state.withLock { state in
-            if state.isClosed { return address }
+        let export = Export(actor, makeAddress(number), recipient, isClaim: isClaim)
+        let other: Export? = state.withLock { state in
+            if state.isClosed { return export }
             if let raced = state.complete(actor, recipient, isClaim) { return raced }
-            state.numbers[actor] = number
-            let export = Export(actor: actor, address: address, recipient: recipient)
-            state.entries[number] = Entry(export: export, claims: isClaim ? 1 : nil)
+            (state.byActor[actor], state.byNumber[number]) = (export, export)
             return nil
         }
-        if let other { return other }
+        if let other { return other.address }
         let cancel = actor.watch { self.remove(number, $0) }
-        if state.withLock({ ($0.entries[number]?.cancelWatch = cancel) == nil }) { cancel() }
-        return address
+        if state.withLock({ ($0.byNumber[number]?.cancelWatch = cancel) == nil }) { cancel() }
+        return export.address
     }
 
-    /// Keeps the claimed entries until their actors end, or else removes those that nothing else needs.
+    /// Keeps the claimed exports until their actors end, or else removes those that nothing else needs.
     func endClaims(_ numbers: [UInt64], keeping isKept: Bool) {
         for number in numbers {
-            let unused: Entry? = state.withLock { state in
-                guard let claims = state.entries[number]?.claims else { return nil }
-                state.entries[number]?.claims = isKept ? nil : claims - 1
+            let unused: Export? = state.withLock { state in
+                guard let export = state.byNumber[number], let claims = export.claims else { return nil }
+                export.claims = isKept ? nil : claims - 1
                 return !isKept && claims == 1 ? state.remove(number) : nil
             }
             unused?.cancelWatch?()
@@ -90,22 +113,18 @@ final class Exports: Sendable {
     /// Sends `session` a DOWN when the actor ends, after everything that the actor has sent.
     func watch(_ number: UInt64, for session: Session) {
         let replaced: [(session: Session, number: UInt64)]? = state.withLock { state in
-            let export = state.resolve(number)
-            guard let watchers = state.entries[export]?.watchers else { return nil }
+            guard let export = state.find(number) else { return nil }
             // A peer has one session at a time, so its earlier entry is out of date.
-            let others = watchers.filter { $0.session.server != session.server || $0.number != number }
-            state.entries[export]?.watchers = others + [(session, number)]
-            return watchers
+            let others = export.watchers.filter { $0.session.server != session.server || $0.number != number }
+            return exchange(&export.watchers, with: others + [(session, number)])
         }
         if replaced == nil { session.post(.down(export: number, .noProcess), .afterAll) }
     }
 
     private func remove(_ number: UInt64, _ reason: ExitReason) {
-        guard let entry = state.withLock({ $0.remove(number) }), !entry.watchers.isEmpty else { return }
+        guard let export = state.withLock({ $0.remove(number) }), !export.watchers.isEmpty else { return }
         let reason = reason.traveling
-        for (session, number) in entry.watchers {
-            session.post(.down(export: number, reason), .after(entry.export.actor))
-        }
+        for (session, number) in export.watchers { session.post(.down(export: number, reason), .after(export.actor)) }
     }
 
     func close() {
@@ -113,7 +132,7 @@ final class Exports: Sendable {
             defer { state = State(lastNumber: state.lastNumber, isClosed: true) }
             return state
         }
-        for entry in closed.entries.inOrder { entry.cancelWatch?() }
+        for export in closed.byNumber.inOrder { export.cancelWatch?() }
     }
 }
 

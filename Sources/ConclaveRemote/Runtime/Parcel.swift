@@ -6,14 +6,14 @@ import ConclaveCoding
 /// The replies get their numbers only when a session accepts the parcel, so a failed send leaves nothing in its tables.
 final class Parcel: Encoding, @unchecked Sendable {
     // SAFETY: only the initialiser changes the variables, and the encoder that it calls. `isSent` is set
-    // under the session's lock, and read only in `deinit`.
+    // under the session's lock, and read only in `deinit`. No access spans a call of a user's code.
     /// Nil for tasks and threads, which count as one sender.
     let sender = ActorHandle.current
-    private(set) var payload: [UInt8] = []
-    private(set) var replies: [any OpenReply] = []
-    private var replyTimes: [UInt64] = []
+    @exclusivity(unchecked) private(set) var payload: [UInt8] = []
+    @exclusivity(unchecked) private(set) var replies: [any OpenReply] = []
+    @exclusivity(unchecked) private var replyTimes: [UInt64] = []
     /// The first reply belongs to an ask of `proxy`.
-    private(set) var isRequest = false
+    @exclusivity(unchecked) private(set) var isRequest = false
     private let proxy: ActorHandle?
 
     /// Runs the value's own code, so the caller must hold no lock.

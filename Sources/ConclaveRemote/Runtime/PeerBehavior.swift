@@ -67,7 +67,8 @@ struct PeerBehavior: Behavior {
             if let timer = heartbeat.take() { context.cancel(timer) }
         case .unpacked(let arrival, let stream):
             guard let session, arrival.session === session else { return }
-            finish(arrival)
+            if arrival.isMessage { messagesReceived += 1 }
+            arrival.finish()
             pieces.close(stream)
             session.post(.receipt(stream: stream), .none)
         }
@@ -175,9 +176,7 @@ struct PeerBehavior: Behavior {
         switch try reader.record(messageLimitBytes: session.messageLimitBytes) {
         case .letter(let letter):
             let payload = try reader.take(letter.sizeBytes)
-            let arrival = Arrival(letter, session)
-            arrival.decode(payload)
-            finish(arrival)
+            deliver(Arrival(letter, session), payload)
         case .piece(let stream, let total, let size):
             guard let whole = try pieces.add(reader.take(size), to: stream, totalBytes: total) else { return }
             try unpack(whole, stream, session, context)
@@ -193,7 +192,7 @@ struct PeerBehavior: Behavior {
         case .cancel(let number): session.expire(number)
         case .watch(let export): peer.directory.exports.watch(export, for: session)
         case .down(let export, let reason): session.endProxies(of: export, reason)
-        case .stop(let export, let order): peer.directory.exports.find(export)?.actor.stop(order)
+        case .stop(let export, let order): peer.directory.exports.actor(export)?.stop(order)
         case .link(let number, let address, let export): try session.acceptLink(number, from: address, to: export)
         case .unlink(let number): session.takeLink(number)?.remove()
         case .exit(let number, let reason): if let link = session.takeLink(number) { LinkHandle.exit([link], reason) }
@@ -219,8 +218,7 @@ struct PeerBehavior: Behavior {
         let (arrival, offset) = (Arrival(letter, session), whole.count - letter.sizeBytes)
         guard whole.count > WireLimit.inlineBytes else {
             pieces.close(stream)
-            whole.withUnsafeBytes { arrival.decode(UnsafeRawBufferPointer(rebasing: $0[offset...])) }
-            return finish(arrival)
+            return whole.withUnsafeBytes { deliver(arrival, UnsafeRawBufferPointer(rebasing: $0[offset...])) }
         }
         guard let child = try? context.spawn(nil, { Unpacker(arrival: arrival, bytes: whole, offset: offset) }) else {
             throw .stopped
@@ -229,8 +227,8 @@ struct PeerBehavior: Behavior {
         child.send(())
     }
 
-    private mutating func finish(_ arrival: Arrival) {
+    private mutating func deliver(_ arrival: Arrival, _ payload: UnsafeRawBufferPointer) {
         if arrival.isMessage { messagesReceived += 1 }
-        arrival.finish()
+        arrival.deliver(payload)
     }
 }

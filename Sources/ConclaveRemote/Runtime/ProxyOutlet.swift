@@ -4,11 +4,14 @@ import Conclave
 final class Original: @unchecked Sendable {
     // SAFETY: the lock of the session guards the variables. Without a session they are constant.
     let address: RemoteAddress
-    var endReason: ExitReason?
-    /// Patient messages that may still wait for room in the actor's mailbox. Invariant: at most `address.places`.
+    /// Set when the original or its session ends.
+    @exclusivity(unchecked) var endReason: ExitReason?
+    /// Patient messages that may still wait, here or for the actor's mailbox. Invariant: at most `address.places`.
     var placesTaken = 0
-    /// The senders in the session's `waiters` that need a place. A new sender must not pass them.
-    var sendersInLine = 0
+    /// The senders that wait for a place. Invariant: empty unless all are taken, so that no new sender passes them.
+    var placeLine = WaitingLine()
+    /// All its senders in the session's `WaitingRoom`, by their numbers.
+    var waiters: [UInt64: WaitingSender] = [:]
 
     init(_ address: RemoteAddress, endReason: ExitReason? = nil) {
         self.address = address

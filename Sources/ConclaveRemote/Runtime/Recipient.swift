@@ -7,10 +7,13 @@ import ConclaveCoding
 protocol Recipient: AnyObject, Sendable {
     var valueType: Any.Type { get }
 
-    /// May be called on any thread. The result must be called at most once, by the peer's actor.
+    /// Decodes the value and delivers it. Only the peer's actor calls this.
+    func deliver(_ payload: UnsafeRawBufferPointer, for arrival: Arrival) throws
+
+    /// Like `deliver`, in two steps. Any thread may call this. The peer's actor calls the result, at most once.
     func decode(_ payload: UnsafeRawBufferPointer, for arrival: Arrival) throws -> Delivery
 
-    typealias Delivery = (WaitingMessage?) -> Void
+    typealias Delivery = (Arrival) -> Void
 }
 
 /// A copy of a reply whose number has gone to a peer.
@@ -30,11 +33,17 @@ final class ExportedActor<Message: Decodable>: Recipient {
 
     var valueType: Any.Type { Message.self }
 
+    func deliver(_ payload: UnsafeRawBufferPointer, for arrival: Arrival) throws {
+        send(try read(payload, for: arrival), arrival)
+    }
+
     func decode(_ payload: UnsafeRawBufferPointer, for arrival: Arrival) throws -> Delivery {
-        var message = Decoded(try WireFormat.decode(Message.self, from: payload, context: arrival))
-        return { [actor] waiting in
-            if let waiting { waiting.send(message.take(), to: actor) } else { actor.send(message.take()) }
-        }
+        var message = Decoded<Message>(try read(payload, for: arrival))
+        return { self.send(message.take(), $0) }
+    }
+
+    private func send(_ message: consuming sending Message, _ arrival: Arrival) {
+        if let waiting = arrival.acceptMessage() { waiting.send(message, to: actor) } else { actor.send(message) }
     }
 }
 
@@ -51,10 +60,25 @@ final class SentReply<Value: Decodable>: OpenReply, @unchecked Sendable {
 
     func release() { reply = nil }
 
-    func decode(_ payload: UnsafeRawBufferPointer, for arrival: Arrival) throws -> Delivery {
-        var value = Decoded(try WireFormat.decode(Value.self, from: payload, context: arrival))
-        return { _ in self.reply.take()?(value.take()) }
+    func deliver(_ payload: UnsafeRawBufferPointer, for arrival: Arrival) throws {
+        answer(try read(payload, for: arrival), arrival)
     }
+
+    func decode(_ payload: UnsafeRawBufferPointer, for arrival: Arrival) throws -> Delivery {
+        var value = Decoded<Value>(try read(payload, for: arrival))
+        return { self.answer(value.take(), $0) }
+    }
+
+    private func answer(_ value: consuming sending Value, _ arrival: Arrival) {
+        if arrival.acceptValue(), let reply = reply.take() { reply(value) }
+    }
+}
+
+@inline(__always)
+private func read<Value: Decodable>(_ payload: UnsafeRawBufferPointer, for arrival: Arrival) throws -> sending Value {
+    // SAFETY: the value was just decoded, so nothing else refers to it.
+    nonisolated(unsafe) let value = try WireFormat.decode(Value.self, from: payload, context: arrival)
+    return value
 }
 
 /// Gives a value away without keeping a copy, so that the receiver has the last copy of the replies in it.

@@ -3,6 +3,15 @@
 import Conclave
 
 extension Session {
+    /// The usual case of `proxy(for:of:)`, which needs no whole address.
+    func knownProxy(of export: UInt64, taking type: Any.Type) -> ActorHandle? {
+        state.withLock { state in
+            guard let first = state.proxies[export]?.first?.actor, first.messageType == type else { return nil }
+            // A proxy that is only the end of a link takes `Never`.
+            return type == Never.self ? nil : first
+        }
+    }
+
     /// Nil if the session is over. Without a type, the proxy is only good for links until it is resolved with one.
     func proxy(for address: RemoteAddress, of type: (any Encodable.Type)?) -> ActorHandle? {
         while true {
@@ -29,11 +38,12 @@ extension Session {
     }
 
     func endProxies(of export: UInt64, _ reason: ExitReason) {
-        let proxies = state.withLock { state in
-            state.proxies[export]?.first?.outlet.original.endReason = reason
-            return state.proxies.removeValue(forKey: export) ?? []
+        let (proxies, waiters) = state.withLock { state in
+            let proxies = state.proxies.removeValue(forKey: export) ?? []
+            return (proxies, proxies.first.map { state.room.end($0.outlet.original, reason) } ?? [])
         }
         for proxy in proxies { proxy.actor.endProxy(reason) }
+        for waiter in waiters { waiter.wake() }
     }
 
     // MARK: Links of local actors
@@ -65,7 +75,7 @@ extension Session {
         guard theirs % 2 == 0, address.server == server, address.process == process,
             state.withLock({ $0.links[number] == nil })
         else { throw .malformed("a link has a wrong number or address") }
-        guard let actor = directory.exports.find(export)?.actor else {
+        guard let actor = directory.exports.actor(export) else {
             return post(.exit(link: number, .noProcess), .afterAll)
         }
         guard let proxy = proxy(for: address, of: nil) else { return }

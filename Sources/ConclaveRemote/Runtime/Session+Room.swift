@@ -7,92 +7,65 @@
 
 import Conclave
 
-/// A task in `sendWhenRoom`.
-final class WaitingSender: @unchecked Sendable {
-    // SAFETY: the lock of the session guards `outcome`. The rest is constant.
-    enum Outcome {
-        case waiting
-        case sent
-        case ended(ExitReason)
-    }
-
-    fileprivate let parcel: Parcel
-    fileprivate let kind: Letter.Kind
-    fileprivate let original: Original
-    /// Has no elements, and ends with the wait.
-    fileprivate let signal = AsyncStream<Never>.makeStream()
-    var outcome = Outcome.waiting
-
-    init(_ parcel: Parcel, _ kind: Letter.Kind, to original: Original) {
-        self.parcel = parcel
-        self.kind = kind
-        self.original = original
-    }
-
-    fileprivate func countInLine(_ change: Int) { if kind == .patient { original.sendersInLine += change } }
-
-    func wake() { signal.continuation.finish() }
-}
-
 extension Session {
     // MARK: The sender's side
 
     func add(_ waiter: WaitingSender) {
-        let isOver = update { state in
-            if waiter.original.sendersInLine == 0 || state.phase != .open, serve(waiter, &state) { return true }
-            state.waiters.append(waiter)
-            waiter.countInLine(1)
-            return false
+        serveWaiters { state in
+            state.room.add(waiter)
+            guard let reason = waiter.original.endReason else { return [] }
+            return state.room.end(waiter.original, reason)
         }
-        if isOver { waiter.wake() }
     }
 
     /// Returns `waiting` if the task was cancelled first. The message is then withdrawn.
     func outcome(of waiter: WaitingSender) async -> WaitingSender.Outcome {
         for await _ in waiter.signal.stream {}
-        return state.withLock { state in
-            if case .waiting = waiter.outcome {
-                state.waiters.removeAll { $0 === waiter }
-                waiter.countInLine(-1)
-            }
-            return waiter.outcome
+        var outcome = WaitingSender.Outcome.waiting
+        serveWaiters { state in
+            outcome = waiter.outcome
+            if case .waiting = outcome { state.room.withdraw(waiter) }
+            return []
+        }
+        return outcome
+    }
+
+    func freePlace(at export: UInt64) {
+        serveWaiters { state in
+            if let original = state.proxies[export]?.first?.outlet.original { state.room.freePlace(of: original) }
+            return []
         }
     }
 
     /// Called by the peer's actor after each batch, which may have made room.
-    func serveWaiters() {
+    ///
+    /// - Parameter change: runs first, under the same lock. It returns further senders to wake.
+    func serveWaiters(after change: (inout State) -> [WaitingSender] = { _ in [] }) {
         let served = update { state in
-            var (served, left): ([WaitingSender], [WaitingSender]) = ([], [])
-            for waiter in state.waiters {
-                if serve(waiter, &state) { served.append(waiter) } else { left.append(waiter) }
+            var served = change(&state)
+            guard state.room.count > 0, state.phase == .open else { return served }
+            for shortage in Shortage.allCases {
+                while let waiter = state.room.first(lacking: shortage) {
+                    state.waitersTried += 1
+                    let lacked = enqueue(waiter.parcel, waiter.kind, to: waiter.original, &state)
+                    if lacked == shortage { break }
+                    if let lacked {
+                        state.room.move(waiter, to: lacked)
+                    } else {
+                        state.room.noteSent(waiter)
+                        served.append(waiter)
+                    }
+                }
             }
-            state.waiters = left
-            for waiter in served { waiter.countInLine(-1) }
             return served
         }
         for waiter in served { waiter.wake() }
     }
 
-    private func serve(_ waiter: WaitingSender, _ state: inout State) -> Bool {
-        switch admit(waiter.parcel, waiter.kind, to: waiter.original, &state) {
-        case nil: waiter.outcome = .sent
-        case .ended(let reason): waiter.outcome = .ended(reason)
-        case .full, .unsendable: return false
-        }
-        return true
-    }
-
-    func freePlace(at export: UInt64) {
-        state.withLock { state in
-            guard let original = state.proxies[export]?.first?.outlet.original, original.placesTaken > 0 else { return }
-            original.placesTaken -= 1
-        }
-    }
-
     // MARK: The receiver's side
 
     /// Lets a patient message wait for room. Nil if the mailbox is unbounded or the peer exceeds its places.
-    func makePatient(for export: Exports.Export, number target: UInt64) -> WaitingMessage? {
+    func makePatient(for export: Export, number target: UInt64) -> WaitingMessage? {
         let number = state.withLock { state in
             state.lastNumber += 1
             return state.lastNumber

@@ -20,8 +20,9 @@ final class Session: Sendable {
         /// The peer's actor will look at the queue without being told.
         var isFlushDue = false
         var messagesSent = 0
-        /// In order of arrival.
-        var waiters: [WaitingSender] = []
+        var room = WaitingRoom()
+        /// How often the session has tried to queue a waiting sender's message.
+        var waitersTried = 0
         /// By export number. An original has one proxy for each message type that it was resolved with.
         var proxies: [UInt64: [(actor: ActorHandle, outlet: ProxyOutlet)]] = [:]
         /// Replies that the peer owes.
@@ -73,22 +74,25 @@ final class Session: Sendable {
     /// Queues a message. Returns nil, or why the caller keeps the parcel.
     func admit(_ parcel: Parcel, _ kind: Letter.Kind, to original: Original) -> Refusal? {
         update { state in
-            if kind == .patient, original.sendersInLine > 0, state.phase == .open, original.endReason == nil {
-                return .full
-            }
-            return admit(parcel, kind, to: original, &state)
+            if let reason = original.endReason { return .ended(reason) }
+            guard state.phase == .open else { return .ended(.noConnection) }
+            guard kind != .patient || original.placesTaken < original.address.places,
+                enqueue(parcel, kind, to: original, &state) == nil
+            else { return .full }
+            if kind == .patient { original.placesTaken += 1 }
+            return nil
         }
     }
 
-    func admit(_ parcel: Parcel, _ kind: Letter.Kind, to original: Original, _ state: inout State) -> Refusal? {
-        if let reason = original.endReason { return .ended(reason) }
-        guard state.phase == .open else { return .ended(.noConnection) }
+    /// Queues a message of an open session, or returns what it lacks.
+    func enqueue(_ parcel: Parcel, _ kind: Letter.Kind, to original: Original, _ state: inout State) -> Shortage? {
         let record = parcel.record(kind, target: original.address.export, firstReply: state.nextReply)
-        guard state.queue.backlog(for: record, .after(parcel.sender)) < directory.options.queueLimitBytes,
-            parcel.replies.isEmpty || state.replies.count + parcel.replies.count <= directory.options.openReplyLimit,
-            kind != .patient || original.placesTaken < original.address.places
-        else { return .full }
-        if kind == .patient { original.placesTaken += 1 }
+        let order = Order.after(parcel.sender)
+        guard state.queue.backlog(for: record, order) < directory.options.queueLimitBytes else {
+            return state.queue.takesLane(record, order) ? .lanes : .queue
+        }
+        guard parcel.replies.isEmpty || state.replies.count + parcel.replies.count <= directory.options.openReplyLimit
+        else { return .replies }
         state.messagesSent += 1
         append(record, parcel, &state)
         return nil
@@ -146,10 +150,11 @@ final class Session: Sendable {
 
     /// Ends everything that depends on the association, with `noConnection`.
     func end() {
-        let ended = state.withLock { state in
+        let (ended, waiters) = state.withLock { state in
             defer { state = State(phase: .ended, messagesSent: state.messagesSent) }
-            for waiter in state.waiters { waiter.outcome = .ended(.noConnection) }
-            return state
+            let originals = state.proxies.inOrder.compactMap(\.first?.outlet.original)
+            let waiters = originals.flatMap { state.room.end($0, .noConnection) }
+            return (state, waiters)
         }
         var waiting = ended.patients
         for case (_, let request?) in ended.relays.values { waiting[request.number] = request.message }
@@ -162,6 +167,6 @@ final class Session: Sendable {
         }
         AskError.stopped(.noConnection).failAsks { for reply in ended.replies.inOrder { reply.release() } }
         LinkHandle.exit(ended.links.inOrder, .noConnection)
-        for waiter in ended.waiters { waiter.wake() }
+        for waiter in waiters { waiter.wake() }
     }
 }

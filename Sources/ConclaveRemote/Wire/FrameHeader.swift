@@ -65,6 +65,8 @@ enum WireLimit {
     /// A larger message is decoded beside the association's actor. Its sender's next message waits for a receipt.
     static let inlineBytes = 1 << 20
     static let repliesInMessage = 100_000
+    /// Each reference may make a proxy, which takes far more memory than its address.
+    static let referencesInMessage = 10_000
     /// The most that a letter takes besides its payload: ten bytes for each reply.
     static let letterHeadBytes = 1 << 20
     /// Paths and the texts of errors are cut to this length.

@@ -1,3 +1,5 @@
+import ConclaveCoding
+
 /// Joins the pieces of large letters. A pure value.
 struct Reassembly {
     private struct Stream {
@@ -22,6 +24,9 @@ struct Reassembly {
             streams.append(Stream(number: number, totalBytes: totalBytes))
             // The kernel provides the pages only as the pieces arrive.
             streams[index].bytes.reserveCapacity(totalBytes)
+            streams[index].bytes.withUnsafeBytes {
+                UnsafeRawBufferPointer(start: $0.baseAddress, count: totalBytes).prepareForFilling()
+            }
         }
         guard !streams[index].isComplete, streams[index].totalBytes == totalBytes,
             streams[index].bytes.count + piece.count <= totalBytes

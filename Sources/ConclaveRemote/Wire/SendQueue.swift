@@ -52,9 +52,11 @@ struct SendQueue<Sender: Equatable & Sendable> {
     /// Small records and lanes count separately, so that a large letter takes no room from other senders. The oldest
     /// large letter does not count, like the message that an actor is handling.
     func backlog(for record: Record, _ order: Order) -> Int {
-        guard record.isLarge || isHeld(order) else { return smallBytesAppended - smallBytesSent }
+        guard takesLane(record, order) else { return smallBytesAppended - smallBytesSent }
         return laneBytes - (lanes.first?.large.sizeBytes ?? 0)
     }
+
+    func takesLane(_ record: Record, _ order: Order) -> Bool { record.isLarge || isHeld(order) }
 
     private func isHeld(_ order: Order) -> Bool {
         switch order {
@@ -66,7 +68,7 @@ struct SendQueue<Sender: Equatable & Sendable> {
 
     /// Only a letter may be large, and it needs a sender.
     mutating func append(_ record: Record, payload: [UInt8] = [], _ order: Order) {
-        if !record.isLarge, !isHeld(order) {
+        if !takesLane(record, order) {
             let before = chunk.count
             record.write(to: &chunk)
             chunk.append(contentsOf: payload)

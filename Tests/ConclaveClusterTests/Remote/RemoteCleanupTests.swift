@@ -1,5 +1,7 @@
 import ConclaveActorSimulation
 import ConclaveRaft
+import Foundation
+import RaftCore
 import Testing
 
 @testable import ConclaveRemote
@@ -41,15 +43,96 @@ import Testing
             await withThrowingTaskGroup(of: Void.self) { group in
                 group.addTask { try await desk.sendWhenRoom(.note(3)) }
                 await world.pass()
-                // The peer's actor does this in the middle of a batch, and serves the waiting senders at its end.
                 let node = world.node(1)
                 node.directory.peers[0].session?.freePlace(at: node.export(desk).export)
                 let isRefused = desk.offer(.note(4)) != nil
                 #expect(isRefused)
                 group.cancelAll()
             }
-            let isAccepted = desk.offer(.note(4)) == nil
-            #expect(isAccepted)
+        }
+    }
+
+    @Test("a cancelled sender passes its place on")
+    func cancelledWithPlace() throws {
+        var options = RemoteOptions()
+        options.openReplyLimit = 1
+        try RemoteWorld.run(options: options) { world in
+            let desk = try world.desk(on: 2, SpawnOptions(mailbox: .bounded(1, overflow: .suspendSender)))
+            let (replies, reply) = AsyncStream<Reply<Int>>.makeStream()
+            let holder = try world.script { _ in }
+            try world.script { context in
+                context.ask(desk, { .hold($0) }, { _ in .log("answered") })
+                context.ask(holder, { (own: Reply<Int>) in .run { _ in reply.yield(own) } }, { _ in .log("") })
+            }
+            await withThrowingTaskGroup(of: Void.self) { outer in
+                await withThrowingTaskGroup(of: Void.self) { inner in
+                    // It takes the only place, and then waits because the peer owes a reply.
+                    inner.addTask { for await own in replies { try await desk.sendWhenRoom(.hold(own)) } }
+                    await world.pass()
+                    outer.addTask { try await desk.sendWhenRoom(.note(1)) }
+                    await world.pass()
+                    #expect(world.log.lines == [])
+                    inner.cancelAll()
+                }
+            }
+            await world.pass()
+            #expect(world.log.lines.contains("1"))
+        }
+    }
+
+    @Test("the work for waiting senders is in proportion to their number", arguments: [false, true])
+    func manyWaiters(isBounded: Bool) throws {
+        var options = RemoteOptions()
+        if !isBounded { options.queueLimitBytes = 1 }
+        try RemoteWorld.run(options: options) { world in
+            let mailbox = isBounded ? Mailbox.bounded(1, overflow: .suspendSender) : .unbounded
+            let (desk, count) = (try world.desk(on: 2, SpawnOptions(mailbox: mailbox)), 200)
+            try await withThrowingTaskGroup(of: Void.self) { group in
+                for number in 0..<count { group.addTask { try await desk.sendWhenRoom(.note(number)) } }
+                try await group.waitForAll()
+            }
+            await world.pass()
+            let session = try #require(world.node(1).directory.peers[0].session)
+            let (tried, left) = session.state.withLock { ($0.waitersTried, $0.room.count) }
+            #expect(world.log.lines.count == count)
+            #expect(left == 0)
+            #expect(tried > 0)
+            #expect(tried <= 4 * count)
+        }
+    }
+
+    private struct Collector: Behavior {
+        let log: RemoteLog
+
+        func receive(_ message: consuming [ActorRef<Int>], _ context: borrowing Context<[ActorRef<Int>]>) {
+            log.add("\(message.count)")
+        }
+    }
+
+    @Test("both servers refuse a message with too many references")
+    func manyReferences() throws {
+        try RemoteWorld.run { world in
+            let (near, limit) = (world.node(1), WireLimit.referencesInMessage)
+            let home = world.node(2).export(try world.system(2).spawn { Collector(log: world.log) })
+            let address = RemoteAddress(server: near.id, process: 0, export: 300)
+            let (actor, collector) = (near.resolve(address, of: Int.self), near.resolve(home, of: [ActorRef<Int>].self))
+            let tooMany = Array(repeating: actor, count: limit + 1)
+            let refusal = await remoteFailure { try await collector.sendWhenRoom(tooMany) }
+            #expect(refusal.hasPrefix("TooManyReferences: a message may hold at most 10000 references"))
+
+            // These bytes are references only for the receiver.
+            let forged = Array(repeating: address.bytes, count: limit + 1)
+            near.resolve(home, of: [[UInt8]].self).send(forged)
+            collector.send(Array(tooMany.dropLast()))
+            await world.pass()
+            #expect(world.log.lines == ["\(limit)"])
+            let reasons = world.deadLetters.map { "\($0.reason)".contains("TooManyReferences") }
+            #expect(reasons == [true, true])
+
+            let coder = PayloadCoder(near)
+            #expect(throws: RemoteError.self) { try coder.encode(tooMany) }
+            let bytes = try coder.encode(forged)
+            #expect(throws: RemoteError.self) { try coder.decode([ActorRef<Int>].self, from: bytes) }
         }
     }
 

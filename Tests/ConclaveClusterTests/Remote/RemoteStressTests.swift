@@ -8,11 +8,16 @@ import Testing
 @testable import ConclaveRemote
 
 @Suite struct RemoteStressTests {
-    @Test("on real threads and amid cuts, order holds, asks end and tables empty", .timeLimit(.minutes(5)))
-    func threadsAndCuts() async throws {
-        let mesh = Mesh()
+    @Test(
+        "on real threads and amid cuts, order holds, asks end and tables empty",
+        .timeLimit(.minutes(5)),
+        arguments: [false, true]
+    )
+    func threadsAndCuts(overTCP: Bool) async throws {
+        let mesh = Mesh(overTCP: overTCP)
         let servers = try (0..<3).map { try mesh.add($0, .pauseless("\($0)")) }
-        for server in servers { server.node.setPeers(RemoteWorld.peers([1, 2, 3])) }
+        let peers = Dictionary(uniqueKeysWithValues: servers.map { ($0.node.id, $0.address) })
+        for server in servers { server.node.setPeers(peers) }
         try await withThrowingTaskGroup(of: Void.self) { group in
             for from in servers {
                 for to in servers where to.node !== from.node {
@@ -37,7 +42,7 @@ import Testing
         @Test("with trap isolation, a reply whose encoding traps ends only its actor")
         func trappedReply() async {
             await #expect(processExitsWith: .success) {
-                let mesh = Mesh()
+                let mesh = Mesh(overTCP: false)
                 let asker = try mesh.add(0, .pauseless("asker"))
                 let host = try mesh.add(1, ActorSystem("host", workers: 2, trapIsolation: .upTo(1)))
                 for server in [asker, host] { server.node.setPeers(RemoteWorld.peers([1, 2])) }
@@ -138,16 +143,17 @@ private struct Route: AsyncBehavior, Sendable {
     }
 }
 
-/// Servers on real threads, whose frames pass through memory.
+/// Servers on real threads, whose frames pass through memory or TCP.
 private final class Mesh: Sendable {
     struct Server {
         let system: ActorSystem
         let node: RemoteNode
+        let address: HostAddress
 
         var holdsNothing: Bool {
             let counts = node.directory.peers.compactMap(\.session).flatMap { session in
                 session.state.withLock { state -> [Int] in
-                    [state.proxies.count, state.replies.count, state.relays.count, state.waiters.count]
+                    [state.proxies.count, state.replies.count, state.relays.count, state.room.count]
                         + [state.patients.count, state.patientCounts.count, state.queue.sizeBytes]
                 }
             }
@@ -164,28 +170,45 @@ private final class Mesh: Sendable {
     private final class Port: Transport {
         let id: NodeID
         let mesh: Mesh
+        let tcp: TCPTransport?
 
-        init(_ id: NodeID, _ mesh: Mesh) { (self.id, self.mesh) = (id, mesh) }
-
-        func start<Message>(under context: borrowing Context<Message>, sink: any TransportSink) {
-            mesh.sinks.withLock { $0[id] = sink }
+        init(_ id: NodeID, _ mesh: Mesh, in system: ActorSystem) throws {
+            (self.id, self.mesh) = (id, mesh)
+            var links = TCPTransport.Configuration(
+                handshake: Handshake(cluster: 7, node: id, incarnation: 1),
+                peers: [:]
+            )
+            (links.acceptsStrangers, links.patience, links.handshakeTimeout) = (true, Route.forever, Route.forever)
+            tcp =
+                mesh.isTCP
+                ? try TCPTransport(listeningOn: .loopback(port: 0), links, events: system.socketEvents(.urgent)) : nil
         }
 
-        func setPeers(_ peers: [NodeID: HostAddress]) {}
+        func start<Message>(under context: borrowing Context<Message>, sink: any TransportSink) throws {
+            mesh.sinks.withLock { $0[id] = sink }
+            try tcp?.start(under: context, sink: sink)
+        }
+
+        func setPeers(_ peers: [NodeID: HostAddress]) { tcp?.setPeers(peers) }
 
         func send(_ frame: [UInt8], to peer: NodeID) {
             let isLost = mesh.change(id, peer) { direction in
                 defer { direction.losesNextFrame = false }
                 return direction.losesNextFrame
             }
+            // The receiver of an unreadable frame closes the socket, and the link connects again.
+            if let tcp { return tcp.send(isLost ? [0xFF] : frame, to: peer) }
             guard !isLost, let sink = mesh.sinks.withLock({ $0[peer] }) else { return }
             #expect(throws: Never.self) { try frame.withUnsafeBytes { try sink.received($0, from: id) } }
         }
     }
 
+    private let isTCP: Bool
     private let sinks = Mutex<[NodeID: any TransportSink]>([:])
     private let directions = Mutex<[[NodeID]: Direction]>([:])
     private let lossCount = Mutex(0)
+
+    init(overTCP: Bool) { isTCP = overTCP }
 
     var losses: Int { lossCount.withLock { $0 } }
 
@@ -194,10 +217,11 @@ private final class Mesh: Sendable {
         options.heartbeat = .milliseconds(10)
         options.patience = Route.forever
         let id = NodeID(index + 1)
-        let node = try RemoteNode(id: id, process: index + 1, options: options, transport: Port(id, self), in: system) {
+        let port = try Port(id, self, in: system)
+        let node = try RemoteNode(id: id, process: index + 1, options: options, transport: port, in: system) {
             self.note($0, at: id)
         }
-        return Server(system: system, node: node)
+        return Server(system: system, node: node, address: HostAddress(port.tcp?.localAddress ?? .loopback(port: 1)))
     }
 
     func cut(_ from: RemoteNode, _ to: NodeID, isNoticed: Bool) {
