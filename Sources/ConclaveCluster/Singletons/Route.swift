@@ -55,7 +55,9 @@ final class Route<Message: Codable & Sendable>: AnyRoute {
     func close() { ActorHandle(router).stopAtOnce() }
 }
 
-private final class RouteGate<Message: Sendable>: Sendable {
+/// Where a router sends. The steward sets the target. A target that has ended is forgotten at once, because the router
+/// could turn all its messages into dead letters before the steward learns of the end.
+final class RouteGate<Message: Sendable>: Sendable {
     private struct State {
         var target: ActorRef<Message>?
         var isSending = false
@@ -76,11 +78,18 @@ private final class RouteGate<Message: Sendable>: Sendable {
 
     /// Returns the target, if there is one. The caller then sends one message and calls `endSending`.
     func beginSending() -> ActorRef<Message>? {
-        state.withLock {
-            $0.isSending = $0.target != nil
-            return $0.target
+        while true {
+            let target = state.withLock {
+                $0.isSending = $0.target != nil
+                return $0.target
+            }
+            guard let target, ActorHandle(target).isKnownToHaveEnded else { return target }
+            forget(target)
         }
     }
+
+    /// The caller has a reference to `ended`, so the last one is not released under the lock.
+    func forget(_ ended: ActorRef<Message>) { state.withLock { if $0.target == ended { $0.target = nil } } }
 
     /// Returns whether the route was paused meanwhile.
     func endSending() -> Bool {
@@ -107,7 +116,7 @@ private final class RouteGate<Message: Sendable>: Sendable {
 }
 
 /// Forwards one message after the other. While it waits for a target or for room, its mailbox is the buffer.
-private struct SingletonRouter<Message: Sendable>: AsyncBehavior {
+struct SingletonRouter<Message: Sendable>: AsyncBehavior {
     let gate: RouteGate<Message>
     let steward: ActorRef<Steward.Message>
 
@@ -124,7 +133,8 @@ private struct SingletonRouter<Message: Sendable>: AsyncBehavior {
             // The router is ending, so the message becomes a dead letter like those behind it.
             context.myself.send(kept)
         } catch {
-            // The message is a dead letter already.
+            // The message is a dead letter already. A connection refuses messages before its proxies end.
+            if error is SendError, let target { gate.forget(target) }
         }
         if gate.endSending() { steward.send(.check) }
     }
