@@ -56,7 +56,7 @@ private struct OpenedServer: Sendable {
             on: HostAddress(port.address.with(port: options.actorPort ?? (takesFreePort ? 0 : port.number &+ 1)))
         )
         raft.internals.clientAddress = address.with(port: actorPort.number)
-        let events = try system.socketEvents()
+        let events = try system.socketEvents(.urgent)
         node = try RaftNode(
             raft,
             machine: machine,

@@ -30,12 +30,19 @@ package final class ClusterBoard: Sendable {
     var content: Content { latest.withLock { $0 } }
 
     /// Never keeps all names: the next command would have to copy them.
-    func publish(_ state: ClusterState, _ shards: ShardMap, isOnlyNames: Bool, isRestored: Bool = false) {
-        let someNames = Array(state.names.prefix(Self.listedNameLimit))
+    func publish(
+        _ state: ClusterState,
+        _ shards: ShardMap,
+        isOnlyNames: Bool,
+        hasReleases: Bool = true,
+        isRestored: Bool = false
+    ) {
+        let wanted = min(state.names.count, Self.listedNameLimit)
+        let isListCurrent = isOnlyNames && !hasReleases && latest.withLock { $0.someNames.count == wanted }
+        let someNames = isListCurrent ? nil : Array(state.names.prefix(wanted))
         latest.withLock {
-            ($0.ownership, $0.shards, $0.nameCount, $0.someNames) = (
-                state.ownership, shards, state.names.count, someNames
-            )
+            ($0.ownership, $0.shards, $0.nameCount) = (state.ownership, shards, state.names.count)
+            if let someNames { $0.someNames = someNames }
             if isRestored { $0.restores += 1 }
         }
         if !isOnlyNames { changes.publish(()) }

@@ -12,6 +12,7 @@ package struct ClusterMachine: StateMachine, CommandStamper {
     package let board: ClusterBoard
     /// Whether all commands of this batch concern names or commits. Nil if it has none, as after an election.
     private var isOnlyNames: Bool?
+    private var hasReleases = false
 
     package init(clock: AgreedClock = AgreedClock(), plantedBug: DurableOptions.PlantedBug? = nil) {
         board = ClusterBoard(clock: clock)
@@ -35,6 +36,7 @@ package struct ClusterMachine: StateMachine, CommandStamper {
         case .register, .release: isOnlyNames = isOnlyNames ?? true
         default: isOnlyNames = false
         }
+        if case .release = command { hasReleases = true }
         let answer = state.apply(command)
         switch command {
         case .suspend, .evict, .retire, .leave: durable.follow(state.ownership)
@@ -44,7 +46,8 @@ package struct ClusterMachine: StateMachine, CommandStamper {
     }
 
     package mutating func batchEnded() {
-        board.publish(state, durable.map, isOnlyNames: isOnlyNames.take() ?? false)
+        board.publish(state, durable.map, isOnlyNames: isOnlyNames.take() ?? false, hasReleases: hasReleases)
+        hasReleases = false
         if !durable.wakes.isEmpty { board.wakes.publish(exchange(&durable.wakes, with: [])) }
     }
 
