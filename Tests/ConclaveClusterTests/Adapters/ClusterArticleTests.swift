@@ -20,6 +20,17 @@ private struct Cart: Behavior {
     }
 }
 
+private struct Till: AsyncBehavior {
+    let cluster: ActorCluster
+    var token: UInt64 = 0
+
+    mutating func started(_ context: borrowing Context<Reply<UInt64>>) async throws {
+        token = try await cluster.register(context.myself, as: "till", timeout: .seconds(86_400))
+    }
+
+    func receive(_ reply: consuming Reply<UInt64>, _ context: borrowing Context<Reply<UInt64>>) async { reply(token) }
+}
+
 private struct Billing: Behavior {
     enum Message: Codable, Sendable { case token(Reply<UInt64>) }
     let token: UInt64
@@ -102,6 +113,24 @@ distributed actor Greeter {
             }
             withExtendedLifetime(greeter) {}
         }
+    }
+
+    @Test("a supervised actor that registers itself is silent until it has its name again")
+    func registersItself() throws {
+        let world = try CounterCluster()
+        let (home, other, simulation) = (try world.cluster(NodeID(1)), try world.cluster(NodeID(2)), world.simulation)
+        let (till, first) = try simulation.run {
+            let till = try home.system.spawn(options: .permanent) { Till(cluster: home) }
+            return (till, try await till.ask { $0 })
+        }
+        world.servers.partition([home.id])
+        try simulation.advance(by: .seconds(3))
+        let duringSplit = try simulation.run { try? await till.ask(timeout: .seconds(2)) { $0 } }
+        #expect(duringSplit == nil)
+        world.servers.heal()
+        try simulation.advance(by: .seconds(4))
+        let second = try simulation.run { try await other.find("till", of: Reply<UInt64>.self).ask { $0 } }
+        #expect(second > first)
     }
 
     @Test("the example of a simulated split runs")
