@@ -186,17 +186,22 @@ private actor NativeDirectory {
     }
 }
 
+/// Stands for the caller's own code between two questions. Without any, the compiler lets the task stay on the actor.
+/// The tasks then run one after the other, and each question is only a function call.
+@inline(never) @_optimize(none)
+private func use(_ answer: Int) -> Int { answer }
+
 // These are not inlined, because the optimizer would move the actor hops out of the loop.
 
 @inline(never)
-private func ask(_ server: NativeIncrementer, _ value: Int) async -> Int { await server.increment(value) }
+private func ask(_ server: NativeIncrementer, _ value: Int) async -> Int { use(await server.increment(value)) }
 
 @inline(never)
-private func ask(_ front: NativeFront, _ value: Int) async -> Int { await front.increment(value) }
+private func ask(_ front: NativeFront, _ value: Int) async -> Int { use(await front.increment(value)) }
 
 @inline(never)
 private func ask(_ directory: NativeDirectory, _ key: Int, _ value: Int) async -> Int {
-    await directory.server(for: key).increment(value)
+    use(await directory.server(for: key).increment(value))
 }
 
 private func actorAsks(_ count: Int) async throws -> Double {

@@ -7,16 +7,15 @@ internal import Synchronization
 struct AskSpin {
     /// Nanoseconds that one ask may spin: about what a suspension costs.
     fileprivate static var limit: UInt64 { 3_000 }
-    /// Nanoseconds after which a task that asks in a loop is suspended, so that other tasks get the thread.
-    private static var seriesLimit: UInt64 { 200_000 }
 
     private var backoff = SpinBackoff()
     /// When the first ask since the last suspension began, or 0.
     private var seriesStart: UInt64 = 0
 
+    /// A task that asks in a loop is suspended after the time of a batch, so that other tasks get the thread.
     mutating func allowsSpin(at now: UInt64) -> Bool {
         if seriesStart == 0 { seriesStart = now }
-        if now &- seriesStart < Self.seriesLimit, backoff.allowsSpin() { return true }
+        if now &- seriesStart < BatchLimit.nanoseconds, backoff.allowsSpin() { return true }
         seriesStart = 0
         return false
     }

@@ -16,7 +16,7 @@ final class AwaitedAsk: AskPromise, @unchecked Sendable {
     /// The asking task runs as an actor's code.
     @exclusivity(unchecked) @usableFromInline private(set) var isFromActor = false
     @exclusivity(unchecked) var handlerWait: HandlerWait?
-    /// The timeout. Its timer starts only when the task is suspended.
+    /// The timeout. Its timer is added only when the task is suspended.
     @exclusivity(unchecked) @usableFromInline var timeoutBeforeTimer = Duration.zero
 
     /// - Throws: `AskError.selfCall`, or `CancellationError` if the task is already cancelled.

@@ -43,7 +43,7 @@ extension ActorCell {
     fileprivate func attend(in incarnation: IncarnationPointer) -> Attended {
         while true {
             if isHandlerOver { attendToHandler() }
-            handleMail(in: incarnation)
+            if header.hasSystemMail || relations?.unreadMail.isEmpty == false { handleMail(in: incarnation) }
             if incarnation.pointee.isAbandoned { return .isAbandoned }
             if isHandlerOver { continue }  // `started` of a restart needs attention
             switch life.phase {
@@ -74,12 +74,14 @@ extension ActorCell {
                 // already be handling a late order from the parent.
                 let (wasGone, byItself) = (isGone, !life.isFinal)
                 isGone = true
-                guard drainTerminated(sender: nil, atMost: BatchLimit.untimedMessages, isFirst: !wasGone) else {
+                let isEmpty = lane == nil && header.becomeIdleIfEmpty(ThreadState.current)
+                guard isEmpty || drainTerminated(sender: nil, atMost: BatchLimit.untimedMessages, isFirst: !wasGone)
+                else {
                     isGone = wasGone
                     return .goesOn
                 }
                 if !wasGone {
-                    reportDroppedMail()
+                    if mayHaveDroppedMail { reportDroppedMail() }
                     if let parentReference {
                         parentReference._withUnsafeGuaranteedRef { $0.childIsGone(self, byItself: byItself) }
                     } else {
@@ -94,7 +96,6 @@ extension ActorCell {
 
     /// Handles system mail. While one item runs actor code, which may be abandoned, the rest waits in `unreadMail`.
     private func handleMail(in incarnation: IncarnationPointer) {
-        guard header.hasSystemMail || relations?.unreadMail.isEmpty == false else { return }
         if relations?.unreadMail.isEmpty == true, let job = header.takeSingleJob() { return job.run(for: self) }
         var mail = header.takeSystemMail()[...]
         codeDeadline.receive(mail)
@@ -117,9 +118,11 @@ extension ActorCell {
 
     private func attendToHandler() {
         incarnation.pointee.needsAttention = false
-        failDroppedAsks()
-        if relations?.unstashes == true { restoreStash() }
-        restoreSentInStart()
+        if let relations {
+            failDroppedAsks()
+            if relations.unstashes { restoreStash() }
+            restoreSentInStart()
+        }
         if life.mustEnd { beginEnding() }
     }
 

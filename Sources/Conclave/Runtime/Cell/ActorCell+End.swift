@@ -52,8 +52,15 @@ extension ActorCell {
 
     /// Returns early if `stopping` is suspended, and is called again when the hook has returned.
     func endIncarnation() {
+        // Most actors end normally. With a constant, the compiler drops the copies of the reason and its checks.
+        if case .normal = life.endReason { return endIncarnation(after: .normal) }
+        endIncarnation(after: life.endReason ?? .shutdown)
+    }
+
+    @inline(__always)
+    private func endIncarnation(after firstReason: ExitReason) {
         let incarnation = incarnation
-        var reason = life.endReason ?? .shutdown
+        var reason = firstReason
         var isSuspended = life.willRestart(after: reason)
         let isThrown =
             parentReference == nil || (life.incarnation == 1 && !incarnation.pointee.hasBehavior && life.isFinal)
@@ -62,7 +69,7 @@ extension ActorCell {
             if incarnation.pointee.hasBehavior {
                 incarnation.pointee.hasBehavior = false
                 let reasonForHook = skipsStopping ? .killed : reason
-                limitStoppingHook(after: reasonForHook)
+                if codeDeadline.isSet || header.hasSystemMail { limitStoppingHook(after: reasonForHook) }
                 incarnation.enterHook(thread)
                 thread.enterCode()
                 header.pointee.runtime.endBehavior(RunnableCell(incarnation), reasonForHook)
@@ -72,10 +79,11 @@ extension ActorCell {
                 if incarnation.pointee.isAwaiting { return }
             }
             // After the `stopping` hook, which may have started timers and monitors.
-            relations?.endActivities()
+            guard let relations else { return }
+            relations.endActivities()
             restoreStash()
             restoreSentInStart()
-            relations?.clearTimers(system.timers)
+            relations.clearTimers(system.timers)
         }
         if incarnation.pointee.isAbandoned { return }
         if incarnation.pointee.isAwaiting { return watchStoppingHook(after: reason, isThrown: isThrown) }

@@ -64,6 +64,7 @@ final class ActorCell: @unchecked Sendable {
     /// The deadline that the mail taken from the system lane has set.
     @exclusivity(unchecked) var codeDeadline = CodeDeadline()
 
+    @inline(__always)
     init(
         runtime: any BehaviorRuntime.Type,
         system: Unmanaged<ActorSystem>,

@@ -96,6 +96,7 @@ extension UnsafeMutablePointer where Pointee == CellHeader {
         // If the stack overflowed in here, no other thread would ever schedule the actor.
         conclave_enter_section()
         defer { conclave_leave_section() }
+        if ThreadState.current.pointee.worker == nil, !pointee.runsOnOwnThread, handToSpinner() { return }
         let scheduler = pointee.cell.system.scheduler
         if pointee.runsOnOwnThread {
             scheduler.scheduleOnOwnThread(RunnableCell(self))
@@ -106,6 +107,14 @@ extension UnsafeMutablePointer where Pointee == CellHeader {
         } else {
             scheduler.schedule(RunnableCell(self))
         }
+    }
+
+    /// Retains nothing, because the spinning worker would have to fetch each changed reference count.
+    private func handToSpinner() -> Bool {
+        pointee.cellReference._withUnsafeGuaranteedRef { $0.owningSystem }._withUnsafeGuaranteedRef {
+            $0.realScheduler
+        }?
+        ._withUnsafeGuaranteedRef { $0.spinSlot.offer(WorkItem(self)) } ?? false
     }
 
     /// Makes the actor idle if `last` is the last node in its mailbox. The node then belongs to the caller, which must

@@ -154,7 +154,7 @@ extension UnsafeMutablePointer where Pointee == CellHeader {
         guard let opaque = UnsafeRawPointer(bitPattern: CellHeader.firstMessage(lane)) else { return nil }
         // SAFETY: as in `peekSystemMail`.
         let message = Unmanaged<SystemMessage>.fromOpaque(opaque)
-        guard let job = message._withUnsafeGuaranteedRef(\.onlyJob) else { return nil }
+        guard let job = message._withUnsafeGuaranteedRef({ $0.onlyJob }) else { return nil }
         // Relaxed: the load has acquired the message.
         guard pointee.systemLane.compareExchange(expected: lane, desired: 0, ordering: .relaxed).exchanged else {
             return nil

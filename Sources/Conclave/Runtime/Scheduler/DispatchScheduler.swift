@@ -35,6 +35,7 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
     let watchPeriod: Int?
     let traps: TrapWatch
     let loans = LoanWatch()
+    let spinSlot = SpinSlot()
 
     private let sharedLock = SpinLock()
     @exclusivity(unchecked) private var shared = WorkRing()

@@ -5,7 +5,8 @@ struct ShardedCount: ~Copyable, @unchecked Sendable {
     // SAFETY: `shards` is constant, and what it points to is atomic.
     private let shards: UnsafeMutablePointer<Atomic<Int>>
 
-    private static var shardCount: Int { 8 }
+    /// Eight for workers, and one for all other threads.
+    private static var shardCount: Int { 9 }
     /// Words from one shard to the next: two cache lines, since processors fetch them in pairs.
     private static var stride: Int { 16 }
 
@@ -20,8 +21,8 @@ struct ShardedCount: ~Copyable, @unchecked Sendable {
     deinit { shards.deallocate() }
 
     func add(_ difference: Int, _ thread: ThreadPointer) {
-        let index = thread.pointee.worker.map { $0.pointee.index % (Self.shardCount - 1) + 1 } ?? 0
-        shards[index * Self.stride].add(difference, ordering: .relaxed)
+        let index = thread.pointee.worker.map { $0.pointee.index & 7 + 1 } ?? 0
+        shards[index * Self.stride].wrappingAdd(difference, ordering: .relaxed)
     }
 
     /// Exact only while no thread calls `add`.

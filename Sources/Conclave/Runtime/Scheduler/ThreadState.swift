@@ -145,6 +145,7 @@ struct StartFrame {
 
 extension UnsafeMutablePointer where Pointee == ThreadState {
     /// Asks whose tokens are destroyed during `body` fail with `error`. If `error` is nil, the rules in `Reply` apply.
+    @inline(__always)
     func withAskFailure<Result>(_ error: AskError?, _ body: () -> Result) -> Result {
         let before = pointee.askFailure
         pointee.askFailure = error

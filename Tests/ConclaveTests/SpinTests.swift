@@ -1,0 +1,76 @@
+import TestSupport
+import Testing
+
+@testable import Conclave
+
+@Suite struct SpinTests {
+    private func spins(in waits: Int, _ backoff: inout SpinBackoff, hasPaid: Bool) -> [Int] {
+        (0..<waits).filter { _ in
+            guard backoff.allowsSpin() else { return false }
+            backoff.note(hasPaid: hasPaid)
+            return true
+        }
+    }
+
+    @Test("a thread whose spins fail hardly ever spins, until one pays")
+    func backoff() {
+        var backoff = SpinBackoff()
+        #expect(spins(in: 1024, &backoff, hasPaid: false) == [0, 1, 3, 7, 15, 31, 63, 127, 255, 511, 767, 1023])
+        #expect(spins(in: 300, &backoff, hasPaid: true) == Array(255..<300))
+        #expect(spins(in: 4, &backoff, hasPaid: false) == [0, 1, 3])
+    }
+
+    @Test("a task that gets quick replies is suspended after the time of a batch")
+    func series() {
+        var spin = AskSpin()
+        let times = (1...12).map { UInt64($0) * BatchLimit.nanoseconds / 5 }
+        let suspended = times.indices.filter { !spin.allowsSpin(at: times[$0]) }
+        #expect(suspended == [5, 11])
+    }
+
+    @Test("the slot takes one item, and only while a worker waits")
+    func slot() {
+        let slot = SpinSlot()
+        let results = [
+            slot.offer(WorkItem(bits: 8)), slot.open(), slot.open(), slot.isFilled, slot.offer(WorkItem(bits: 16)),
+            slot.isFilled, slot.offer(WorkItem(bits: 24)), slot.open(),
+        ]
+        #expect(results == [false, true, false, false, true, true, false, false])
+        let first = slot.close()
+        let isOpen = slot.open()
+        let second = slot.close()
+        #expect(first?.bits == 16 && isOpen && second == nil)
+    }
+
+    @Test("no recent timer is lost or kept, however many follow it")
+    func recentTimers() {
+        var random = TestRandom.seeded()
+        var recent = RecentTimers()
+        var heap = TimerHeap()
+        var live: [TimerEntry] = []
+        for deadline in (1...UInt64(3000)).shuffled(using: &random) {
+            live.append(TimerCallback { _ in })
+            recent.insert(live[live.count - 1], deadline: deadline, overflowingInto: &heap)
+            guard Bool.random(using: &random) else { continue }
+            let entry = live.remove(at: .random(in: live.indices, using: &random))
+            let places = [recent.remove(entry), heap.remove(entry), recent.remove(entry)]
+            #expect(places == [true, false, false] || places == [false, true, false])
+        }
+        let count = recent.count + heap.count
+        #expect(count == live.count)
+        recent.moveAll(to: &heap)
+        let due = live.compactMap { _ in heap.popDue(at: .max)?.deadline }
+        #expect(due == live.map(\.deadline).sorted())
+    }
+
+    @Test("a timeout that is added after the shutdown is reported, so that its ask can end")
+    func lateTimeout() {
+        let timers = TimerService(source: DispatchTimeSource())
+        let fired = Counter()
+        #expect(timers.addTimeout(TimerCallback { _ in fired.up() }, deadline: .max))
+        timers.release()
+        #expect(fired.value == 1)
+        #expect(!timers.addTimeout(TimerCallback { _ in }, deadline: .max))
+        timers.release()
+    }
+}
