@@ -9,7 +9,7 @@ package import RaftCore
 package final class WriteAheadLog {
     package struct Options: Sendable {
         package var segmentSizeBytes = 64 << 20
-        /// How many zero bytes to write ahead of a small batch; 0 for none. See `writeZerosAhead`.
+        /// The most zero bytes to write ahead of a small batch; 0 for none. See `writeZerosAhead`.
         package var zeroAheadBytes = 1 << 20
         package var smallBatchBytes = 8 << 10
         /// The maximum number of old segment files to keep for reuse.

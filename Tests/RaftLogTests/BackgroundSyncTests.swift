@@ -8,6 +8,12 @@ import Testing
 @Suite("Syncing in the background") struct BackgroundSyncTests {
     private final class CountingDisk: ForwardingDisk, @unchecked Sendable {
         var syncs = 0
+        var writtenBytes = 0
+
+        override func write(_ file: DiskFile, at offset: Int, _ bytes: UnsafeRawBufferPointer) throws(DiskError) {
+            writtenBytes += bytes.count
+            try base.write(file, at: offset, bytes)
+        }
 
         override func sync(_ file: DiskFile) throws(DiskError) {
             syncs += 1
@@ -32,24 +38,28 @@ import Testing
         #expect(try recover(disk).entries == entries(1...10))
     }
 
-    @Test("zeros are written ahead for a run of small batches, but not for an isolated one")
+    @Test("a run of small batches carries zeros in the background, an isolated one does not")
     func zeros() throws {
-        let disk = MemoryDisk()
+        let disk = CountingDisk(MemoryDisk())
         let (log, _) = try open(disk, options: small(segmentSizeBytes: 2 << 20, zeroAheadBytes: 32 << 10))
         log.use(DeferredWriter(disk))
-        // A batch that needs zeros requires a blocking write, so it cannot start in the background.
-        func blocks(payloadBytes: Int) throws -> Bool {
-            var next = entry(Int(log.lastIndex.next.rawValue))
-            next.payload = Array(repeating: 1, count: payloadBytes)
-            try log.append(entries: [next])
-            let isStarted = try log.startSync()
-            if isStarted { try log.finishSync() } else { try log.sync() }
-            return !isStarted
+        var all: [Entry] = []
+        func writesZeros(payloadBytes: Int) throws -> Bool {
+            all.append(entry(all.count + 1, payloadBytes: payloadBytes))
+            try log.append(entries: Array(all.suffix(1)))
+            (disk.syncs, disk.writtenBytes) = (0, 0)
+            try #require(try log.startSync())
+            try log.finishSync()
+            #expect(disk.syncs == 1)
+            return disk.writtenBytes > payloadBytes + (32 << 10)
         }
-        for _ in 0..<10 { _ = try blocks(payloadBytes: 30_000) }
-        #expect(try !blocks(payloadBytes: 100))
+        for _ in 0..<10 { _ = try writesZeros(payloadBytes: 30_000) }
+        #expect(try !writesZeros(payloadBytes: 100))
         // These are padded to 8 KiB, which must not count as their length.
-        #expect(try (0..<30).contains { _ in try blocks(payloadBytes: 5000) })
+        #expect(try (0..<30).contains { _ in try writesZeros(payloadBytes: 5000) })
+        #expect(try !writesZeros(payloadBytes: 5000))
+        log.close()
+        #expect(try recover(disk).entries == all)
     }
 
     @Test("P32: a failed sync in the background makes the log unusable")

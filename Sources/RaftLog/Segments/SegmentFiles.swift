@@ -49,11 +49,15 @@ struct SegmentFiles {
     private static let blockBytes = 4096
     /// Longer batches are written through the page cache. For such batches, a thread switch costs relatively little.
     private static let backgroundBytes = 512 << 10
+    /// The most zeros that a background write carries. Its batch waits for them, so they are few.
+    private static let backgroundZeroBytes = 64 << 10
 
     struct EncodedBatch {
         let batch: Batch
         let lengthBytes: Int
         let checksum: UInt32
+        /// The zeros that follow the batch in the same write.
+        var zeroBytes = 0
     }
 
     init(
@@ -171,11 +175,15 @@ extension SegmentFiles {
         payloadBytes: Int
     ) -> Bool {
         let length = FrameHeader.lengthBytes(.append, entryCount: entries.count, payloadBytes: payloadBytes)
-        guard let background, !lackedSpace, acceptsBatches, let padded = paddedLength(length), !needsZeros(length),
+        guard let background, !lackedSpace, acceptsBatches, let padded = paddedLength(length),
             active.end % alignment(length, background) == 0
         else { return false }
-        let encoded = encode(.append, after: base, hardState, .start, entries, lengthBytes: padded)
-        guard background.start(active.file, at: active.end, UnsafeRawBufferPointer(buffer.bytes).part(0, padded)) else {
+        let total = padded + (needsZeros(length) ? backgroundZeros(after: active.end + padded) : 0)
+        buffer.require(total)
+        var encoded = encode(.append, after: base, hardState, .start, entries, lengthBytes: padded)
+        encoded.zeroBytes = total - padded
+        _ = buffer.bytes[padded..<total].initializeMemory(as: UInt8.self, repeating: 0)
+        guard background.start(active.file, at: active.end, UnsafeRawBufferPointer(buffer.bytes).part(0, total)) else {
             return false
         }
         inFlight = encoded
@@ -238,6 +246,12 @@ extension SegmentFiles {
         options.zeroAheadBytes > 0 && isWorthZeros(length) && active.end + length > active.zeroedEnd
     }
 
+    /// How many zeros to write together with a batch that ends at `end`. See `writeZerosAhead` for their purpose.
+    private func backgroundZeros(after end: Int) -> Int {
+        let wanted = (end + min(options.zeroAheadBytes, Self.backgroundZeroBytes)).roundedUp(to: Self.blockBytes)
+        return max(0, min(wanted, active.sizeBytes / Self.blockBytes * Self.blockBytes) - end)
+    }
+
     /// Puts the next frame into `buffer`.
     private func encode(
         _ purpose: FrameHeader.Purpose,
@@ -267,7 +281,7 @@ extension SegmentFiles {
         let batch = encoded.batch
         lackedSpace = false
         active.end += encoded.lengthBytes
-        active.zeroedEnd = max(active.zeroedEnd, active.end)
+        active.zeroedEnd = max(active.zeroedEnd, active.end + encoded.zeroBytes)
         totalBytes += encoded.lengthBytes
         nextSequence += 1
         previousChecksum = encoded.checksum
