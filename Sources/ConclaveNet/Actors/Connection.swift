@@ -70,6 +70,8 @@ public final class Connection {
     func endTurn() -> Bool {
         willFlush = false
         do { try io.flush() } catch { loseOutput(error) }
+        io.received.freeIfSmall()
+        io.outgoing.freeIfSmall()
         return isFinishing && io.outgoing.isEmpty
     }
 
