@@ -64,9 +64,17 @@
         private func read(_ set: EpollSocketEvents, _ limit: Int, timeout: Int32) -> Bool {
             let count = Int(conclave_epoll_wait(set.epoll, &events, Int32(limit), timeout))
             precondition(count >= 0, "epoll_wait failed: \(SocketError.last(.watch))")
-            set.find(events[..<count], &found)
-            if events[..<count].contains(where: { $0.token == Token.alarm }) { isAlarmDue = true }
-            return events[..<count].contains { $0.token == Token.ordinary }
+            var (hasSockets, hasOrdinary) = (false, false)
+            for index in 0..<count {
+                switch events[index].token {
+                case Token.interruption: break
+                case Token.ordinary: hasOrdinary = true
+                case Token.alarm: isAlarmDue = true
+                default: hasSockets = true
+                }
+            }
+            if hasSockets { set.find(events[..<count], &found) }
+            return hasOrdinary
         }
 
         func deliver() {

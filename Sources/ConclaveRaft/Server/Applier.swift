@@ -81,7 +81,11 @@ struct Applier<Machine: StateMachine>: Behavior {
 
     private var applied: LogIndex { state.last.index }
 
-    mutating func started(_ context: borrowing Context<ApplierMessage>) { publish() }
+    mutating func started(_ context: borrowing Context<ApplierMessage>) {
+        // The links and the log writer go first, so that the network and the disk work while entries are applied.
+        context.runAfterReadyActors()
+        publish()
+    }
 
     mutating func receive(_ message: consuming ApplierMessage, _ context: borrowing Context<ApplierMessage>) throws {
         if restoresDue > 0 { try receiveBeforeRestore(message, context) } else { try handle(message) }
