@@ -57,7 +57,7 @@ func startNode(
         onEvent: { reporter.send(.client($0)) }
     )
     let events = try orFail { () throws(SocketError) in try system.socketEvents() }
-    try service.listen(on: clientSocket, events: events, in: system)
+    try service.listen(on: clientSocket, events: events, in: system, shardCount: options.threads)
     try NodePage(server: server, service: service, store: store, reporter: reporter).start(options, in: system)
     reporter.send(.tell(.ready(id: options.id, clientPort: clientPort, peerPort: peerPort.number)))
     return service

@@ -1,3 +1,4 @@
+internal import Conclave
 internal import ConclaveActorSimulation
 internal import ConclaveSimulation
 internal import KeyValue
@@ -42,8 +43,12 @@ struct StoreClient {
 
     private mutating func draw(_ range: ClosedRange<Int64>) -> Int64 { Int64.random(in: range, using: &random) }
 
+    /// Half of the pauses end at common instants, so that a server joins the commands of several clients.
     private mutating func pause(upTo milliseconds: Int64) async {
-        await simulation.sleep(for: .milliseconds(draw(1...milliseconds)))
+        let pause = Duration.milliseconds(draw(1...milliseconds))
+        let period = Duration.milliseconds(milliseconds).nanoseconds
+        let untilCommon = Duration.nanoseconds(period - simulation.time.nanoseconds % period)
+        await simulation.sleep(for: draw(0...1) == 0 ? pause : untilCommon)
     }
 
     private mutating func drawKey() -> StoreCall.Key { StoreCall.Key.shared.randomElement(using: &random) ?? .marker }

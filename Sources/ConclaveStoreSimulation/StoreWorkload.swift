@@ -16,7 +16,7 @@ package final class StoreWorkload: ClusterWorkload {
     private struct State {
         /// Both are from a server's latest start.
         var boards: [NodeID: StoreBoard] = [:]
-        var services: [NodeID: (service: KeyValueService, system: ActorSystem)] = [:]
+        var services: [NodeID: KeyValueService] = [:]
         /// Those that were connected when the faults ended.
         var subscribers: [StoreSubscriber] = []
         var lastNumber: Int64 = 0
@@ -61,7 +61,7 @@ package final class StoreWorkload: ClusterWorkload {
         )
         let service = KeyValueService(server, information: information)
         try service.start(in: system)
-        state.withLock { $0.services[id] = (service, system) }
+        state.withLock { $0.services[id] = service }
     }
 
     // MARK: Clients
@@ -74,8 +74,7 @@ package final class StoreWorkload: ClusterWorkload {
     private func connect(to id: NodeID, _ random: SimulationRandom) -> StoreConnection? {
         let number = UInt64(uniqueNumber())
         let stream = SimulatedStream(simulation.world, number: number, roomBytes: number % 4 == 0 ? 32 : 4096)
-        guard let (service, system) = state.withLock({ $0.services[id] }) else { return nil }
-        do { try service.serve(stream, in: system) } catch { return nil }
+        guard let service = state.withLock({ $0.services[id] }), service.serve(stream) else { return nil }
         return StoreConnection(stream, simulation, random)
     }
 

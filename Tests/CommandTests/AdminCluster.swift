@@ -131,7 +131,7 @@ final class AdminCluster: Sendable {
             limits: clientLimits,
             password: password
         )
-        try service.listen(on: sockets.clients, events: system.socketEvents(), in: system)
+        try service.listen(on: sockets.clients, events: system.socketEvents(), in: system, shardCount: 2)
         nodes.withLock { $0[id] = Node(system: system, server: server, service: service) }
     }
 

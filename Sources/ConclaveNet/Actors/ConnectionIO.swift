@@ -47,27 +47,30 @@ package final class ConnectionIO {
         case failed(SocketError)
     }
 
+    // SAFETY: one actor uses this object. While it changes a buffer in place, it calls no method of this object. So
+    // accesses never overlap, and checking them would only slow down each request.
+
     /// Bytes that have arrived and have not been removed yet.
-    package var received = ByteQueue()
-    package var outgoing: SendBuffer
+    @exclusivity(unchecked) package var received = ByteQueue()
+    @exclusivity(unchecked) package var outgoing: SendBuffer
     package let limits: ConnectionLimits
     /// The owner wants no input for now, for example because too many requests are in progress.
-    package private(set) var isPaused = false
+    @exclusivity(unchecked) package private(set) var isPaused = false
 
     private let stream: any ByteStream
     /// Nil in a simulation.
     private var socket: Socket? { stream as? Socket }
-    private var watch: (any SocketWatch)?
+    @exclusivity(unchecked) private var watch: (any SocketWatch)?
     /// The address being connected to. Nil once connected.
-    private var connectingTo: SocketAddress?
+    @exclusivity(unchecked) private var connectingTo: SocketAddress?
     /// The kernel may hold unread input, which it does not report again.
-    private var inputWaits = false
+    @exclusivity(unchecked) private var inputWaits = false
     /// The other side has closed or failed. The end must be read even after a short read.
-    private var hasHungUp = false
+    @exclusivity(unchecked) private var hasHungUp = false
     /// The kernel's buffer is full. The watch reports when there is room.
-    private var waitsForRoom = false
+    @exclusivity(unchecked) private var waitsForRoom = false
     /// Reading is paused above the high-water mark. Implies `waitsForRoom`, so that a write will resume it.
-    private var isHeldBack = false
+    @exclusivity(unchecked) private var isHeldBack = false
 
     /// - Parameter notify: see `SocketEvents.watch`.
     package init(
@@ -217,6 +220,24 @@ extension ConnectionIO {
         guard watch != nil, !outgoing.isEmpty else { return }
         guard connectingTo == nil, !waitsForRoom, let error = write() else { return }
         throw error
+    }
+
+    /// Like appending to `outgoing` and flushing, but copies only the bytes that the kernel does not take at once.
+    ///
+    /// - Precondition: the connection is established, `outgoing` is empty, and `bytes` fit in it.
+    package func send(_ bytes: UnsafeRawBufferPointer) throws(SocketError) {
+        precondition(isConnected && outgoing.isEmpty, "bytes would overtake earlier output")
+        guard watch != nil, !bytes.isEmpty else { return }
+        var sent = 0
+        switch stream.send(bytes) {
+        case .bytes(let count): sent = count
+        case .wouldBlock, .endOfStream: break
+        case .failed(let error): throw error
+        }
+        guard sent < bytes.count else { return }
+        let fits = outgoing.append(UnsafeRawBufferPointer(rebasing: bytes[sent...]))
+        precondition(fits, "more bytes than the send buffer holds")
+        try flush()
     }
 
     /// Drops the output after sending has failed. What the other side sent before can still be read.

@@ -11,27 +11,15 @@ public struct Listener<Accepted: Behavior>: Behavior {
     /// What the listener sends to itself.
     public typealias Message = ListenerMessage
 
-    /// Connections to accept before yielding to other actors.
-    private static var acceptsPerTurn: Int { 64 }
-    private static var retryDelay: Duration { .milliseconds(100) }
-
-    private let socket: Socket
+    private var acceptor: Acceptor
     private let maximumConnections: Int
-    private let refusal: [UInt8]
     /// If nil, uses the system's `socketEvents`.
     private let events: (any SocketEvents)?
-    private let onEvent: @Sendable (ListenerEvent) -> Void
     private let makeActor: @Sendable (Socket, ActorSystem) throws -> Accepted
     private let didStart: @Sendable (ActorRef<Accepted.Message>) -> Void
-    private var watch: WatchedListener?
     private var connections = 0
-    private var isRetrying = false
 
-    /// - Parameters:
-    ///   - socket: already listening, so that a port in use is reported before anything starts.
-    ///   - refusal: sent to clients above the maximum. Keep it short, so that the kernel takes it at once.
-    ///   - onEvent: called on this actor. Must not block.
-    ///   - makeActor: makes the behaviour that owns the accepted socket.
+    /// `makeActor` makes the behaviour that owns an accepted socket. For the other parameters, see `Acceptor`.
     package init(
         on socket: Socket,
         maximumConnections: Int = 10_000,
@@ -52,71 +40,31 @@ public struct Listener<Accepted: Behavior>: Behavior {
         _ makeActor: @escaping @Sendable (Socket, ActorSystem) throws -> Accepted,
         didStart: @escaping @Sendable (ActorRef<Accepted.Message>) -> Void
     ) {
-        precondition(maximumConnections > 0, "a listener must serve at least one connection")
-        self.socket = socket
+        acceptor = Acceptor(on: socket, maximumConnections: maximumConnections, refusal: refusal, onEvent: onEvent)
         self.maximumConnections = maximumConnections
-        self.refusal = refusal
         self.events = events
-        self.onEvent = onEvent
         self.makeActor = makeActor
         self.didStart = didStart
     }
 
     /// Starts accepting connections.
     public mutating func started(_ context: borrowing Context<Message>) throws {
-        let myself = context.myself
-        let events = try events ?? context.system.socketEvents()
-        watch = WatchedListener(try events.watch(socket, for: .readable) { myself.send(.socketReady) })
+        try acceptor.start(events ?? context.system.socketEvents(), context)
     }
 
     /// Accepts connections, or counts one that has ended.
     public mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) throws {
-        switch message.event {
-        case .socketReady:
-            _ = watch?.watch.take()
-            if !isRetrying { accept(context) }
-        case .retry:
-            isRetrying = false
-            accept(context)
-        case .connectionEnded:
-            connections -= 1
-        }
-    }
-
-    private mutating func accept(_ context: borrowing Context<Message>) {
-        for _ in 0..<Self.acceptsPerTurn {
-            switch socket.accept() {
-            case .accepted(let accepted):
-                serve(accepted, context)
-            case .wouldBlock:
-                watch?.watch.rearm(for: .readable)
-                return
-            case .failed(let error):
-                onEvent(.acceptFailed(error))
-                isRetrying = true
-                context.after(Self.retryDelay, send: .retry)
-                return
-            }
-        }
-        watch?.watch.again(.readable)
-    }
-
-    private mutating func serve(_ socket: Socket, _ context: borrowing Context<Message>) {
-        guard connections < maximumConnections else {
-            if !refusal.isEmpty { _ = refusal.withUnsafeBytes { socket.send($0) } }
-            onEvent(.connectionRefused(limit: maximumConnections))
-            return
-        }
-        do {
+        guard message.event != .connectionEnded else { return connections -= 1 }
+        var count = connections
+        acceptor.receive(message, context) { [maximumConnections, makeActor, didStart] socket in
+            guard count < maximumConnections else { return false }
             let connection = try context.spawn(nil, ConnectionFactory(socket, context.system, makeActor).make)
             context.monitor(connection) { _ in .connectionEnded }
-            connections += 1
+            count += 1
             didStart(connection)
-        } catch let error as SocketError {
-            onEvent(.acceptFailed(error))
-        } catch {
-            // The actor system reports the failed start, and the socket closes.
+            return true
         }
+        connections = count
     }
 }
 
@@ -175,13 +123,6 @@ public struct ListenerMessage: Sendable {
     static let socketReady = ListenerMessage(event: .socketReady)
     static let retry = ListenerMessage(event: .retry)
     static let connectionEnded = ListenerMessage(event: .connectionEnded)
-}
-
-/// Cancels the watch when the listener's incarnation ends, even if it was killed and `stopping` did not run.
-private final class WatchedListener {
-    let watch: any SocketWatch
-    init(_ watch: any SocketWatch) { self.watch = watch }
-    deinit { watch.cancel() }
 }
 
 /// Makes a connection's behaviour. A closure would capture the type `Accepted`, which may not be `Sendable`.

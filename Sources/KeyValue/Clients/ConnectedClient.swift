@@ -1,15 +1,14 @@
-import Conclave
 import Synchronization
 
-/// What a connection shares with other connections. Only its own actor changes the facts.
+/// What a connection shares with other connections. Only the connection itself changes the facts.
 final class ConnectedClient: Sendable {
     let id: UInt64
-    let actor: ActorRef<ClientConnectionMessage>
+    let address: ClientAddress
     let facts: Mutex<ClientFacts>
 
-    init(_ facts: ClientFacts, actor: ActorRef<ClientConnectionMessage>) {
+    init(_ facts: ClientFacts, address: ClientAddress) {
         id = facts.id
-        self.actor = actor
+        self.address = address
         self.facts = Mutex(facts)
     }
 }

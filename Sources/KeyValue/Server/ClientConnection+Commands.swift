@@ -15,19 +15,19 @@ extension ClientConnection {
     )
 
     /// Executes commands until a group is in progress, there are replies to send, or no command is left.
-    mutating func advance(_ io: ConnectionIO, _ context: borrowing Context<Message>) {
+    mutating func advance(_ io: ConnectionIO, _ requests: inout SharedRequests, _ context: borrowing ShardContext) {
         while inProgress == nil, io.outgoing.isEmpty, replies.isEncoded, replies.bytes.count < Self.chunkBytes {
             if let group = unanswered.take() {
-                ask(group, context.myself)
+                ask(group)
             } else if refused != nil {
-                proposeRefused(context.myself)
+                proposeRefused()
             } else if hasMessages, !isCommandDue {
                 addMessages()
             } else {
                 isCommandDue = false
                 if let handling = takeNext(io) {
                     beginCommands()
-                    execute(handling, io, context)
+                    execute(handling, io, &requests, context)
                     if inProgress == nil { endCommands() }
                 } else if !hasMessages {
                     return
@@ -44,41 +44,41 @@ extension ClientConnection {
     private mutating func execute(
         _ handling: ConnectionState.Handling,
         _ io: ConnectionIO,
-        _ context: borrowing Context<Message>
+        _ requests: inout SharedRequests,
+        _ context: borrowing ShardContext
     ) {
-        let myself = context.myself
         switch handling {
         case .reply(let reply) where state.meter.runs.last?.id.name == .ping: addAfterMessages(reply)
         case .reply(let reply): replies.add(reply, state.version)
         case .info(let sections): replies.add(service.info(sections: sections), state.version)
         case .local(let command): replies.add(perform(command), state.version)
         case .wait(let wait): start(wait, context)
-        case .subscription(let change): if change.subscribes { subscribe(change, myself) } else { apply(change) }
+        case .subscription(let change): if change.subscribes { subscribe(change) } else { apply(change) }
         case .close(after: let reply):
             addAfterMessages(reply)
             ignoreInput(io)
         case .refuseBrowser:
             service.onEvent(.browserRefused(address: state.address))
             ignoreInput(io)
-        case .write(let write): propose(write, io, myself)
-        case .read(let read): query(read, io, myself)
+        case .write(let write): propose(write, io, &requests)
+        case .read(let read): query(read, io, &requests)
         case .once(let label, let write):
             state.meter.outcome = .write
             inProgress = Group(count: 1, version: state.version)
-            service.server.propose(label, WriteBatch([write]).bytes, commandCompletion(myself))
+            service.server.propose(label, WriteBatch([write]).bytes, commandCompletion())
         case .transaction(let request):
             inProgress = Group(count: 1, version: state.version, transaction: request)
-            ask(request, myself)
+            ask(request)
         case .session(let request):
             inProgress = Group(count: 1, version: state.version)
-            ask(request, myself)
+            ask(request)
         case .cluster(let request):
             inProgress = Group(count: 1, version: state.version)
-            ask(request, myself)
+            ask(request)
         }
     }
 
-    private mutating func propose(_ first: KeyValueWrite, _ io: ConnectionIO, _ myself: ActorRef<Message>) {
+    private mutating func propose(_ first: KeyValueWrite, _ io: ConnectionIO, _ requests: inout SharedRequests) {
         let version = state.version
         state.meter.outcome = .write
         // Reserve room for a typical write plus the input that is waiting in the parser.
@@ -86,7 +86,7 @@ extension ClientConnection {
         batch.append(first)
         var costlyWrites = first.isCostly ? 1 : 0
         var isMixed = false
-        let isShortOfSpace = service.server.isShortOfSpace
+        let isShortOfSpace = requests.isShortOfSpace
         while batch.bytes.count < Self.proposalBytes, costlyWrites < Self.groupedCostlyWrites,
             let handling = takeNextForGroup(io)
         {
@@ -101,11 +101,12 @@ extension ClientConnection {
             if write.freesSpace != first.freesSpace { isMixed = true }
         }
         inProgress = Group(count: batch.count, version: version, mixedWrites: isMixed ? batch.bytes : [])
-        service.server.propose(batch.bytes, commandCompletion(myself))
+        if costlyWrites == 0, !isMixed, requests.take(batch, freesSpace: first.freesSpace, of: myself.slot) { return }
+        service.server.propose(batch.bytes, commandCompletion())
     }
 
     /// Proposes the leading run of refused writes that either all free space or all add data.
-    private mutating func proposeRefused(_ myself: ActorRef<Message>) {
+    private mutating func proposeRefused() {
         guard var rest = refused.take(), let first = rest.writes.last else { return }
         var batch = WriteBatch()
         while let write = rest.writes.last, write.freesSpace == first.freesSpace {
@@ -114,10 +115,10 @@ extension ClientConnection {
         }
         if !rest.writes.isEmpty { refused = rest }
         inProgress = Group(count: batch.count, version: rest.version)
-        service.server.propose(batch.bytes, commandCompletion(myself))
+        service.server.propose(batch.bytes, commandCompletion())
     }
 
-    private mutating func query(_ first: KeyValueRead, _ io: ConnectionIO, _ myself: ActorRef<Message>) {
+    private mutating func query(_ first: KeyValueRead, _ io: ConnectionIO, _ requests: inout SharedRequests) {
         var group = Group(count: 1, version: state.version, reads: [first])
         state.meter.outcome = .read
         while group.count < Self.groupedReads, let handling = takeNextForGroup(io) {
@@ -129,52 +130,58 @@ extension ClientConnection {
             group.reads.append(read)
             group.count += 1
         }
-        ask(group, myself)
+        if requests.take(group.reads, of: myself.slot) { inProgress = group } else { ask(group) }
     }
 
-    mutating func ask(_ reads: Group, _ myself: ActorRef<Message>) {
+    mutating func ask(_ reads: Group) {
         inProgress = reads
-        service.read(reads.reads) { myself.send(.finished($0)) }
+        service.read(reads.reads) { [myself] in myself.send(.finished($0)) }
     }
 
-    private func ask(_ request: Command.Session, _ myself: ActorRef<Message>) {
+    private func ask(_ request: Command.Session) {
         switch request {
         case .register:
             service.server.registerSession(
-                SessionCompletion { myself.send(.finished($0.map { [.integer(Int64($0.rawValue))] })) }
+                SessionCompletion { [myself] in myself.send(.finished($0.map { [.integer(Int64($0.rawValue))] })) }
             )
         case .keepAlive(let session):
-            service.server.keepAlive(session, SessionCompletion { myself.send(.finished($0.map { _ in [.ok] })) })
+            service.server.keepAlive(
+                session,
+                SessionCompletion { [myself] in myself.send(.finished($0.map { _ in [.ok] })) }
+            )
         case .end(let session):
-            service.server.endSession(session, SessionCompletion { myself.send(.finished($0.map { _ in [.ok] })) })
+            service.server.endSession(
+                session,
+                SessionCompletion { [myself] in myself.send(.finished($0.map { _ in [.ok] })) }
+            )
         }
     }
 
-    private mutating func ask(_ request: Command.Cluster, _ myself: ActorRef<Message>) {
+    private mutating func ask(_ request: Command.Cluster) {
         switch request {
-        case .administrate(let command): service.server.administrate(command, adminCompletion(myself))
-        case .snapshot: service.server.takeSnapshot(adminCompletion(myself))
-        case .backup(let step): step.execute(on: service.server) { myself.send(.finished(.success([$0]))) }
+        case .administrate(let command): service.server.administrate(command, adminCompletion())
+        case .snapshot: service.server.takeSnapshot(adminCompletion())
+        case .backup(let step): step.execute(on: service.server) { [myself] in myself.send(.finished(.success([$0]))) }
         case .members: finish(.success([service.information.clusterFacts.members]))
         case .info: finish(.success([service.information.clusterFacts.info]))
-        case .health: service.information.checkHealth { myself.send(.finished(.success([$0]))) }
+        case .health: service.information.checkHealth { [myself] in myself.send(.finished(.success([$0]))) }
         case .repairTime:
             // A needless repair would keep older builds from reading the log.
             guard service.information.store.clock.aheadMilliseconds != nil else {
                 return finish(.success([.integer(0)]))
             }
-            service.server.propose(TimeRepair.batch, commandCompletion(myself))
+            service.server.propose(TimeRepair.batch, commandCompletion())
         case .hash:
             service.server.hashState(
-                StateHashCompletion { hash in
+                StateHashCompletion { [myself] hash in
                     myself.send(hash.map { .finished(.success([$0.reply])) } ?? .finished(.failure(.serverStopped)))
                 }
             )
         }
     }
 
-    private mutating func start(_ wait: Command.Wait, _ context: borrowing Context<Message>) {
-        let (service, myself) = (service, context.myself)
+    private mutating func start(_ wait: Command.Wait, _ context: borrowing ShardContext) {
+        let (service, myself) = (service, myself)
         waiter = try? context.spawn { ReplicaWaiter(wait, service: service, client: myself) }
         guard waiter != nil else { return replies.add(RaftError.overloaded.reply, state.version) }
         inProgress = Group(count: 1, version: state.version)
@@ -182,17 +189,27 @@ extension ClientConnection {
         endCommands()
     }
 
-    func commandCompletion(_ myself: ActorRef<Message>) -> CommandCompletion<KeyValueMachine> {
-        CommandCompletion<KeyValueMachine> { myself.send(.finished($0)) }
+    func commandCompletion() -> CommandCompletion<KeyValueMachine> {
+        CommandCompletion<KeyValueMachine> { [myself] in myself.send(.finished($0)) }
     }
 
-    private func adminCompletion(_ myself: ActorRef<Message>) -> AdminCompletion {
-        AdminCompletion { result in
+    private func adminCompletion() -> AdminCompletion {
+        AdminCompletion { [myself] result in
             switch result {
             case .success: myself.send(.finished(.success([.ok])))
             case .failure(let error): myself.send(.finished(.success([error.reply])))
             }
         }
+    }
+
+    /// Takes this connection's replies to a shared request. A shared query may have left it none.
+    mutating func finish(share answers: ArraySlice<RESPReply>) {
+        guard !answers.isEmpty else { return unanswered = inProgress.take() }
+        // A single command needs no list of replies.
+        guard inProgress?.count == 1, let version = inProgress?.version else { return finish(.success(Array(answers))) }
+        inProgress = nil
+        replies.add(answers[answers.startIndex], version)
+        endCommands()
     }
 
     /// Takes the replies to the group in progress. A query with long answers returns only the first ones.

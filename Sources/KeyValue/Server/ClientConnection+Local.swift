@@ -81,7 +81,7 @@ extension ClientConnection {
         activity.queuedBytes = state.transaction.sizeBytes
         activity.watchedCount = state.transaction.watchedCount
         activity.subscriptions = state.subscriptions
-        client?.facts.withLock { [activity, labels = state.labels] in
+        client.facts.withLock { [activity, labels = state.labels] in
             $0.activity = activity
             $0.labels = labels
         }

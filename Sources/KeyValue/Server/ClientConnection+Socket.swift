@@ -5,8 +5,10 @@ import ConclaveNet
 // MARK: - Input
 
 extension ClientConnection {
-    mutating func readInput() {
-        guard let io else { return }
+    /// Returns the number of new bytes.
+    mutating func readInput() -> Int {
+        guard let io else { return 0 }
+        let before = activity.receivedBytes
         switch io.receive() {
         case .open(let newBytes):
             activity.receivedBytes += newBytes
@@ -18,7 +20,10 @@ extension ClientConnection {
             loseOutput(io)
         }
         if input == .ignored { io.received.removeAll() }
+        return activity.receivedBytes - before
     }
+
+    func unparsedBytes(_ io: ConnectionIO) -> Int { io.received.count + parser.unusedCount }
 
     mutating func endInput() {
         guard input == .open else { return }
@@ -44,8 +49,9 @@ extension ClientConnection {
 
     /// Disconnects this client if its buffered input grows while the other clients' total exceeds the limit. Pausing
     /// would not help, because the other clients may never complete their commands.
-    mutating func countInput(_ io: ConnectionIO) {
-        activity.inputBytes = io.received.count + parser.unusedCount
+    mutating func countInput() {
+        guard let io else { return }
+        activity.inputBytes = unparsedBytes(io)
         let bytes = activity.inputBytes + state.transaction.sizeBytes
         // Clients with little input are not counted, to avoid contention on the shared counter.
         guard max(bytes, countedInput) > ClientLimits.smallInputBytes else { return }
@@ -84,14 +90,18 @@ extension ClientConnection {
 // MARK: - Output
 
 extension ClientConnection {
-    mutating func send(_ io: ConnectionIO) {
+    mutating func sendReplies(_ io: ConnectionIO) {
+        activity.sentBytes += replies.bytes.count
         guard !isOutputLost else {
             replies = ReplyStream()
             return
         }
-        guard io.outgoing.append(replies.bytes) else { preconditionFailure("a chunk is larger than the send buffer") }
-        replies.removeBytes()
-        do { try io.flush() } catch { loseOutput(io) }
+        do {
+            try replies.bytes.withUnsafeBytes { try io.send($0) }
+            replies.removeBytes()
+        } catch {
+            loseOutput(io)
+        }
     }
 
     private mutating func loseOutput(_ io: ConnectionIO) {

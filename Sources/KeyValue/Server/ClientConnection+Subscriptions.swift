@@ -6,8 +6,8 @@ import ConclaveRaft
 extension ClientConnection {
     /// Subscribes after a linearizable read. By then this server has applied every earlier PUBLISH, so the client gets
     /// no old messages from a server that is catching up or has just restarted.
-    mutating func subscribe(_ change: SubscriptionChange, _ myself: ActorRef<Message>) {
-        ask(Group(count: 1, version: state.version, reads: [.length(key: [])], subscription: change), myself)
+    mutating func subscribe(_ change: SubscriptionChange) {
+        ask(Group(count: 1, version: state.version, reads: [.length(key: [])], subscription: change))
     }
 
     mutating func apply(_ change: SubscriptionChange) {
@@ -16,7 +16,6 @@ extension ClientConnection {
 
     /// See `MessageHub.apply`.
     mutating func confirm(_ change: SubscriptionChange, takesMessages: Bool) -> [RESPReply] {
-        guard let client else { preconditionFailure("a command before the actor started") }
         // A server with a full disk applies nothing, and lets the leader answer its reads.
         if change.subscribes, service.server.disk.space == .none { return [RaftError.diskFull.reply] }
         let pushes = service.hub.apply(change, for: client, takesMessages: takesMessages)

@@ -4,14 +4,14 @@ import ConclaveRaft
 // WATCH and EXEC.
 
 extension ClientConnection {
-    mutating func ask(_ request: TransactionRequest, _ myself: ActorRef<Message>) {
+    mutating func ask(_ request: TransactionRequest) {
         switch request {
         case .watch(let keys):
             state.meter.outcome = .read
-            service.read([.watch(keys: keys)]) { myself.send(.finished($0)) }
+            service.read([.watch(keys: keys)]) { [myself] in myself.send(.finished($0)) }
         case .execute(let queue):
             state.meter.outcome = .write
-            service.server.propose(queue.batch.bytes, commandCompletion(myself))
+            service.server.propose(queue.batch.bytes, commandCompletion())
         }
     }
 

@@ -7,8 +7,6 @@ enum ClientConnectionMessage: Sendable {
     case socketReady
     /// The commands in progress were applied or have failed.
     case finished(Result<[RESPReply], RaftError>)
-    /// Resume sending after yielding to other actors.
-    case proceed
     /// The server stops: answer the commands that have arrived and read nothing more.
     case endInput
     /// Close the connection without sending anything more.
@@ -19,15 +17,24 @@ enum ClientConnectionMessage: Sendable {
     case buffersExpired
 }
 
-/// Serves one client until it disconnects.
+/// Serves one client until it disconnects. Its `ClientShard` passes it messages and gives it turns.
 ///
 /// Consecutive writes become one proposal, consecutive reads one query. Only one such group is in progress at a time,
 /// so commands take effect in the order in which the client sent them. The next command is parsed only after earlier
 /// replies are sent. So replies do not pile up for a client that stops reading.
 ///
 /// When the client closes its sending side, the commands that have arrived are still executed and answered.
-struct ClientConnection: Behavior {
-    typealias Message = ClientConnectionMessage
+struct ClientConnection {
+    typealias ShardContext = Context<ClientShard.Message>
+
+    /// What a connection needs after its turn.
+    enum Need {
+        /// Nothing, until it gets a message.
+        case wait
+        /// Another turn.
+        case proceed
+        case close
+    }
 
     struct Group {
         var count: Int
@@ -58,12 +65,10 @@ struct ClientConnection: Behavior {
 
     /// Bytes that are parsed, or encoded and sent, at a time.
     static let chunkBytes = 64 << 10
-    /// Bytes to send before other actors run.
-    private static let sentPerTurnBytes = 256 << 10
 
     let service: KeyValueService
-    /// Nil once the actor has started.
-    private var endpoint: ClientEndpoint?
+    let myself: ClientAddress
+    /// Nil once the connection is closed.
     private(set) var io: ConnectionIO?
     var parser = RESPParser()
     var state: ConnectionState
@@ -82,9 +87,10 @@ struct ClientConnection: Behavior {
     var countedInput = 0
     /// Runs while the client has not authenticated.
     private var authenticationTimer: ActorTimer?
-    private var bufferUse = BufferUse()
-    /// Set when the actor starts.
-    private(set) var client: ConnectedClient?
+    var bufferUse = BufferUse()
+    /// What this turn has found so far.
+    private var need = Need.wait
+    let client: ConnectedClient
     var activity = ClientFacts.Activity(lastCommandAt: .now)
     var replyMode = Command.ReplyMode.on
     /// The protocol version of the last executed command. `state` may already have handled a later HELLO.
@@ -94,24 +100,19 @@ struct ClientConnection: Behavior {
     var isCommandDue = false
     /// Executes the WAIT in progress.
     var waiter: ActorRef<ReplicaWaiter.Message>? {
-        didSet { client?.facts.withLock { [waiter] in $0.waiter = waiter } }
+        didSet { client.facts.withLock { [waiter] in $0.waiter = waiter } }
     }
 
-    init(_ endpoint: ClientEndpoint, service: KeyValueService) {
+    init(_ endpoint: ClientEndpoint, at myself: ClientAddress, service: KeyValueService) throws(SocketError) {
         self.service = service
-        self.endpoint = endpoint
+        self.myself = myself
+        io = try endpoint.open { myself.send(.socketReady) }
         state = ConnectionState(
-            id: service.nextConnectionID(),
+            id: myself.slot.id,
             address: endpoint.socket?.remoteAddress.map { "\($0)" } ?? "?",
             localAddress: endpoint.socket?.localAddress.map { "\($0)" } ?? "?",
             password: service.password
         )
-    }
-
-    mutating func started(_ context: borrowing Context<Message>) throws {
-        guard let endpoint = endpoint.take() else { preconditionFailure("a client connection is never restarted") }
-        let myself = context.myself
-        io = try endpoint.open { myself.send(.socketReady) }
         let facts = ClientFacts(
             id: state.id,
             address: state.address,
@@ -120,52 +121,51 @@ struct ClientConnection: Behavior {
             connectedAt: .now,
             activity: activity
         )
-        let client = ConnectedClient(facts, actor: myself)
-        self.client = client
+        client = ConnectedClient(facts, address: myself)
         service.connectionOpened(client)
-        limitAuthenticationTime(context)
     }
 
-    mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
-        switch consume message {
-        case .socketReady: readInput()
-        case .finished(let result): finish(result)
-        case .proceed: break
-        case .endInput: endInput()
-        case .messagesWaiting: hasMessages = true
-        case .buffersExpired: bufferUse = BufferUse()
-        case .disconnect:
-            io.take()?.close()
-            context.stop()
+    /// Executes commands, and encodes a chunk of replies for `send`. Returns the bytes that it has parsed and encoded.
+    mutating func execute(_ requests: inout SharedRequests, _ context: borrowing ShardContext) -> Int {
+        guard let io, io.outgoing.isEmpty else { return 0 }
+        let inputBytes = unparsedBytes(io)
+        advance(io, &requests, context)
+        replies.encode(upTo: Self.chunkBytes)
+        if !replies.bytes.isEmpty {
+            need = .proceed
+        } else if input != .open, inProgress == nil {
+            need = .close
         }
+        return inputBytes - unparsedBytes(io) + replies.bytes.count
     }
 
-    mutating func batchEnded(_ context: borrowing Context<Message>) {
-        guard let io else { return }
-        countInput(io)
-        var sentBytes = 0
-        while io.outgoing.isEmpty, sentBytes < Self.sentPerTurnBytes {
-            advance(io, context)
-            replies.encode(upTo: Self.chunkBytes)
-            if replies.bytes.isEmpty {
-                if input != .open, inProgress == nil { return context.stop() }
-                break
-            }
-            sentBytes += replies.bytes.count
-            send(io)
-        }
-        if sentBytes >= Self.sentPerTurnBytes { context.myself.send(.proceed) }
+    /// Sends the chunk that `execute` has encoded.
+    mutating func send() {
+        if need == .proceed, let io { sendReplies(io) }
+    }
+
+    mutating func endTurn(_ context: borrowing ShardContext) -> Need {
+        let need = exchange(&self.need, with: .wait)
+        guard let io, need != .close else { return .close }
         if input != .open { waiter?.send(.inputEnded) }
-        activity.sentBytes += sentBytes
         holdBack(io)
         limitAuthenticationTime(context)
         limitBuffers(io, context)
+        return need == .proceed && io.outgoing.isEmpty && hasWork(io) ? .proceed : .wait
     }
 
-    private mutating func limitBuffers(_ io: ConnectionIO, _ context: borrowing Context<Message>) {
+    /// False only if `execute` would do nothing.
+    private func hasWork(_ io: ConnectionIO) -> Bool {
+        guard replies.isEncoded else { return true }
+        guard inProgress == nil else { return false }
+        return input != .open || hasMessages || unparsedBytes(io) > 0 || next != nil || unanswered != nil
+            || refused != nil
+    }
+
+    private mutating func limitBuffers(_ io: ConnectionIO, _ context: borrowing ShardContext) {
         switch bufferUse.turnEnded() {
         case .keep: break
-        case .startTimer: context.after(BufferUse.keepTime, send: .buffersExpired)
+        case .startTimer: context.after(BufferUse.keepTime, send: .client(myself.slot, .buffersExpired))
         case .free:
             io.received.freeIfEmpty()
             io.outgoing.freeIfEmpty()
@@ -173,15 +173,19 @@ struct ClientConnection: Behavior {
         }
     }
 
-    private mutating func limitAuthenticationTime(_ context: borrowing Context<Message>) {
+    mutating func limitAuthenticationTime(_ context: borrowing ShardContext) {
         if state.isAuthenticated {
             if let timer = authenticationTimer.take() { context.cancel(timer) }
         } else if authenticationTimer == nil {
-            authenticationTimer = context.after(service.limits.authenticationTime, send: .disconnect)
+            let time = service.limits.authenticationTime
+            authenticationTimer = context.after(time, send: .client(myself.slot, .disconnect))
         }
     }
 
-    mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) {
+    /// Call this once. The steps of a turn do nothing afterwards.
+    mutating func close(_ context: borrowing ShardContext) {
+        if let timer = authenticationTimer.take() { context.cancel(timer) }
+        waiter?.send(.end(withError: false))
         service.countInput(-countedInput)
         service.connectionClosed(state.id)
         io.take()?.close()

@@ -13,7 +13,7 @@ enum ClientEndpoint: Sendable {
 
     var socket: Socket? { if case .socket(let socket, _) = self { socket } else { nil } }
 
-    func open(notify: @escaping @Sendable () -> Void) throws -> ConnectionIO {
+    func open(notify: @escaping @Sendable () -> Void) throws(SocketError) -> ConnectionIO {
         switch self {
         case .socket(let socket, let events):
             try socket.probeWhenIdle(ClientLimits.probing)

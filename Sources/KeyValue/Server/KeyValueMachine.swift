@@ -135,6 +135,7 @@ package struct KeyValueMachine: StateMachine, CommandStamper {
         var sizeBytes = 0
         let now = store.pairs.deadlines.count == 0 ? nil : board.clock.now
         if let now, let planted = board.probe?.answer(query, from: store, now: now) { return planted }
+        store.prefetch(for: query)
         for read in query {
             if let now, store.dependsOnExpiry(read, now: now) { break }
             let answer = store.answer(read, now: now ?? 0)

@@ -6,7 +6,7 @@ import Synchronization
 /// Accepts the clients of a server, holds what their connections share, and closes the connections when the server
 /// stops.
 ///
-/// Each client has a `ClientConnection`, which executes its commands on `server`.
+/// Each client has a `ClientConnection` in one of the `ClientShard` actors, which executes its commands on `server`.
 package final class KeyValueService: Sendable {
     let server: RaftServer<KeyValueMachine>
     let information: ServerInformation
@@ -19,7 +19,6 @@ package final class KeyValueService: Sendable {
     /// Maximum buffered input across all clients.
     let maximumInputBytes: Int
     private let inputBytes = Atomic<Int>(0)
-    private let connectionIDs = Atomic<UInt64>(0)
     private let clients = Mutex(Clients())
     package let statistics = CommandStatistics()
     let hub: MessageHub
@@ -30,6 +29,10 @@ package final class KeyValueService: Sendable {
     private let slowMicroseconds = Atomic<Int>(-1)
 
     private struct Clients {
+        var shards: [ActorRef<ClientShard.Message>] = []
+        var lastID: UInt64 = 0
+        /// The connections that were admitted and have not closed yet.
+        var admittedCount = 0
         /// By connection ID.
         var connected: [UInt64: ConnectedClient] = [:]
         /// Set when the server stops. Finished when no client is connected.
@@ -61,31 +64,38 @@ package final class KeyValueService: Sendable {
         information.store.listen(hub)
     }
 
-    /// Starts the actors that serve no single client. `listen` calls this.
-    package func start(in system: ActorSystem) throws {
+    /// Starts all actors except the listener. `listen` calls this.
+    package func start(in system: ActorSystem, shardCount: Int = 1) throws {
+        precondition(shardCount > 0, "clients need a shard")
         try system.spawn("expirer", options: .permanent) { [self] in Expirer(server, board: information.store) }
         try system.spawn("subscriber-watchdog", options: .permanent) { [self] in SubscriberWatchdog(self) }
-    }
-
-    /// Serves the client of a simulation.
-    package func serve(_ stream: any SimulatedClientStream, in system: ActorSystem) throws {
-        try system.spawn { [self] in ClientConnection(.simulated(stream), service: self) }
-    }
-
-    package func listen(on socket: Socket, events: any SocketEvents, in system: ActorSystem) throws {
-        try start(in: system)
-        var refusal = RESPWriter()
-        refusal.write(.error("ERR", "max number of clients reached"))
-        try system.spawn("clients", options: .permanent) { [self, refusal] in
-            Listener(
-                on: socket,
-                maximumConnections: limits.maximumClients,
-                refusal: refusal.bytes,
-                events: events,
-                onEvent: { [onEvent] in onEvent(.listener($0)) },
-                makeActor: { ClientConnection(.socket($0, events), service: self) }
-            )
+        let shards = try (1...shardCount).map { number in
+            try system.spawn("clients-\(number)", options: .permanent) { [self] in ClientShard(self) }
         }
+        clients.withLock { $0.shards = shards }
+    }
+
+    /// Serves the client of a simulation. Returns false if the server has too many clients.
+    package func serve(_ stream: any SimulatedClientStream) -> Bool { admit(.simulated(stream)) }
+
+    package func listen(on socket: Socket, events: any SocketEvents, in system: ActorSystem, shardCount: Int) throws {
+        try start(in: system, shardCount: shardCount)
+        try system.spawn("clients", options: .permanent) { [self] in
+            ClientListener(on: socket, events: events, service: self)
+        }
+    }
+
+    /// Passes a new connection to the next shard. Returns false if the server has too many clients.
+    func admit(_ endpoint: ClientEndpoint) -> Bool {
+        let admitted: (id: UInt64, shard: ActorRef<ClientShard.Message>)? = clients.withLock { clients in
+            guard clients.admittedCount < limits.maximumClients else { return nil }
+            clients.admittedCount += 1
+            clients.lastID += 1
+            return (clients.lastID, clients.shards[Int(clients.lastID % UInt64(clients.shards.count))])
+        }
+        guard let (id, shard) = admitted else { return false }
+        shard.send(.open(endpoint, id: id))
+        return true
     }
 
     /// Stops reading from clients, answers the commands that have arrived, then closes the connections.
@@ -98,7 +108,7 @@ package final class KeyValueService: Sendable {
             return Array(clients.connected.values)
         }
         if connected.isEmpty { return }
-        for client in connected { client.actor.send(.endInput) }
+        for client in connected { client.address.send(.endInput) }
         let timeout = Task {
             try await Task.sleep(for: limit)
             end.finish()
@@ -121,15 +131,13 @@ package final class KeyValueService: Sendable {
 
     package var clientCount: Int { clients.withLock { $0.connected.count } }
 
-    func nextConnectionID() -> UInt64 { connectionIDs.add(1, ordering: .relaxed).newValue }
-
     func connectionOpened(_ client: ConnectedClient) {
         statistics.countConnection()
         let isStopping = clients.withLock { clients in
             clients.connected[client.id] = client
             return clients.untilNoneIsLeft != nil
         }
-        if isStopping { client.actor.send(.endInput) }
+        if isStopping { client.address.send(.endInput) }
     }
 
     /// - Parameter ids: nil for all clients.
@@ -142,12 +150,13 @@ package final class KeyValueService: Sendable {
     /// Closes another client's connection. From now on, it is not listed and has no subscriptions.
     func disconnect(_ id: UInt64) {
         hub.drop(id)
-        clients.withLock { $0.connected.removeValue(forKey: id) }?.actor.send(.disconnect)
+        clients.withLock { $0.connected.removeValue(forKey: id) }?.address.send(.disconnect)
     }
 
     func connectionClosed(_ id: UInt64) {
         hub.remove(id)
         let noneIsLeft = clients.withLock { clients in
+            clients.admittedCount -= 1
             clients.connected[id] = nil
             return clients.connected.isEmpty ? clients.untilNoneIsLeft : nil
         }

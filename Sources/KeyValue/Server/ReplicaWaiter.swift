@@ -2,7 +2,7 @@ import Conclave
 import ConclaveRaft
 import RaftCore
 
-/// Executes one WAIT for its parent, a client's connection. It asks the leader until enough replicas have synced the
+/// Executes one WAIT for a client's connection. It asks the leader until enough replicas have synced the
 /// entries that were committed at the first answer. These include all writes of the client.
 ///
 /// It polls, so that replication does no extra work while no client waits.
@@ -21,13 +21,13 @@ struct ReplicaWaiter: Behavior {
 
     private let server: RaftServer<KeyValueMachine>
     /// Nil after the reply.
-    private var client: ActorRef<ClientConnectionMessage>?
+    private var client: ClientAddress?
     private var wait: Command.Wait
     private var target: LogIndex?
     private var replicaCount: Int
     private var pause = Duration.milliseconds(1)
 
-    init(_ wait: Command.Wait, service: KeyValueService, client: ActorRef<ClientConnectionMessage>) {
+    init(_ wait: Command.Wait, service: KeyValueService, client: ClientAddress) {
         self.wait = wait
         self.client = client
         server = service.server

@@ -28,6 +28,17 @@ extension KeyValueStore {
         }
     }
 
+    /// See `Keyspace.prefetch`.
+    func prefetch(for reads: [KeyValueRead]) {
+        guard reads.count > 1 else { return }
+        var hashes: [UInt64] = []
+        hashes.reserveCapacity(min(reads.count, Keyspace.prefetchedKeys))
+        for case .get(let key) in reads.prefix(Keyspace.prefetchedKeys) {
+            hashes.append(key.withUnsafeBytes(Keyspace.hash))
+        }
+        pairs.prefetch(hashes)
+    }
+
     /// The work of a read that the size of its reply does not show. It counts toward the limits for replies, so that
     /// a pipeline or a transaction cannot repeat a slow read thousands of times while entries wait.
     func effortBytes(of read: KeyValueRead) -> Int {

@@ -57,7 +57,11 @@ package struct KeyValueStore: Sendable {
         var replies: [RESPReply] = []
         if wantsReplies { replies.reserveCapacity(count) }
         var budget = ReplyBudget()
-        while let write = try reader.next() {
+        for position in 0..<count {
+            if count > 1, position.isMultiple(of: Keyspace.prefetchedKeys) {
+                pairs.prefetch(try reader.hashesOfNextSets())
+            }
+            guard let write = try reader.next() else { break }
             if case .read(let read) = write {
                 if wantsReplies { replies.append(budget.admit(answer(read), effortBytes: effortBytes(of: read))) }
                 continue

@@ -30,14 +30,33 @@ struct Keyspace: Sendable {
     func find(_ key: Bytes) -> Place { key.withUnsafeBytes { find($0) } }
 
     func find(_ key: UnsafeRawBufferPointer) -> Place {
-        // Swift's hash has a new seed in each process, so clients cannot choose colliding keys. Only the order of
-        // pairs depends on it, never the result of a write.
-        var hasher = Hasher()
-        hasher.combine(bytes: key)
-        var place = Place(hash: UInt64(truncatingIfNeeded: hasher.finalize()))
+        var place = Place(hash: Self.hash(key))
         place.slot = shards[place.shard].find(key, hash: place.hash)
         return place
     }
+
+    /// Swift's hash has a new seed in each process, so clients cannot choose colliding keys. Only the order of pairs
+    /// depends on it, never the result of a write.
+    static func hash(_ key: UnsafeRawBufferPointer) -> UInt64 {
+        var hasher = Hasher()
+        hasher.combine(bytes: key)
+        return UInt64(truncatingIfNeeded: hasher.finalize())
+    }
+
+    /// The most keys to prefetch at a time. The memory of many more would not stay in the cache.
+    static let prefetchedKeys = 256
+
+    /// Loads the memory of lookups that are about to follow into the processor's cache.
+    ///
+    /// A lookup waits for several cache misses, one after the other. In this short loop, those of many keys overlap.
+    func prefetch(_ hashes: [UInt64]) {
+        var sum = 0
+        for hash in hashes { sum &+= shards[Place(hash: hash).shard].touch(hash: hash) }
+        Self.keep(sum)
+    }
+
+    /// Keeps the optimizer from removing the loads that lead to a number.
+    @inline(never) @_optimize(none) private static func keep(_ number: Int) {}
 
     subscript(place: Place) -> PairRecord? { place.slot.map { shards[place.shard][$0] } }
 

@@ -85,6 +85,9 @@ struct PairRecord: Sendable {
 
     var spareBytes: Int { bytes.capacity - bytes.count }
 
+    /// Reads the record's header, middle and end, and returns a number without meaning. See `Keyspace.prefetch`.
+    func touch() -> Int { bytes.isEmpty ? 0 : Int(bytes[bytes.count / 2] ^ bytes[bytes.count - 1]) }
+
     func hasKey(_ key: UnsafeRawBufferPointer) -> Bool {
         bytes.withUnsafeBytes { record in
             guard keyEnd - Self.headerSizeBytes == key.count else { return false }

@@ -28,6 +28,13 @@ struct PairTable: Sendable {
         return nil
     }
 
+    /// Reads the slot where `find` starts, and returns a number without meaning. See `Keyspace.prefetch`.
+    func touch(hash: UInt64) -> Int {
+        guard count > 0 else { return 0 }
+        let index = Int(Self.tag(hash)) & (tags.count - 1)
+        return Int(tags[index]) &+ records[index].touch()
+    }
+
     subscript(slot: Slot) -> PairRecord {
         _read { yield records[slot.index] }
         _modify { yield &records[slot.index] }

@@ -57,6 +57,11 @@ package struct WriteBatch: Hashable, Sendable {
         }
     }
 
+    mutating func append(contentsOf other: WriteBatch) {
+        count += other.count
+        bytes.append(contentsOf: other.bytes[(1 + BatchStamp.sizeBytes)...])
+    }
+
     mutating func put<each Field: BatchField>(_ fields: repeat each Field) {
         repeat (each fields).encode(into: &self)
     }

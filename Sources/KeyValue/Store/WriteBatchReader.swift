@@ -82,6 +82,17 @@ package struct WriteBatchReader: Sendable {
         return true
     }
 
+    /// The hashes of the keys of the plain SETs that come next, for `Keyspace.prefetch`. Does not advance.
+    func hashesOfNextSets() throws(WriteBatchError) -> [UInt64] {
+        var (reader, hashes) = (self, [UInt64]())
+        hashes.reserveCapacity(Keyspace.prefetchedKeys / 4)
+        while hashes.count < Keyspace.prefetchedKeys, let code = reader.takeCode(), WriteBatch.Code.rule(code) != nil {
+            hashes.append(try reader.takeBytes().withUnsafeBytes(Keyspace.hash))
+            _ = try reader.takeRange()
+        }
+        return hashes
+    }
+
     package static func all(_ bytes: Bytes) throws(WriteBatchError) -> [KeyValueWrite] {
         var reader = try WriteBatchReader(bytes)
         var writes: [KeyValueWrite] = []

@@ -10,7 +10,7 @@ final class MessageHub: StoreListener {
         var table: SubscriptionTable
         var keyEvents = KeyEventSelection()
         /// The connected clients that have ever subscribed or unsubscribed.
-        var actors: [UInt64: ActorRef<ClientConnectionMessage>] = [:]
+        var addresses: [UInt64: ClientAddress] = [:]
         /// Set while the watchdog waits for a subscriber.
         var watchdog: ActorRef<SubscriberWatchdog.Message>?
     }
@@ -73,7 +73,7 @@ final class MessageHub: StoreListener {
     /// - Parameter takesMessages: whether the result starts with all messages from before the change.
     func apply(_ change: SubscriptionChange, for client: ConnectedClient, takesMessages: Bool) -> [RESPReply] {
         let (pushes, watchdog) = update { state in
-            state.actors[client.id] = client.actor
+            state.addresses[client.id] = client.address
             let earlier = takesMessages ? state.table.takeMessages(for: client.id, upTo: .max) : []
             return (earlier + state.table.apply(change, for: client.id), state.watchdog.take())
         }
@@ -92,32 +92,32 @@ final class MessageHub: StoreListener {
     /// Ends the subscriptions of a client that is about to be disconnected.
     func drop(_ client: UInt64) {
         update { state in
-            if state.actors[client] != nil { state.table.drop(client) }
+            if state.addresses[client] != nil { state.table.drop(client) }
         }
     }
 
     func remove(_ client: UInt64) {
         update { state in
-            if state.actors.removeValue(forKey: client) != nil { state.table.remove(client) }
+            if state.addresses.removeValue(forKey: client) != nil { state.table.remove(client) }
         }
     }
 
     /// Changes the state, then carries out the table's actions outside the lock.
     private func update<Value: Sendable>(_ change: (inout State) -> Value) -> Value {
-        var sends: [(ActorRef<ClientConnectionMessage>?, ClientConnectionMessage)] = []
+        var sends: [(ClientAddress?, ClientConnectionMessage)] = []
         let value = state.withLock { state in
             let value = change(&state)
             isWatchingKeys.store(state.table.hasSubscriptions && state.keyEvents.selectsChannels, ordering: .relaxed)
             let actions = state.table.takeActions()
             for action in isRepeatable ? actions.sorted() : actions {
                 switch action {
-                case .wake(let client): sends.append((state.actors[client], .messagesWaiting))
-                case .disconnect(let client): sends.append((state.actors[client], .disconnect))
+                case .wake(let client): sends.append((state.addresses[client], .messagesWaiting))
+                case .disconnect(let client): sends.append((state.addresses[client], .disconnect))
                 }
             }
             return value
         }
-        for (actor, message) in sends { actor?.send(message) }
+        for (address, message) in sends { address?.send(message) }
         return value
     }
 }
