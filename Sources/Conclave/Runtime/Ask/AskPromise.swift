@@ -69,7 +69,9 @@ class AskPromise: TimerEntry, @unchecked Sendable {
     final var remainingTime: Duration {
         guard isPending else { return .zero }
         let timers = asked.system.timers
-        guard let deadline = timers.deadline(of: self) else { return (self as? AwaitedAsk)?.timeoutBeforeTimer ?? .zero }
+        guard let deadline = timers.deadline(of: self) else {
+            return (self as? AwaitedAsk)?.timeoutBeforeTimer ?? .zero
+        }
         return .nanoseconds(deadline - min(deadline, timers.now))
     }
 

@@ -32,6 +32,8 @@ extension AwaitedAsk {
     @inline(never)
     func maySpin(at now: UInt64) -> Bool {
         let thread = ThreadState.current
+        // The task has lent its thread for the time of a batch, and must now be suspended.
+        if thread.pointee.loanSeries.isOver { return false }
         // Relaxed: hints. A sleeping worker takes longer to wake up than the limit.
         guard thread.pointee.worker == nil, !isFromActor, asked.isPlain.load(ordering: .relaxed),
             asked.owningSystem._withUnsafeGuaranteedRef({ $0.hasAwakeWorker }), ActorSystem.processorCount > 1,

@@ -45,7 +45,8 @@ extension DispatchScheduler {
         guard spinSlot.open() else { return hasSharedWork }
         for _ in 0..<Self.checksPerYield where !spinSlot.isFilled && !hasSharedWork { conclave_cpu_relax() }
         guard let item = spinSlot.close() else { return hasSharedWork }
-        worker.wakeNext(bits: item.bits)
+        // Not the next-slot: shared work may run first, and no other worker takes from there.
+        worker.push(item)
         return true
     }
 }
