@@ -19,9 +19,11 @@ package final class AgreedClock: Sendable {
     // Relaxed: the values guard no other data, and each is valid alone. Consensus both writes them and stamps entries.
     private let lowest = Atomic(ClockComparison.Bounds().lowest)
     private let highest = Atomic(ClockComparison.Bounds().highest)
+    private let ceiling = Atomic(ClockComparison.Bounds().ceiling)
     private let reportedError = Atomic<Int64>(0)
     /// Release and acquire: a thread that reads true sees bounds that a majority has set.
     private let isCompared = Atomic(false)
+    private let waiters = Mutex<(last: Int, byNumber: [Int: AsyncStream<Void>.Continuation])>((0, [:]))
 
     package init(timeOfDay: @escaping Reading = systemTimeOfDay, monotonic: @escaping Reading = systemMonotonic) {
         self.timeOfDay = timeOfDay
@@ -35,12 +37,20 @@ package final class AgreedClock: Sendable {
     package var now: Int64 { now(monotonic: monotonic()) }
 
     /// For a caller that has just read `monotonic`.
-    package func now(monotonic: Int64) -> Int64 {
-        let bounds = ClockComparison.Bounds(
+    package func now(monotonic: Int64) -> Int64 { monotonic + bounds.offset(own: timeOfDay() - monotonic) }
+
+    /// The start of a delay that must not end early. `now` lags while all round trips are slow, and this time does not.
+    package var latest: Int64 {
+        let monotonic = monotonic()
+        return monotonic + bounds.latestOffset(own: timeOfDay() - monotonic)
+    }
+
+    private var bounds: ClockComparison.Bounds {
+        ClockComparison.Bounds(
             lowest: lowest.load(ordering: .relaxed),
-            highest: highest.load(ordering: .relaxed)
+            highest: highest.load(ordering: .relaxed),
+            ceiling: ceiling.load(ordering: .relaxed)
         )
-        return monotonic + bounds.offset(own: timeOfDay() - monotonic)
     }
 
     /// What is wrong with this server's own clock, for operators. Nil if it agrees with the majority.
@@ -57,13 +67,30 @@ package final class AgreedClock: Sendable {
     /// Like `now`, but nil until this server knows the clocks of a majority.
     var comparedNow: Int64? { isCompared.load(ordering: .acquiring) ? now : nil }
 
+    /// Waits until `comparedNow` has a value. Returns nil if the task is cancelled first.
+    func firstComparedNow() async -> Int64? {
+        let (changes, continuation) = AsyncStream.makeStream(of: Void.self, bufferingPolicy: .bufferingNewest(1))
+        let number = waiters.withLock {
+            $0.last += 1
+            $0.byNumber[$0.last] = continuation
+            return $0.last
+        }
+        defer { _ = waiters.withLock { $0.byNumber.removeValue(forKey: number) } }
+        // The lock orders this with `set`: either that finds the waiter, or the waiter finds the time.
+        continuation.yield()
+        for await _ in changes { if let time = comparedNow { return time } }
+        return nil
+    }
+
     func set(_ bounds: ClockComparison.Bounds, isCompared: Bool) {
         // Bounds from too few clocks would be seen by a thread that has just read `isCompared`.
         if isCompared {
             lowest.store(bounds.lowest, ordering: .relaxed)
             highest.store(bounds.highest, ordering: .relaxed)
+            ceiling.store(bounds.ceiling, ordering: .relaxed)
         }
         self.isCompared.store(isCompared, ordering: .releasing)
+        if isCompared { for waiter in waiters.withLock({ $0.byNumber.values }) { waiter.yield() } }
     }
 
     /// Returns whether the clock has become wrong or right.

@@ -14,8 +14,9 @@ package struct ClockReading: Hashable, Sendable {
 /// What a server knows about the clocks of the other voters. A pure value.
 ///
 /// A clock is described by its *offset*: its time of day minus this server's monotonic clock, in microseconds.
-/// A reading is older than its arrival, so a delay only lowers an offset. That is the safe side: a stamp that is ahead
-/// ends leases early, and cannot be taken back.
+/// A reading is older than its arrival, so a delay only lowers an offset. That is the safer side: a stamp that is ahead
+/// cannot be taken back. But a stamp that lags also shortens a timer or a lease. So only a round trip makes a sample,
+/// and a slow one counts only if another confirms it: its reading may have waited for a paused process.
 struct ClockComparison {
     /// Clocks agree if they differ by at most this.
     static let tolerance: Int64 = 500_000
@@ -26,23 +27,33 @@ struct ClockComparison {
     struct Bounds: Equatable {
         var lowest = Int64.min / 2
         var highest = Int64.max / 2
+        /// Like `highest`, if each peer answered as soon as it was asked.
+        var ceiling = Int64.max / 2
 
         func offset(own: Int64) -> Int64 {
             if own > highest + tolerance { return highest }
             return own < lowest - tolerance ? lowest : own
         }
+
+        /// Like `offset`, but keeps an own clock that is ahead by no more than the round trips can explain.
+        func latestOffset(own: Int64) -> Int64 {
+            own <= ceiling + tolerance ? max(own, offset(own: own)) : offset(own: own)
+        }
     }
 
     private struct Sample {
         var lowest: Int64
-        /// Nil without a round trip.
-        var highest: Int64?
+        var highest: Int64
         var age = 0
     }
 
     /// The other voters.
     private(set) var peers: [NodeID] = []
     private var samples: [NodeID: Sample] = [:]
+    /// Slow answers that no other has confirmed, with the time of their arrival.
+    private var unconfirmed: [NodeID: (sample: Sample, at: Int64)] = [:]
+    /// Peers that have got an extra question in this round. On a slow link, each question would cause another.
+    private var askedAgain: Set<NodeID> = []
     /// Peers whose build does not compare clocks.
     private var olderPeers: Set<NodeID> = []
 
@@ -51,27 +62,48 @@ struct ClockComparison {
     mutating func follow(peers: [NodeID]) {
         self.peers = peers
         samples = samples.filter { peers.contains($0.key) }
+        unconfirmed = unconfirmed.filter { peers.contains($0.key) }
     }
 
     mutating func linked(_ peer: NodeID, comparesClocks: Bool) {
         if comparesClocks { olderPeers.remove(peer) } else { (samples[peer], _) = (nil, olderPeers.insert(peer)) }
     }
 
-    mutating func beginRound() { for peer in peers { samples[peer]?.age += 1 } }
+    mutating func beginRound() {
+        for peer in peers { samples[peer]?.age += 1 }
+        askedAgain = []
+    }
 
-    mutating func receive(_ reading: ClockReading, from peer: NodeID, at now: Int64) {
-        guard peers.contains(peer) else { return }
-        let (lowest, known) = (reading.timeOfDay - now, samples[peer])
-        guard !reading.isQuestion else {
-            // Without a round trip, believe only what is news: a first clock, or one that was set back.
-            if known.map({ lowest < $0.lowest - Self.tolerance }) ?? true { samples[peer] = Sample(lowest: lowest) }
-            return
+    /// Returns whether to ask this peer for its time now.
+    @discardableResult
+    mutating func receive(_ reading: ClockReading, from peer: NodeID, at now: Int64) -> Bool {
+        guard peers.contains(peer), reading.isQuestion || reading.askedAt <= now else { return false }
+        let lowest = reading.timeOfDay - now
+        let isSettled =
+            reading.isQuestion
+            ? samples[peer].map { lowest >= $0.lowest - Self.tolerance } ?? false
+            : take(Sample(lowest: lowest, highest: reading.timeOfDay - reading.askedAt), of: peer, at: now)
+        return !isSettled && askedAgain.insert(peer).inserted
+    }
+
+    /// Returns false if the answer needs a confirmation.
+    private mutating func take(_ answer: Sample, of peer: NodeID, at now: Int64) -> Bool {
+        let roundTrip = answer.highest - answer.lowest
+        // A question from before the first slow answer may have waited for the same pause.
+        let witness = unconfirmed[peer].flatMap { $0.at <= now - roundTrip ? $0.sample : nil }
+        var sample = answer
+        if let known = samples[peer] ?? witness, known.lowest <= answer.highest + Self.tolerance {
+            // A slow answer does not replace a better estimate that it confirms, or misses only by the clocks' drift.
+            if known.lowest <= answer.highest || roundTrip > Self.tolerance {
+                sample.lowest = max(min(known.lowest, answer.highest), answer.lowest)
+            }
+        } else if roundTrip > Self.tolerance {
+            samples[peer] = nil
+            if witness != nil || unconfirmed[peer] == nil { unconfirmed[peer] = (answer, now) }
+            return false
         }
-        guard reading.askedAt <= now else { return }
-        let highest = reading.timeOfDay - reading.askedAt
-        // A slow answer does not replace a better estimate that it confirms.
-        let confirmed = known.map(\.lowest).flatMap { (lowest...highest).contains($0) ? $0 : nil }
-        samples[peer] = Sample(lowest: confirmed ?? lowest, highest: highest)
+        (samples[peer], unconfirmed[peer]) = (sample, nil)
+        return true
     }
 
     /// Whether this server knows the clocks of a majority, apart from builds that tell none. Until then it cannot know
@@ -87,10 +119,13 @@ struct ClockComparison {
     /// Selects the latest time that a majority has reached, as a leader selects its commit index. With fewer clocks,
     /// selects the earliest.
     var bounds: Bounds {
-        let offsets = (isMajority(fresh.count) ? fresh : Array(samples.values)).map(\.lowest).sorted(by: >)
+        let used = isMajority(fresh.count) ? fresh : Array(samples.values)
+        let offsets = used.map(\.lowest).sorted(by: >)
         let rank = min(quorum, offsets.count + 1)
         var bounds = Bounds()
-        if rank >= 2 { bounds.highest = offsets[rank - 2] }
+        if rank >= 2 {
+            (bounds.highest, bounds.ceiling) = (offsets[rank - 2], used.map(\.highest).sorted(by: >)[rank - 2])
+        }
         if rank <= offsets.count { bounds.lowest = offsets[rank - 1] }
         return bounds
     }
@@ -100,7 +135,7 @@ struct ClockComparison {
     func error(own: Int64) -> Int64? {
         let errors = fresh.compactMap { sample -> Int64? in
             if own < sample.lowest - Self.tolerance { return own - sample.lowest }
-            return sample.highest.flatMap { own > $0 + Self.tolerance ? own - $0 : nil }
+            return own > sample.highest + Self.tolerance ? own - sample.highest : nil
         }
         guard errors.count >= min(quorum, peers.count) else { return nil }
         return errors.min { ($0.magnitude, $0) < ($1.magnitude, $1) }

@@ -29,7 +29,9 @@ extension Consensus {
     mutating func receive(_ reading: ClockReading, from peer: NodeID) {
         guard let clock = clocks?.clock else { return }
         if reading.isQuestion { send(clock, askedAt: reading.askedAt, isQuestion: false, to: peer) }
-        changeClocks { $0.receive(reading, from: peer, at: clock.monotonic()) }
+        var isInDoubt = false
+        changeClocks { isInDoubt = $0.receive(reading, from: peer, at: clock.monotonic()) }
+        if isInDoubt { askForTime(peer) }
     }
 
     mutating func followVoters() {

@@ -12,11 +12,16 @@ extension RaftNode {
     /// - Parameter timeout: how long to wait for the clocks of a majority, after a start or a change of the voters.
     /// - Throws: `NotDone` after the timeout; `CancellationError`.
     public func agreedTime(timeout: Duration = .seconds(5)) async throws -> Duration {
-        let deadline = ContinuousClock.now + timeout
-        while true {
-            if let microseconds = clock.comparedNow { return .microseconds(microseconds) }
-            guard .now < deadline else { throw NotDone(.noLeader) }
-            try await Task.sleep(for: .milliseconds(10))
+        if let microseconds = clock.comparedNow { return .microseconds(microseconds) }
+        return try await withThrowingTaskGroup(of: Int64?.self) { [clock] group in
+            group.addTask { await clock.firstComparedNow() }
+            group.addTask {
+                try await Task.sleep(for: timeout)
+                throw NotDone(.noLeader)
+            }
+            defer { group.cancelAll() }
+            guard case let microseconds?? = try await group.next() else { throw CancellationError() }
+            return .microseconds(microseconds)
         }
     }
 

@@ -108,12 +108,72 @@ private final class Wall: Sendable {
     func delays() {
         var comparison = ClockComparison()
         comparison.follow(peers: [NodeID(2), NodeID(3)])
-        for peer in comparison.peers {
-            let answer = ClockReading(timeOfDay: 3_000_000, askedAt: 0, isQuestion: false)
-            comparison.receive(answer, from: peer, at: 6_000_000)
+        for askedAt: Int64 in [0, 6_000_000] {
+            for peer in comparison.peers {
+                let answer = ClockReading(timeOfDay: askedAt + 3_000_000, askedAt: askedAt, isQuestion: false)
+                comparison.receive(answer, from: peer, at: askedAt + 6_000_000)
+            }
         }
+        #expect(comparison.hasMajority)
         #expect(comparison.bounds.offset(own: 0) <= 0)
         #expect(comparison.error(own: 0) == nil)
+        // A timer starts at the own time while that may be right.
+        #expect(comparison.bounds.latestOffset(own: 0) == 0)
+        #expect(comparison.bounds.latestOffset(own: 4_000_000) == -3_000_000)
+    }
+
+    /// A server with one peer. The right offset is 0.
+    private struct Pair {
+        var comparison = ClockComparison()
+
+        init() { comparison.follow(peers: [NodeID(2)]) }
+
+        /// In milliseconds, as all times here. Nil while the time is not known.
+        var offset: Int64? { comparison.hasMajority ? comparison.bounds.offset(own: 0) / 1000 : nil }
+
+        /// Receives an answer, or a question without `askedAt`. Returns whether the server asks at once.
+        @discardableResult
+        mutating func receive(_ time: Int64, askedAt: Int64? = nil, at now: Int64) -> Bool {
+            let reading = ClockReading(
+                timeOfDay: time * 1000,
+                askedAt: (askedAt ?? 0) * 1000,
+                isQuestion: askedAt == nil
+            )
+            return comparison.receive(reading, from: NodeID(2), at: now * 1000)
+        }
+    }
+
+    @Test("readings that waited for a paused server do not make its time lag")
+    func pause() {
+        var pair = Pair()
+        pair.receive(1, askedAt: 0, at: 2)
+        let asks = [pair.receive(1000, at: 5000), pair.receive(2000, at: 5000)]
+        #expect(asks == [true, false])
+        #expect(pair.offset == 0)
+        // The peer's clock has drifted back by 10 ms.
+        pair.receive(991, askedAt: 1000, at: 5000)
+        #expect(pair.offset == 0)
+    }
+
+    @Test("a first reading that is late does not count")
+    func lateFirstReading() {
+        var pair = Pair()
+        pair.receive(1000, at: 5000)
+        #expect(pair.offset == nil)
+        for askedAt: Int64 in [0, 1000] { pair.receive(askedAt + 1, askedAt: askedAt, at: 5000) }
+        #expect(pair.offset == nil)
+        pair.receive(5001, askedAt: 5000, at: 5002)
+        #expect(pair.offset == 0)
+    }
+
+    @Test("a clock that was set back counts after one round trip")
+    func setBack() {
+        var pair = Pair()
+        pair.receive(1, askedAt: 0, at: 2)
+        let asks = pair.receive(-59_000, at: 1000)
+        #expect(asks)
+        pair.receive(-58_998, askedAt: 1000, at: 1002)
+        #expect(pair.offset == -60_000)
     }
 }
 
