@@ -24,6 +24,7 @@ let package = Package(
         .executable(name: "demo-job-service", targets: ["JobService"]),
         .executable(name: "demo-fenced-lock", targets: ["FencedLock"]),
         .executable(name: "demo-cluster", targets: ["ConclaveClusterDemo"]),
+        .executable(name: "demo-durable-bank", targets: ["ConclaveDurableBankDemo"]),
         .executable(name: "tour", targets: ["ConcurrencyTour"]),
     ],
     dependencies: [],
@@ -190,6 +191,11 @@ let package = Package(
             dependencies: ["ConclaveCluster", "DemoSupport"],
             path: "Demos/ConclaveClusterDemo"
         ),
+        .executableTarget(
+            name: "ConclaveDurableBankDemo",
+            dependencies: ["ConclaveCluster", "DemoSupport"],
+            path: "Demos/ConclaveDurableBankDemo"
+        ),
 
         .executableTarget(
             name: "ConcurrencyTour",
@@ -268,7 +274,7 @@ let package = Package(
             name: "DemoTests",
             dependencies: [
                 "Bank", "Agents", "WorkQueue", "ParallelSum", "ChatServer", "ReplicatedAgent", "SimulatedBank",
-                "JobService", "ConclaveClusterDemo",
+                "JobService", "ConclaveClusterDemo", "ConclaveDurableBankDemo",
             ]
         ),
     ],

@@ -35,12 +35,12 @@ struct ClusterDemo {
         self.demo = demo
         demo.part("Three processes found a cluster")
         servers = try (1...3).map { try ServerProcess(NodeID($0)) }
-        let ports = try servers.map { ($0.id.rawValue, try $0.receive(UInt16.self)) }
+        let ports = try servers.map { ($0.id.rawValue, try $0.process.receive(UInt16.self)) }
         let directory = FileManager.default.temporaryDirectory.appending(path: "demo-cluster-\(UUID())")
         plan = Plan(ports: Dictionary(uniqueKeysWithValues: ports), directory: directory)
         for (server, (_, port)) in zip(servers, ports) {
-            try server.send(plan)
-            print("   \(server.id) has the pid \(server.pid) and the port \(port)")
+            try server.process.send(plan)
+            print("   \(server.id) has the pid \(server.process.pid) and the port \(port)")
         }
         print("   their logs are in \(directory.path)")
     }
@@ -52,9 +52,9 @@ struct ClusterDemo {
 
         let old = count
         let victim = servers.remove(at: Int(old.server) - 1)
-        demo.part("kill -9 \(victim.pid): \(victim.id), which runs the counter, crashes")
+        demo.part("kill -9 \(victim.process.pid): \(victim.id), which runs the counter, crashes")
         try servers[0].order(.showLog)
-        victim.crash()
+        victim.process.crash()
         let killedAt = ContinuousClock.now
         plan.removeDirectory(of: victim.id)
         try increment(through: servers[0])
@@ -70,7 +70,7 @@ struct ClusterDemo {
         demo.part("system.snapshot().cluster on \(servers[0].id)")
         try servers[0].order(.showStatus)
         demo.part("The other two stop")
-        for server in servers { server.stop() }
+        for server in servers { server.process.stop() }
         demo.expect(!FileManager.default.fileExists(atPath: plan.directory.path), "no process and no file is left")
     }
 

@@ -104,11 +104,20 @@ import Testing
         #expect(!FileManager.default.fileExists(atPath: directory), "\(run.text)")
     }
 
+    @Test("DurableBank: the sum holds while the servers are killed in turns and at once")
+    func durableBank() throws {
+        let run = try Run("demo-durable-bank", "--transfers", "10")
+        #expect(run.status == 0, "\(run.text)")
+        #expect(run.text.contains("kill -9 of n3 during the transfers"))
+        #expect(run.text.contains("✓ the sum is still 2000"))
+        #expect(run.text.contains("✓ each account has its balance again"))
+    }
+
     @Test("every demo has --help, and says how it is used after a wrong argument")
     func usage() throws {
         for demo in [
             "bank", "agents", "work-queue", "parallel-sum", "chat-server", "replicated-agent", "simulated-bank",
-            "job-service", "cluster",
+            "job-service", "cluster", "durable-bank",
         ] {
             let help = try Run("demo-\(demo)", "--help")
             #expect(help.status == 0)

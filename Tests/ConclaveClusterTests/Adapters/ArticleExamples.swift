@@ -6,7 +6,7 @@ func expectExamples(of name: String, in path: String) throws {
     func lines(_ text: String) -> [String] {
         text.split(separator: "\n").map { $0.trimmingCharacters(in: .whitespaces) }
             .map { $0.hasPrefix("private ") ? String($0.dropFirst("private ".count)) : $0 }
-            .filter { !$0.isEmpty && !$0.hasPrefix("//") }
+            .filter { !$0.isEmpty && !$0.hasPrefix("//") && !$0.hasPrefix("@testable import ") }
     }
     let file = URL(filePath: path)
     let root = (0..<4).reduce(file) { folder, _ in folder.deletingLastPathComponent() }
