@@ -13,7 +13,7 @@ extension ActorCluster {
     /// - Throws: `ClusterError` for invalid options; `RaftPortTaken`; `RaftNodeError` if the storage or the addresses
     ///   cannot be used, or a secret is missing.
     public convenience init(_ options: ActorClusterOptions, in system: ActorSystem) async throws {
-        let machine = ClusterMachine()
+        let machine = ClusterMachine(options)
         // Looking up the own name and reading the log block the thread.
         let opened: OpenedServer = try await withCheckedThrowingContinuation { continuation in
             DispatchQueue(label: "conclave.cluster").async {

@@ -53,6 +53,11 @@ public struct ActorClusterOptions: Sendable {
     /// value on all servers.
     public var memoryLimitBytes: Int?
 
+    /// How long a durable actor keeps a request id beyond its last 64: 1 s to a day, and ten minutes by default.
+    ///
+    /// A retry is safe for this time. Each id takes memory on every server. Use the same value on all servers.
+    public var requestIDRetention = Duration.seconds(600)
+
     package var remote = RemoteOptions()
     package var durable = DurableOptions()
     /// Plants a bug: the leader evicts a suspended server without waiting for its lease.
@@ -100,6 +105,10 @@ public struct ActorClusterOptions: Sendable {
             "the limit of a message is 64 KiB to 256 MiB, not \(messageLimitBytes) bytes"
         )
         try require(memoryLimitBytes ?? .max >= MemoryLimit.minimumBytes, "the memory limit is at least 64 MiB")
+        try require(
+            (.seconds(1) ... .seconds(86_400)).contains(requestIDRetention),
+            "a request id is kept for 1 s to a day, not \(requestIDRetention)"
+        )
         var raft = RaftNodeOptions(joining: name, id: id)
         raft.memoryLimitBytes = memoryLimitBytes
         if isFounder { raft.members = Set(peers.keys) }
@@ -108,6 +117,10 @@ public struct ActorClusterOptions: Sendable {
         raft.requestTimeout = lease
         raft.internals.memberLimit = ClusterState.serverLimit
         raft.snapshotAfterEntries = 100_000
+        // The log is also in memory. With the defaults, a cluster with little state would keep 200 MB of it.
+        (raft.internals.shortLogBytes, raft.logTailEntries, raft.logTailBytes) = (8 << 20, 10_000, 8 << 20)
+        // This server's actors have callers on all servers.
+        raft.internals.forwardsWithFullDisk = true
         return raft
     }
 }

@@ -25,7 +25,7 @@ extension ActorCluster {
         var options = SpawnOptions(restart: .transient, mailbox: .bounded(10_000, overflow: .suspendSender))
         options.stopsAfterMail = true
         let new = try system.spawn(options: options) { [parts, directory = durableActors] in
-            DurableFront<Actor>(parts: parts, router: router, directory: directory)
+            DurableFront<Actor>(kind: kind, parts: parts, router: router, directory: directory)
         }
         let first = hosted.withLock { hosted in
             if hosted[kind] == nil, hosted.count < DurableLimit.kinds { hosted[kind] = (Actor.self, ActorHandle(new)) }
@@ -40,7 +40,7 @@ extension ActorCluster {
             return front
         }
         router.send(.adopt(ActorHandle(new)))
-        actors.durable.owner.send(.host(kind) { TurnLoop<Actor>.run($0, in: self) })
+        actors.durable.owner.send(.host(kind) { TurnLoop<Actor>.run($0, at: $1, in: self) })
         return new
     }
 
@@ -65,8 +65,8 @@ extension ActorRef {
     /// Asks a durable actor, so that a retry with the same `requestID` takes effect at most once.
     ///
     /// A retry gets the first answer, on any server. An actor keeps its last 64 ids, each with an answer of up to
-    /// 4 KiB, and every id for at least ten minutes. If only the id is kept, the retry throws `ClusterError` with
-    /// `alreadyDone`. A turn that failed keeps no id. `KeyedActors` refuses this call.
+    /// 4 KiB, and every id for `ActorClusterOptions.requestIDRetention`. If only the id is kept, the retry throws
+    /// `ClusterError` with `alreadyDone`. A turn that failed keeps no id. `KeyedActors` refuses this call.
     ///
     /// - Parameters:
     ///   - key: the actor.

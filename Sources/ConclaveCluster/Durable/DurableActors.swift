@@ -40,7 +40,7 @@ struct DurableActors: Sendable {
         buffer.mailbox = .bounded(10_000, overflow: .rejectNewest)
         let courier = try context.spawn("durable-notices", options: buffer) { Courier(parts: parts) }
         let owner = try context.spawn("durable", options: options) { DurableOwner(parts, courier: courier) }
-        let router = try context.spawn("durable-router", options: options) { DurableRouter(parts) }
+        let router = try context.spawn("durable-router", options: options) { DurableRouter(parts, owner: owner) }
         let post = try context.spawn("durable-post", options: options) {
             PacketPost(parts: parts, owner: owner, router: router)
         }
@@ -75,15 +75,5 @@ private struct StopStep: AsyncBehavior {
 
     func stopping(_ reason: ExitReason, _ context: borrowing Context<Never>) async throws {
         try? await step(.nanoseconds(parts.times.lease))
-    }
-}
-
-/// Delivers the messages of committed turns to names, groups and singletons, in order.
-private struct Courier: AsyncBehavior {
-    let parts: ClusterParts
-
-    func receive(_ message: consuming Notice, _ context: borrowing Context<Notice>) async {
-        let notice = consume message
-        do { try await notice.deliver() } catch { parts.noteDeadLetter(for: notice.recipient, of: notice.type, error) }
     }
 }

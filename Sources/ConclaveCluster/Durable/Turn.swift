@@ -27,20 +27,19 @@ public struct Turn<Actor: DurableBehavior>: ~Copyable {
 
     /// Sends a message to the actor that is registered under this name, at most once.
     public mutating func send<Message: Codable & Sendable>(_ message: Message, toName name: String) throws {
-        try notify(name, message) { [cluster] in
-            try await cluster.find(name, of: Message.self, timeout: .nanoseconds(cluster.parts.times.lease))
-                .send(message)
+        try notify(name, message) { [cluster] releasedAt, lookups in
+            try await lookups.find(name, of: Message.self, since: releasedAt, in: cluster).send(message)
         }
     }
 
     /// Sends a message to each member of a group, at most once. Open the group on each host before you use it.
     public mutating func send<Message: Codable & Sendable>(_ message: Message, toGroup name: String) throws {
-        try notify(name, message) { [cluster] in try cluster.group(name, of: Message.self).broadcast(message) }
+        try notify(name, message) { [cluster] _, _ in try cluster.group(name, of: Message.self).broadcast(message) }
     }
 
     /// Sends a message to a singleton, at most once.
     public mutating func send<Message: Codable & Sendable>(_ message: Message, toSingleton name: String) throws {
-        try notify(name, message) { [cluster] in try cluster.singleton(name, of: Message.self).send(message) }
+        try notify(name, message) { [cluster] _, _ in try cluster.singleton(name, of: Message.self).send(message) }
     }
 
     /// Sends this actor a message once, `delay` after the commit. Replaces the timer with this name.
@@ -75,10 +74,11 @@ public struct Turn<Actor: DurableBehavior>: ~Copyable {
     private mutating func notify<Message: Encodable>(
         _ name: String,
         _ message: Message,
-        _ deliver: @escaping @Sendable () async throws -> Void
+        _ deliver: @escaping Notice.Delivery
     ) throws {
-        try reserve(ClusterName(name).bytes.count + encodeDurable(message).count)
-        notices.append(Notice(recipient: name, type: Message.self, deliver: deliver))
+        let bytes = try ClusterName(name).count + encodeDurable(message).count
+        try reserve(bytes)
+        notices.append(Notice(recipient: name, type: Message.self, sizeBytes: bytes, deliver: deliver))
     }
 
     private mutating func reserve(_ bytes: Int) throws {
@@ -87,13 +87,6 @@ public struct Turn<Actor: DurableBehavior>: ~Copyable {
         }
         sizeBytes += bytes
     }
-}
-
-/// A message for an actor that is not durable.
-struct Notice: Sendable {
-    let recipient: String
-    let type: Any.Type
-    let deliver: @Sendable () async throws -> Void
 }
 
 /// Encodes a durable actor's message, answer or state. Only `context` can take a `Reply`.

@@ -14,6 +14,8 @@ struct FieldWriter {
 
     private(set) var bytes: [UInt8] = []
 
+    mutating func reserve(bytes count: Int) { bytes.reserveCapacity(bytes.count + count) }
+
     mutating func put(byte: UInt8) { bytes.append(byte) }
 
     mutating func put(raw: [UInt8]) { bytes += raw }
@@ -23,8 +25,8 @@ struct FieldWriter {
     }
 
     mutating func put(_ name: ClusterName) {
-        bytes.append(UInt8(name.bytes.count))
-        bytes += name.bytes
+        bytes.append(UInt8(name.count))
+        name.forEachPiece { bytes.append(contentsOf: $0) }
     }
 
     mutating func put(_ address: StoredAddress) {
@@ -45,15 +47,21 @@ struct FieldWriter {
 
 /// Reads what `FieldWriter` wrote. Each length is checked before it is used.
 struct FieldReader {
-    private var rest: ArraySlice<UInt8>
+    private let bytes: ArraySlice<UInt8>
+    /// The index of the next byte.
+    private(set) var position: Int
 
-    init(_ bytes: ArraySlice<UInt8>) { rest = bytes }
+    init(_ bytes: ArraySlice<UInt8>) { (self.bytes, position) = (bytes, bytes.startIndex) }
 
-    var isAtEnd: Bool { rest.isEmpty }
+    var isAtEnd: Bool { position == bytes.endIndex }
 
     func require(_ condition: Bool) throws(UnreadableClusterData) { if !condition { throw UnreadableClusterData() } }
 
-    mutating func byte() throws(UnreadableClusterData) -> UInt8 { try integer(UInt8.self) }
+    mutating func byte() throws(UnreadableClusterData) -> UInt8 {
+        try require(!isAtEnd)
+        position += 1
+        return bytes[position - 1]
+    }
 
     mutating func number() throws(UnreadableClusterData) -> UInt64 { try integer(UInt64.self) }
 
@@ -96,8 +104,8 @@ struct FieldReader {
     }
 
     mutating func take(_ count: Int) throws(UnreadableClusterData) -> ArraySlice<UInt8> {
-        try require(count <= rest.count)
-        defer { rest = rest.dropFirst(count) }
-        return rest.prefix(count)
+        try require(count <= bytes.endIndex - position)
+        position += count
+        return bytes[position - count..<position]
     }
 }

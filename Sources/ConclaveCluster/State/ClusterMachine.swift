@@ -14,15 +14,18 @@ package struct ClusterMachine: StateMachine, CommandStamper {
     private var isOnlyNames: Bool?
     private var hasReleases = false
 
-    package init(clock: AgreedClock = AgreedClock(), plantedBug: DurableOptions.PlantedBug? = nil) {
-        board = ClusterBoard(clock: clock)
-        durable.skipsEpochCheck = plantedBug == .noEpochCheck
+    package init(clock: AgreedClock = AgreedClock()) { board = ClusterBoard(clock: clock) }
+
+    package init(_ options: ActorClusterOptions, clock: AgreedClock = AgreedClock()) {
+        self.init(clock: clock)
+        durable.settings.requestRetention = options.requestIDRetention.microseconds
+        durable.settings.skipsEpochCheck = options.durable.plantedBug == .noEpochCheck
     }
 
     package var clock: AgreedClock? { board.clock }
 
     package func stamp(_ command: UnsafeMutableRawBufferPointer, memoryLimit: MemoryLimit?) {
-        DurableCommand.stamp(command) { board.timeOfDay }
+        DurableCommand.stamp(command) { min(Microseconds(clamping: board.clock.latest), DurableLimit.number) }
     }
 
     package mutating func apply(_ command: ArraySlice<UInt8>, wantsResponse: Bool) throws -> ClusterAnswer {
@@ -66,10 +69,9 @@ package struct ClusterMachine: StateMachine, CommandStamper {
     }
 
     package mutating func restoreSnapshot(_ read: ((UnsafeRawBufferPointer) throws -> Void) throws -> Void) throws {
-        var (splitter, skipsEpochCheck) = (SnapshotSplitter(), durable.skipsEpochCheck)
+        var splitter = SnapshotSplitter(durable.settings)
         try read { try splitter.take($0) }
         (state, durable) = try splitter.finish()
-        durable.skipsEpochCheck = skipsEpochCheck
         board.publish(state, durable.map, isOnlyNames: false, isRestored: true)
     }
 

@@ -3,15 +3,27 @@ import ConclaveText
 /// The name of an actor, a singleton or a group.
 ///
 /// Names are compared as bytes, because the equality of strings depends on the Unicode version of each server.
+/// The first 15 bytes are stored inline, so a short name needs no allocation.
 struct ClusterName: Hashable, Comparable, Sendable, CustomStringConvertible {
     static let limitBytes = 255
+    private static let headBytes = 15
 
-    /// Invariant: 1 to `limitBytes` bytes.
-    let bytes: [UInt8]
+    /// The first bytes, from the highest bits down and padded with zeros. The lowest byte of `low` is `count`.
+    private var high: UInt64 = 0
+    private var low: UInt64 = 0
+    /// The other bytes. Invariant: not empty.
+    private var tail: [UInt8]?
 
+    /// Fails unless there are 1 to `limitBytes` bytes.
     init?(bytes: some Collection<UInt8>) {
-        guard (1...Self.limitBytes).contains(bytes.count) else { return nil }
-        self.bytes = Array(bytes)
+        let count = bytes.count
+        guard (1...Self.limitBytes).contains(count) else { return nil }
+        for (place, byte) in zip(0..<Self.headBytes, bytes) {
+            let bits = UInt64(byte) &<< UInt64(56 - 8 * (place & 7))
+            if place < 8 { high |= bits } else { low |= bits }
+        }
+        low |= UInt64(count)
+        if count > Self.headBytes { tail = Array(bytes.dropFirst(Self.headBytes)) }
     }
 
     init(_ text: String) throws(ClusterError) {
@@ -21,10 +33,38 @@ struct ClusterName: Hashable, Comparable, Sendable, CustomStringConvertible {
         self = name
     }
 
+    /// The number of bytes.
+    var count: Int { Int(low & 0xFF) }
+
+    var bytes: [UInt8] {
+        var bytes: [UInt8] = []
+        forEachPiece { bytes.append(contentsOf: $0) }
+        return bytes
+    }
+
+    /// Passes all bytes to `body`, in order.
+    func forEachPiece(_ body: (UnsafeRawBufferPointer) -> Void) {
+        withUnsafeBytes(of: (high.bigEndian, low.bigEndian)) {
+            body(UnsafeRawBufferPointer(rebasing: $0[..<min(count, Self.headBytes)]))
+        }
+        tail?.withUnsafeBytes(body)
+    }
+
     var text: String { String(decoding: bytes, as: UTF8.self) }
 
     /// Quoted and escaped, for logs and errors.
     var description: String { text.jsonQuoted }
 
-    static func < (a: Self, b: Self) -> Bool { a.bytes.lexicographicallyPrecedes(b.bytes) }
+    func hash(into hasher: inout Hasher) {
+        hasher.combine(high)
+        hasher.combine(low)
+        tail?.withUnsafeBytes { hasher.combine(bytes: $0) }
+    }
+
+    /// The lexicographic order of the bytes.
+    static func < (a: Self, b: Self) -> Bool {
+        guard a.high == b.high, a.low >> 8 == b.low >> 8 else { return (a.high, a.low) < (b.high, b.low) }
+        guard let first = a.tail, let second = b.tail else { return a.count < b.count }
+        return first.lexicographicallyPrecedes(second)
+    }
 }

@@ -111,7 +111,7 @@ struct ClusterState: Equatable, Sendable {
     }
 
     private static func sizeBytes(_ name: ClusterName, _ binding: NameBinding) -> Int {
-        160 + name.bytes.count + binding.address.count
+        160 + name.count + binding.address.count
     }
 
     // MARK: Singletons

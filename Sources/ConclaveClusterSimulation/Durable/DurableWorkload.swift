@@ -134,6 +134,9 @@ final class DurableWorkload: ActorWorkload {
         let directory = first.cluster.durableActors
         // A message whose owner failed three times is taken for the cause.
         for message in try await directory.setAsideMessages() {
+            guard message.reason.contains("failed three times") else {
+                return stage.fail("inboxes", "a message for \(message.key) was set aside: \(message.reason)")
+            }
             stage.note("retry a message that was set aside: \(message.reason)")
             state.withLock { $0.hasRetriedMail = true }
             try await directory.retry(message)

@@ -3,7 +3,7 @@ package import ConclaveNet
 package import RaftCore
 package import RaftLog
 
-/// The settings of a `RaftNode` that only the `conclave` command needs. None of them changes a guarantee.
+/// The settings of a `RaftNode` that only this package's own servers need. None of them changes a guarantee.
 package struct NodeInternals: Sendable {
     /// Replaces the hash of the cluster's name.
     package var clusterID: ClusterID?
@@ -15,6 +15,10 @@ package struct NodeInternals: Sendable {
     package var waitsForLeader = false
     /// See `ConsensusOptions.memberLimit`.
     package var memberLimit = Int.max
+    /// See `SnapshotPolicy.shortLogBytes`.
+    package var shortLogBytes: Int?
+    /// See `ConsensusOptions.forwardsWithFullDisk`.
+    package var forwardsWithFullDisk = false
     /// The limit of connections from peers. Nil keeps the transport's default.
     package var maximumConnections: Int?
     /// A fault proxy for all links.

@@ -101,6 +101,8 @@ public struct RaftNodeOptions: Sendable {
         consensus.requestTimeout = requestTimeout
         consensus.waitsForLeader = internals.waitsForLeader
         consensus.memberLimit = internals.memberLimit
+        consensus.forwardsWithFullDisk = internals.forwardsWithFullDisk
+        consensus.snapshotPolicy.shortLogBytes = internals.shortLogBytes
         consensus.snapshotPolicy.logBytes = snapshotAfterBytes
         consensus.snapshotPolicy.entries = snapshotAfterEntries
         consensus.logTail = LogTail(entries: logTailEntries, bytes: logTailBytes)

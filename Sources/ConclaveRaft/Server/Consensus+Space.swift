@@ -31,6 +31,7 @@ extension Consensus {
 
     /// Why this server refuses a command of its client. Nil if it proposes the command.
     mutating func refusal(of purpose: ProposalPurpose, _ command: [UInt8]) -> RaftError.Refusal? {
+        if options.forwardsWithFullDisk, core.role != .leader { return nil }
         guard case .none(let refusal) = room(for: command.count), adds(purpose, command[...]) else { return nil }
         return refusal
     }

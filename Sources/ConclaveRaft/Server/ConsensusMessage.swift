@@ -63,6 +63,8 @@ package struct ConsensusOptions: Sendable {
     package var memoryLimit: MemoryLimit?
     /// A leader refuses a change that would give the cluster more members.
     package var memberLimit = Int.max
+    /// Whether a follower with a full disk forwards commands that add data. Only the leader's disk then refuses them.
+    package var forwardsWithFullDisk = false
     package var snapshotPolicy = SnapshotPolicy()
     /// How much of the log to keep before a snapshot, in memory and on disk, for followers that are slightly behind.
     package var logTail = LogTail()

@@ -255,7 +255,7 @@ struct LogWriter: Behavior {
     private var isSnapshotDue: Bool {
         let applied = status.appliedIndex
         if isSnapshotNeeded, applied > log.snapshot?.position.index ?? .zero { return true }
-        return log.needsSnapshot(snapshots.policy, appliedUpTo: applied)
+        return log.needsSnapshot(snapshots.policy.fitted(toStateBytes: status.stateBytes), appliedUpTo: applied)
     }
 
     /// Schedules a retry on a timer. There may be no next batch, because commands may be waiting for the snapshot.

@@ -82,8 +82,8 @@ final class ActorHost<Program: Sendable>: Sendable {
                     incarnation: incarnation
                 )
             },
-            makeMachine: { [weak self, clock = world.clock, bug = world.options.durable.plantedBug] in
-                let machine = ClusterMachine(clock: clock(), plantedBug: bug)
+            makeMachine: { [weak self, clock = world.clock, options = world.options] in
+                let machine = ClusterMachine(options, clock: clock())
                 self?.state.withLock { $0.board = machine.board }
                 return machine
             },
@@ -107,6 +107,8 @@ final class ActorHost<Program: Sendable>: Sendable {
     }
 
     private var server: SimulatedServer<ClusterMachine>? { state.withLock { $0.server } }
+
+    func setDisk(isFull: Bool) { server?.diskFaults.isFull = isFull }
 
     func restart() throws { try server?.restart() }
 

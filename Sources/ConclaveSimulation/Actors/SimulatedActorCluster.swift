@@ -24,7 +24,7 @@ public final class SimulatedActorCluster<Program: Sendable>: Sendable {
     /// - Parameters:
     ///   - simulation: the simulation to run in.
     ///   - count: the number of founders, 1 to 9. Their ids begin at 1.
-    ///   - options: changes the options of all servers. Only `lease` and the limits have an effect.
+    ///   - options: changes the options of all servers. Only `lease`, `requestIDRetention` and the limits count.
     ///   - setUp: your program. Runs as a task on a server's machine at each start, and is cancelled by a crash. Any
     ///     other error fails the simulation. `program(on:)` returns its result.
     /// - Throws: `ClusterError` for invalid options; any error from starting a server.
@@ -140,6 +140,9 @@ public final class SimulatedActorCluster<Program: Sendable>: Sendable {
 }
 
 extension SimulatedActorCluster {
+    /// While a server's disk is full, its files can be neither created nor extended.
+    package func setDisk(of server: NodeID, isFull: Bool) { host(server).setDisk(isFull: isFull) }
+
     /// The result of a run that ends now.
     package func report(operations: Int, faults: Int) -> RaftRunReport {
         let (simulation, counts) = (world.site.simulation, world.site.watch.counts)

@@ -66,16 +66,56 @@ import Testing
         let (key, witness) = (try world.key(on: victim), try world.cluster(world.others(than: victim)[0]))
         try world.ask(key, .append(1))
         let before = witness.parts.board.content
+        let start = world.simulation.time
         world.servers.cutPower(victim)
         try world.simulation.advance(by: .milliseconds(100))
         var answer = try? world.ask(key, timeout: .milliseconds(1900))
         // A read that was on its way has an unknown outcome.
         if answer == nil { answer = try world.ask(key, timeout: .milliseconds(200)) }
         #expect(answer == [1])
+        #expect(world.simulation.time - start <= Duration.seconds(2))
         let dead = before.ownership.tenure(of: victim)?.epoch
         let after = witness.parts.board.content.shards.kinds.values.flatMap(\.shards)
         let pairs = zip(before.shards.kinds.values.flatMap(\.shards), after)
         #expect(pairs.allSatisfy { ($0.owner == dead) == ($0.epoch != $1.epoch) })
+    }
+
+    @Test("the actors of a server with a full disk work, first there and then elsewhere", arguments: [true, false])
+    func fullDisk(ofLeader: Bool) throws {
+        let world = try DurableWorld()
+        let leader = try #require(world.cluster(Self.first).status.leader)
+        let victim = ofLeader ? leader : world.others(than: leader)[0]
+        let (key, witness) = (try world.key(on: victim), world.others(than: victim)[0])
+        let disk = try world.cluster(victim).parts.server.disk
+        func fill(until space: DiskGauge.Space) throws {
+            let filler = try world.key(on: witness)
+            try world.wait(.seconds(10)) {
+                // A leader with a full disk refuses turns until it has passed on its role.
+                _ = try? world.ask(filler, .pad(bytes: 60_000), .append(0), through: witness)
+                return disk.space == space
+            }
+        }
+        world.servers.setDisk(of: victim, isFull: true)
+        try fill(until: .low)
+        try world.wait(.seconds(1)) { try world.cluster(witness).status.leader ?? victim != victim }
+        try world.ask(key, .append(0), through: witness)
+        #expect(try world.owner(of: key, seenBy: witness) == victim)
+        try fill(until: .none)
+        // Its replica follows the log until the leader has too much in flight to it.
+        var count = 1
+        while try world.owner(of: key, seenBy: witness) == victim {
+            try #require(count < 1000)
+            let start = world.simulation.time
+            if (try? world.ask(key, .append(count), through: witness, id: "\(count)")) == nil {
+                try world.ask(key, .append(count), through: witness, id: "\(count)")
+            }
+            let waited = world.simulation.time - start
+            try #require(waited < .seconds(5))
+            count += 1
+        }
+        world.servers.setDisk(of: victim, isFull: false)
+        try world.wait(.seconds(10)) { try world.owner(of: key, seenBy: witness) == victim }
+        #expect(try world.ask(key, through: victim) == Array(0..<count))
     }
 
     @Test("an actor that moves away and back sees what it wrote meanwhile")
@@ -148,6 +188,7 @@ import Testing
         let (key, victim) = (try world.key(on: Self.first), NodeID(UInt64(variant % 3 + 1)))
         for server in world.running { world.servers.machine(of: server).slowDisk(by: .milliseconds(10)) }
         let cluster = try world.cluster(Self.first)
+        try world.ask(key, .append(-1))
         try load(world, keys: [key], through: NodeID(2), count: 1 + variant) { cluster.actors.supervisor.stop() }
         world.servers.kill(victim)
         try world.simulation.advance(by: .seconds(1))
@@ -156,6 +197,7 @@ import Testing
         try world.settle()
         #expect(try world.owner(of: key) == Self.first)
         let entries = try world.ask(key, .append(99))
+        #expect(entries.first == -1)
         #expect(entries == Set(entries).sorted())
     }
 

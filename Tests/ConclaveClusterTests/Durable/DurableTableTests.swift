@@ -1,4 +1,5 @@
 import ConclaveRaft
+import RaftLog
 import TestSupport
 import Testing
 
@@ -172,16 +173,72 @@ import Testing
     @Test("request ids stay for ten minutes or 64 requests, also after a deletion")
     func requestRetention() throws {
         var table = try machine(after: [Self.storedCommands[0]]).durable
+        let retention = table.settings.requestRetention
         func remember(_ id: Int) throws -> CommitStep { .remember(try ClusterName("\(id)"), answer: [1]) }
         let (kept, deleted) = (try ActorKey(kind: "k", key: "kept"), try ActorKey(kind: "k", key: "deleted"))
         try commit([("kept", .save(StoredState(version: 0, bytes: []))), ("deleted", remember(0))], to: &table)
         try commit((0..<100).map { ("kept", try remember($0)) }, to: &table, at: 1)
-        try commit([("kept", remember(100))], to: &table, at: RequestLog.retention - 1)
-        #expect(table.requests(of: kept)?.entries.count == 101)
+        try commit([("kept", remember(100))], to: &table, at: retention - 1)
+        #expect(table.requests(of: kept)?.count == 101)
         #expect(table.requests(of: deleted) != nil)
-        try commit([("kept", remember(101))], to: &table, at: RequestLog.retention + 1)
-        #expect(table.requests(of: kept)?.entries.count == 64)
+        // The actor gets no further request.
+        try commit([("other", remember(101))], to: &table, at: retention + 1)
+        #expect(table.requests(of: kept)?.count == 64)
         #expect(table.requests(of: deleted) == nil)
+    }
+
+    @Test("a request log finds its ids and last answers while it grows and shrinks")
+    func requestLog() throws {
+        var (random, log, model) = (TestRandom.seeded(), RequestLog(), ArraySlice<Int>())
+        func name(_ id: Int) throws -> ClusterName { try ClusterName(String(repeating: "x", count: id % 30) + "\(id)") }
+        func answer(_ id: Int) -> [UInt8] { [UInt8(id % 256)] }
+        for id in 0..<2000 {
+            try log.remember(RequestLog.Entry(id: name(id), time: Microseconds(id)), answer: answer(id))
+            model.append(id)
+            if random.below(100) == 0 {
+                let time = id - random.below(min(id + 1, 400))
+                log.removeSurplus(before: Microseconds(time))
+                while model.count > 64, model[model.startIndex] < time { model.removeFirst() }
+            }
+            let probe = max(0, id + 1 - random.below(300))
+            let expected: [UInt8]? = model.indices.contains(probe) ? (probe > id - 64 ? answer(probe) : []) : nil
+            let found = try log.answer(to: name(probe))
+            try #require(found == expected)
+        }
+        var times: [Int] = []
+        log.forEach { entry, _ in times.append(Int(entry.time)) }
+        #expect(times == Array(model))
+    }
+
+    @Test("short and long names keep their bytes, and sort like them")
+    func names() throws {
+        var random = TestRandom.seeded()
+        func bytes() -> [UInt8] { (0...random.below(20)).map { _ in random.below(12) == 0 ? 255 : 0 } }
+        for _ in 0..<2000 {
+            let (a, b) = (bytes(), bytes())
+            let (first, second) = (try #require(ClusterName(bytes: a)), try #require(ClusterName(bytes: b)))
+            let found = [first.bytes == a, first == second, first < second]
+            try #require(found == [true, a == b, a.lexicographicallyPrecedes(b)])
+        }
+    }
+
+    @Test("letters that exceed one packet are split, and keep their order")
+    func largePackets() throws {
+        let (actor, sender) = (try ActorKey(kind: "k", key: "d"), ServerProcess(server: NodeID(1), process: 1))
+        let sizes = [40_000, 10, 20_000, 20_001, 30]
+        let letters = sizes.map { Letter(actor: actor, requestID: nil, message: Array(repeating: 1, count: $0)) }
+        let found = try Packet.letters(letters).encoded(from: sender, to: 1).map { bytes -> [Int] in
+            guard case .letters(let letters)? = try Packet.decode(bytes, for: 1)?.0 else { return [] }
+            return letters.map(\.message.count)
+        }
+        #expect(found == [[40_000], [10, 20_000], [20_001, 30]])
+    }
+
+    @Test("a small state has a short log, and a large one has few snapshots")
+    func shortLog() throws {
+        let policy = try ActorClusterOptions(directory: "", isNewCluster: true).raftOptions().consensus.snapshotPolicy
+        let limits = [0, 10 << 20, 1 << 30].map { policy.fitted(toStateBytes: $0).logBytes >> 20 }
+        #expect(limits == [8, 40, 128])
     }
 
     @Test("a snapshot has small chunks, and sizes grow in proportion to the actors")

@@ -153,6 +153,7 @@ private struct Smuggler: DurableBehavior {
         }
         let before = try treeLines()
         for key in 0..<10 { try world.ask("\(key)", .append(1)) }
+        try world.simulation.advance(by: .milliseconds(300))
         #expect(try treeLines() == before)
     }
 

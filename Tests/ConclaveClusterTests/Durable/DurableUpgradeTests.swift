@@ -1,5 +1,6 @@
 import ConclaveCluster
 import ConclaveSimulation
+import Foundation
 import Testing
 
 private enum Order: Codable {
@@ -62,6 +63,34 @@ private struct Reduced: Build {
     var total = 0
 }
 
+/// Has another default each time.
+private struct Stamped: Build {
+    var total = 0
+    var token = UUID().uuidString
+}
+
+/// Writes a field that it does not read, and a set.
+private struct Derived: Build {
+    enum CodingKeys: CodingKey { case total, numbers, double }
+    var total = 0
+    var numbers = Set(0..<20)
+
+    init() {}
+
+    init(from decoder: any Decoder) throws {
+        let fields = try decoder.container(keyedBy: CodingKeys.self)
+        total = try fields.decode(Int.self, forKey: .total)
+        numbers = try fields.decode(Set<Int>.self, forKey: .numbers)
+    }
+
+    func encode(to encoder: any Encoder) throws {
+        var fields = encoder.container(keyedBy: CodingKeys.self)
+        try fields.encode(total, forKey: .total)
+        try fields.encode(numbers.shuffled(), forKey: .numbers)
+        try fields.encode(2 * total, forKey: .double)
+    }
+}
+
 @Suite struct DurableUpgradeTests {
     private typealias Actors = ActorRef<KeyedMessage<String, Order>>
 
@@ -91,6 +120,21 @@ private struct Reduced: Build {
         #expect(try add(5, restart(with: Old.self)) == 5)
         #expect(try add(1, restart(with: New.self)) == 6)
         #expect(try json() == #"{"total":6,"address":{"street":"High Street","country":"UK"},"level":3}"#)
+    }
+
+    @Test("a default that varies is stored by the first turn, even by a read")
+    func varyingDefault() throws {
+        let actors = try restart(with: Stamped.self)
+        #expect(try add(0, actors) == 0)
+        let first = try #require(try json())
+        #expect(try add(0, actors) == 0)
+        #expect(try json() == first)
+    }
+
+    @Test("a build rewrites its own state, although it does not read a derived field")
+    func derivedField() throws {
+        let actors = try restart(with: Derived.self)
+        for total in 1...3 { #expect(try add(1, actors) == total) }
     }
 
     @Test("an older build reads newer state, but never rewrites it")

@@ -1,7 +1,8 @@
 // One server of an `ActorCluster`, for the scripts bench-cluster, bench-durable and cluster-hosts.
 //
 // It uses only the public API. It reads one command from each line of its input, and answers with one line of JSON.
-// Its log goes to standard error. The variable LOAD_WORKERS sets its number of workers.
+// Its log goes to standard error. The variable LOAD_WORKERS sets its number of workers, and LOAD_RETENTION the seconds
+// for which it keeps request ids.
 
 import ConclaveCluster
 import Foundation
@@ -49,6 +50,9 @@ func rate(milliseconds: Int, _ work: (_ end: UInt64) async throws -> Int) async 
         var options = ActorClusterOptions(id: NodeID(id), peers: peers, secret: secret, directory: words[1])
         options.isNewCluster = peers.count == 1
         options.messageLimitBytes = 128 << 20
+        if let seconds = ProcessInfo.processInfo.environment["LOAD_RETENTION"].flatMap({ Int($0) }) {
+            options.requestIDRetention = .seconds(seconds)
+        }
         let workers = ProcessInfo.processInfo.environment["LOAD_WORKERS"].flatMap { Int($0) }
         let system = ActorSystem("load", workers: workers ?? ActorSystem.processorCount, failureOutput: .none)
         system.onLog { FileHandle.standardError.write(Data("\(now() / 1_000_000) \($0.level): \($0.text)\n".utf8)) }

@@ -3,17 +3,20 @@ import ConclaveRaft
 import ConclaveText
 import RaftCore
 
-/// Runs the durable actors that this server owns: loads each from the replica, has a `TurnRunner` call its handler, and
+/// Runs the durable actors that this server owns: loads each from the replica, has `TurnRunners` call its handler, and
 /// releases the output when `Gate` allows it. It runs no code of the user.
 ///
 /// It needs no lease. If a shard has moved, the next flight of each of its actors is refused.
 struct DurableOwner: Behavior {
     enum Message: Sendable {
+        /// This server's router, before its first letter.
+        case router(ActorRef<DurableRouter.Message>)
         case host(ClusterName, TurnJob.Run)
         case letters([Letter])
         case wakes([DurableTable.Wake])
-        case loaded([(GateID, LoadedActor)])
-        case ran(GateID, TurnJob, ExitReason)
+        case loaded([(Gates.Slot, LoadedActor)])
+        case ran(ActorRef<Void>, TurnDesk)
+        case runnerEnded(TurnDesk, ExitReason)
         case proposed(Int, Result<ClusterAnswer, RaftError>)
         case checked(UInt64, ShardMap)
         /// The placement may have changed.
@@ -30,14 +33,15 @@ struct DurableOwner: Behavior {
 
     private let parts: ClusterParts
     private let courier: ActorRef<Notice>
+    private var router: ActorRef<DurableRouter.Message>?
     private var kinds: [ClusterName: TurnJob.Run] = [:]
     private var owned: OwnedShards
     private var flights: Flights
-    private var gates: [GateID: Gate] = [:]
-    private var changed: [GateID] = []
-    /// Gates that wait for a flight. They may be listed twice, or have left.
-    private var toCommit: ArraySlice<GateID> = []
-    private var toCheck: [GateID] = []
+    private var runners = TurnRunners()
+    private var gates = Gates()
+    /// Gates that wait for a flight. Each is listed once, and keeps its slot because it holds turns.
+    private var toCommit: ArraySlice<Gates.Slot> = []
+    private var toCheck: [Gates.Slot] = []
     /// Letters for an epoch that the replica has not reached.
     private var early: [Letter] = []
     private var weight = 0
@@ -51,9 +55,12 @@ struct DurableOwner: Behavior {
         (self.parts, self.courier, owned, flights) = (parts, courier, OwnedShards(parts), Flights(parts))
     }
 
+    func started(_ context: borrowing Context<Message>) { context.runAfterReadyActors() }
+
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
         let myself = context.myself
         switch consume message {
+        case .router(let router): self.router = router
         case .host(let kind, let run):
             if kinds.isEmpty {
                 parts.board.changes.subscribe(myself) { .check }
@@ -61,18 +68,31 @@ struct DurableOwner: Behavior {
                 context.every(.nanoseconds(parts.times.tick)) { .tick }
             }
             kinds[kind] = run
+            owned.add(kind)
             follow(myself)
         case .letters(let letters): for letter in letters { admit(letter) }
         case .wakes(let wakes):
-            for (actor, due) in wakes where owned.shards[actor.shard] != nil { owned.agenda.add(actor, at: due) }
-        case .loaded(let actors): for (id, loaded) in actors { run(id, loaded, context) }
-        case .ran(let id, let job, let reason): hold(job.turns(after: reason), in: id)
-        case .proposed(let lane, let result): for (id, end) in flights.proposed(lane, result, myself) { land(id, end) }
-        case .checked(let number, let map): for (id, end) in flights.checked(number, map) { land(id, end) }
+            for (actor, due) in wakes {
+                if due == .max {
+                    owned.agenda.remove(actor)
+                } else if owned.shards[actor.shard] != nil {
+                    owned.agenda.add(actor, at: due)
+                }
+            }
+        case .loaded(let actors):
+            let now = parts.board.timeOfDay
+            for (slot, loaded) in actors { run(slot, loaded, at: now, context) }
+        case .ran(let runner, let desk): if let (slot, turns) = runners.finished(runner, desk) { hold(turns, in: slot) }
+        case .runnerEnded(let desk, let reason):
+            if let (slot, turns) = runners.ended(desk, reason) { hold(turns, in: slot) }
+        case .proposed(let lane, let result):
+            for (slot, end) in flights.proposed(lane, result, myself) { land(slot, end) }
+        case .checked(let number, let map): for (slot, end) in flights.checked(number, map) { land(slot, end) }
         case .check: follow(myself)
         case .tick:
             follow(myself)
             flights.tick(myself)
+            runners.tick()
         case .alarm: alarmAt = nil
         case .farewell(let reply):
             let others = owned.content.ownership.tenures.filter { $0.server != parts.id && $0.phase != .suspended }
@@ -89,6 +109,10 @@ struct DurableOwner: Behavior {
         setAlarm(at: now, context)
         for index in outboxes.indices {
             let verdicts = exchange(&outboxes[index].verdicts, with: [])
+            guard outboxes[index].queue.receiver != parts.own else {
+                router?.send(.verdicts(verdicts, from: parts.own))
+                continue
+            }
             if !verdicts.isEmpty { outboxes[index].queue.add(.verdicts(verdicts), parts) }
             let post = parts.post(at: outboxes[index].queue.receiver.server)
             outboxes[index].queue.flush(to: post)
@@ -102,8 +126,15 @@ struct DurableOwner: Behavior {
     // MARK: Letters
 
     private mutating func follow(_ myself: ActorRef<Message>) {
-        owned.follow(kinds: kinds.keys.sorted(), myself)
+        if owned.follow(myself) { for slot in gates.used where hasMoved(slot) { land(slot, .stale) } }
         for letter in exchange(&early, with: []) { place(letter) }
+    }
+
+    /// Whether the shard has moved, and no flight will report that. A long job would outlast the routers' patience.
+    private func hasMoved(_ slot: Gates.Slot) -> Bool {
+        guard gates[slot].held.isEmpty, !gates[slot].waiting.isEmpty else { return false }
+        let id = gates.id(of: slot)
+        return owned.shards[id.actor.shard]?.epoch != id.epoch
     }
 
     private mutating func admit(_ letter: Letter) {
@@ -117,9 +148,7 @@ struct DurableOwner: Behavior {
         guard owned.shards[shard]?.epoch == letter.epoch else {
             return letter.epoch > owned.content.shards[shard].epoch ? early.append(letter) : finish(letter, .moved)
         }
-        let id = GateID(actor: letter.actor, epoch: letter.epoch)
-        gates[id, default: Gate()].add(letter)
-        changed.append(id)
+        gates[gates.open(GateID(actor: letter.actor, epoch: letter.epoch))].add(letter)
     }
 
     private mutating func finish(_ letter: Letter, _ verdict: Verdict) {
@@ -135,28 +164,22 @@ struct DurableOwner: Behavior {
 
     // MARK: Turns
 
-    private mutating func wake(_ id: GateID) {
-        gates[id, default: Gate()].hasMail = true
-        changed.append(id)
-    }
+    private mutating func wake(_ id: GateID) { gates[gates.open(id)].hasMail = true }
 
     private mutating func advanceGates(at now: Microseconds, _ myself: ActorRef<Message>) {
-        for id in changed where gates[id]?.isIdle == true { gates[id] = nil }
-        var room = max(Self.gateLimit - gates.count, 1)
-        while room > 0, let actor = owned.agenda.takeDue(at: now) {
-            guard let shard = owned.shards[actor.shard] else { continue }
-            let id = GateID(actor: actor, epoch: shard.epoch)
-            if gates[id] == nil { room -= 1 }
-            wake(id)
+        gates.removeIdle()
+        let limit = max(Self.gateLimit, gates.count + 1)
+        while gates.count < limit, let actor = owned.agenda.takeDue(at: now) {
+            if let shard = owned.shards[actor.shard] { wake(GateID(actor: actor, epoch: shard.epoch)) }
         }
-        var loads: [(GateID, [ClusterName?])] = []
-        for id in exchange(&changed, with: []) {
-            if let requestIDs = gates[id]?.beginLoad() { loads.append((id, requestIDs)) }
+        var loads: [(Gates.Slot, ActorKey, [ClusterName?])] = []
+        for slot in gates.takeChanged() {
+            if let requestIDs = gates[slot].beginLoad() { loads.append((slot, gates.id(of: slot).actor, requestIDs)) }
         }
         guard !loads.isEmpty else { return }
         parts.readReplica(
             DurableQuery { [loads] table in
-                myself.send(.loaded(loads.map { ($0, LoadedActor($0.actor, requestIDs: $1, at: now, from: table)) }))
+                myself.send(.loaded(loads.map { ($0, LoadedActor($1, requestIDs: $2, at: now, from: table)) }))
             }
         )
     }
@@ -170,28 +193,31 @@ struct DurableOwner: Behavior {
         context.after(.microseconds(due - now), send: .alarm)
     }
 
-    private mutating func run(_ id: GateID, _ loaded: LoadedActor, _ context: borrowing Context<Message>) {
-        changed.append(id)
-        guard gates[id]?.endLoad() == true, let gate = gates[id], let run = kinds[id.actor.kind] else { return }
+    private mutating func run(
+        _ slot: Gates.Slot,
+        _ loaded: LoadedActor,
+        at now: Microseconds,
+        _ context: borrowing Context<Message>
+    ) {
+        let id = gates.id(of: slot)
+        gates.markChanged(slot)
+        guard gates[slot].endLoad(), let run = kinds[id.actor.kind] else { return }
         let situation = TurnPlan.Situation(
-            now: parts.board.timeOfDay,
+            now: now,
             ownedSince: owned.shards[id.actor.shard]?.since ?? 0,
             lease: parts.times.lease / 1000,
             mayRunAlone: loners.first ?? id == id
         )
-        let plan = TurnPlan(gate, loaded, situation)
+        let plan = TurnPlan(gates[slot], loaded, situation)
         if let time = plan.wakesAt { owned.agenda.add(id.actor, at: time) }
         if plan.needsToRunAlone {
             if !loners.contains(id) { loners.append(id) }
-        } else if !loners.isEmpty, !gate.held.contains(where: { $0.item != nil }) {
+        } else if !loners.isEmpty, !gates[slot].held.contains(where: { $0.item != nil }) {
             removeLoner(id)
         }
-        guard !plan.inputs.isEmpty else { return hold([], in: id) }
-        let job = TurnJob(id.actor, state: gate.state(over: loaded.state), inputs: plan.inputs)
-        // Fails only while this server stops.
-        guard let runner = try? context.spawn(nil, { TurnRunner(job: job, run: run) }) else { return }
-        context.monitor(runner) { .ran(id, job, $0) }
-        runner.send(())
+        guard !plan.inputs.isEmpty else { return hold([], in: slot) }
+        let state = gates[slot].state(over: loaded.state)
+        runners.start(TurnJob(gate: slot, actor: id.actor, state: state, inputs: plan.inputs, run: run), context)
     }
 
     private mutating func removeLoner(_ id: GateID) {
@@ -200,82 +226,97 @@ struct DurableOwner: Behavior {
         if index == 0, let next = loners.first { wake(next) }
     }
 
-    private mutating func hold(_ turns: [HeldTurn], in id: GateID) {
-        let isHeld = gates[id]?.hold(turns) == true
+    private mutating func hold(_ turns: [HeldTurn], in slot: Gates.Slot) {
+        let isHeld = gates[slot].hold(turns)
         if isHeld, parts.durable.plantedBug == .earlyReply {
             for case (let letter?, let verdict?) in turns.map({ ($0.letter, $0.verdict) }) {
                 outboxes[outbox(for: letter.origin)].verdicts.append((letter.number, verdict))
             }
         }
-        enqueue(id)
+        enqueue(slot)
     }
 
     // MARK: Flights
 
-    private mutating func enqueue(_ id: GateID) {
-        changed.append(id)
-        guard let commits = gates[id]?.nextFlightCommits else { return }
-        if commits { toCommit.append(id) } else { toCheck.append(id) }
+    private mutating func enqueue(_ slot: Gates.Slot) {
+        gates.markChanged(slot)
+        guard let commits = gates[slot].enqueue() else { return }
+        if commits { toCommit.append(slot) } else { toCheck.append(slot) }
     }
 
     private mutating func startFlights(_ myself: ActorRef<Message>) {
-        while !toCommit.isEmpty, flights.canCommit {
-            var (commits, bytes) = ([Commit](), 0)
-            while bytes < Gate.flightBytes, let id = toCommit.popFirst() {
-                guard gates[id]?.nextFlightCommits == true, var steps = gates[id]?.beginFlight() else { continue }
-                if parts.durable.plantedBug == .sendOutsideCommit { steps = deferringSends(steps, of: id) }
-                commits.append(Commit(actor: id.actor, epoch: id.epoch, steps: steps))
-                bytes += steps.reduce(id.actor.key.bytes.count + id.actor.kind.bytes.count) { $0 + $1.sizeBytes }
+        if !toCheck.isEmpty, flights.canCheck {
+            var ready: [(slot: Gates.Slot, id: GateID)] = []
+            for slot in exchange(&toCheck, with: []) {
+                // Later turns have changed something.
+                guard !gates[slot].nextFlightCommits else {
+                    toCommit.append(slot)
+                    continue
+                }
+                _ = gates[slot].beginFlight()
+                ready.append((slot, gates.id(of: slot)))
             }
-            if !commits.isEmpty { flights.commit(commits, tenure: owned.tenure?.epoch ?? 0, myself) }
+            if !ready.isEmpty { flights.check(ready, myself) }
         }
-        guard !toCheck.isEmpty, flights.canCheck else { return }
-        var ready: [GateID] = []
-        for id in exchange(&toCheck, with: []) where gates[id]?.nextFlightCommits == false {
-            _ = gates[id]?.beginFlight()
-            ready.append(id)
+        while !toCommit.isEmpty, flights.canCommit {
+            var (commits, slots, bytes) = ([Commit](), [Gates.Slot](), 0)
+            while bytes < Gate.flightBytes, let slot = toCommit.popFirst() {
+                let id = gates.id(of: slot)
+                var commit = Commit(actor: id.actor, epoch: id.epoch, steps: gates[slot].beginFlight())
+                if parts.durable.plantedBug == .sendOutsideCommit {
+                    commit.steps = deferringSends(commit.steps, of: slot)
+                }
+                bytes += commit.sizeBytes
+                commits.append(commit)
+                slots.append(slot)
+            }
+            flights.commit(commits, of: slots, tenure: owned.tenure?.epoch ?? 0, myself)
         }
-        if !ready.isEmpty { flights.check(ready, myself) }
     }
 
     /// Plants a bug: the sends follow in the next commit.
-    private mutating func deferringSends(_ steps: [CommitStep], of id: GateID) -> [CommitStep] {
+    private mutating func deferringSends(_ steps: [CommitStep], of slot: Gates.Slot) -> [CommitStep] {
         func isSend(_ step: CommitStep) -> Bool { if case .send = step { true } else { false } }
         guard steps.contains(where: isSend), steps.contains(where: \.changesState) else { return steps }
-        gates[id]?.append(HeldTurn(steps: steps.filter(isSend)))
+        gates[slot].append(HeldTurn(steps: steps.filter(isSend)))
         return steps.filter { !isSend($0) }
     }
 
-    private mutating func land(_ id: GateID, _ result: CommitResult?) {
+    private mutating func land(_ slot: Gates.Slot, _ result: CommitResult?) {
+        let id = gates.id(of: slot)
         switch result {
         case .applied:
-            let turns = gates[id]?.release() ?? []
+            let turns = gates[slot].release()
             for turn in turns { release(turn, of: id.actor) }
             // If the batch was repeated, the replica's own wake came while these turns still hid their items.
             if loners.first == id || turns.contains(where: { $0.steps.contains(where: \.changesOwnInbox) }) { wake(id) }
+            if hasMoved(slot) { return land(slot, .stale) }
         case .inboxFull:
             let text = "an inbox holds at most \(DurableLimit.inboxItems) messages and timers, and the turn needs more"
-            refuse(id, ClusterError(.limit, text + ". Nothing has changed. Try again later"), .ordinary)
+            refuse(slot, ClusterError(.limit, text + ". Nothing has changed. Try again later"), .ordinary)
         case .noSpace:
             let text = "the cluster's memory limit is reached or its disks are full. Nothing has changed"
-            refuse(id, ClusterError(.limit, text + ". Delete actors, or give the servers more room"), .obstacle)
+            refuse(slot, ClusterError(.limit, text + ". Delete actors, or give the servers more room"), .obstacle)
         case .stale, nil:
-            let (letters, inFlight) = gates[id]?.close() ?? ([], 0)
+            let (letters, inFlight) = gates[slot].close()
             for (index, letter) in letters.enumerated() {
                 finish(letter, result == nil && index < inFlight ? .failed(.outcomeUnknown) : .moved)
             }
             removeLoner(id)
         }
-        enqueue(id)
+        enqueue(slot)
     }
 
-    private mutating func refuse(_ id: GateID, _ error: ClusterError, _ failure: HeldTurn.Failure) {
-        gates[id]?.refuse { HeldTurn(letter: $0.letter, item: $0.item, failed: .failed(error), failure) }
+    private mutating func refuse(_ slot: Gates.Slot, _ error: ClusterError, _ failure: HeldTurn.Failure) {
+        gates[slot].refuse { HeldTurn(letter: $0.letter, item: $0.item, failed: .failed(error), failure) }
     }
 
     private mutating func release(_ turn: HeldTurn, of actor: ActorKey) {
         if let letter = turn.letter, let verdict = turn.verdict { finish(letter, verdict) }
-        for notice in turn.notices { courier.send(notice) }
+        for var notice in turn.notices {
+            notice.releasedAt = parts.now
+            courier.send(notice)
+        }
         guard let warning = turn.warning else { return }
         let isSetAside = if case .setAside? = turn.steps.first { true } else { false }
         let text = String(decoding: warning.shortened, as: UTF8.self).jsonQuoted.dropFirst().dropLast()

@@ -1,18 +1,14 @@
 import Conclave
 import ConclaveRaft
 
-/// An actor on the server that owns it in this epoch.
-struct GateID: Hashable, Sendable {
-    let actor: ActorKey
-    let epoch: UInt64
-}
-
 /// The owner's commits and checks that are on their way through Raft. Each is repeated until it has a result.
 struct Flights {
     typealias Owner = ActorRef<DurableOwner.Message>
 
     private struct Batch {
         var batch: CommitBatch
+        /// For each commit.
+        let gates: [Gates.Slot]
         var isWaitingForRetry = false
         /// An attempt may have been applied.
         var isInDoubt = false
@@ -20,7 +16,7 @@ struct Flights {
 
     private struct Check {
         let number: UInt64
-        let gates: [GateID]
+        let gates: [(slot: Gates.Slot, id: GateID)]
         var repeatsAt: UInt64
     }
 
@@ -34,14 +30,15 @@ struct Flights {
     var canCommit: Bool { lanes.contains { $0 == nil } }
     var canCheck: Bool { checks.count < DurableLimit.lanes }
 
-    mutating func commit(_ commits: [Commit], tenure: UInt64, _ owner: Owner) {
+    mutating func commit(_ commits: [Commit], of gates: [Gates.Slot], tenure: UInt64, _ owner: Owner) {
         guard let lane = lanes.firstIndex(where: { $0 == nil }) else { preconditionFailure("no lane is free") }
         lastNumber += 1
-        lanes[lane] = Batch(batch: CommitBatch(tenure: tenure, lane: lane, sequence: lastNumber, commits: commits))
+        let batch = CommitBatch(tenure: tenure, lane: lane, sequence: lastNumber, commits: commits)
+        lanes[lane] = Batch(batch: batch, gates: gates)
         propose(lane, owner)
     }
 
-    mutating func check(_ gates: [GateID], _ owner: Owner) {
+    mutating func check(_ gates: [(slot: Gates.Slot, id: GateID)], _ owner: Owner) {
         lastNumber += 1
         checks.append(Check(number: lastNumber, gates: gates, repeatsAt: 0))
         ask(checks.count - 1, owner)
@@ -56,10 +53,10 @@ struct Flights {
     /// Returns the result for each gate of the lane, or nothing if the batch is repeated. Nil means that the shard has
     /// moved, and that the commit may have been applied before.
     mutating func proposed(_ lane: Int, _ result: Result<ClusterAnswer, RaftError>, _ owner: Owner)
-        -> [(GateID, CommitResult?)]
+        -> [(Gates.Slot, CommitResult?)]
     {
         guard var flight = lanes[lane].take() else { return [] }
-        let gates = flight.batch.commits.map { GateID(actor: $0.actor, epoch: $0.epoch) }
+        let gates = flight.gates
         switch result {
         case .success(.committed(let results)): return zip(gates, results).map { ($0, CommitResult(rawValue: $1)) }
         case .success: return gates.map { ($0, flight.isInDoubt ? nil : .stale) }
@@ -74,9 +71,9 @@ struct Flights {
         }
     }
 
-    mutating func checked(_ number: UInt64, _ map: ShardMap) -> [(GateID, CommitResult?)] {
+    mutating func checked(_ number: UInt64, _ map: ShardMap) -> [(Gates.Slot, CommitResult?)] {
         guard let index = checks.firstIndex(where: { $0.number == number }) else { return [] }
-        return checks.remove(at: index).gates.map { ($0, map[$0.actor.shard].epoch == $0.epoch ? .applied : .stale) }
+        return checks.remove(at: index).gates.map { ($0, map[$1.actor.shard].epoch == $1.epoch ? .applied : .stale) }
     }
 
     private mutating func propose(_ lane: Int, _ owner: Owner) {

@@ -27,7 +27,9 @@ struct HeldTurn: Sendable {
 /// linearizable check of the epoch if its turns change nothing. A gate exists only while it has work.
 struct Gate: Sendable {
     static let heldLimit = 256
-    /// A flight ends with the turn that reaches this size, and no further turns run while this much is held.
+    /// No further turns run while the held ones take this much memory, or while those of one job do.
+    static let heldLimitBytes = 4 << 20
+    /// A flight ends with the turn that reaches this size.
     static let flightBytes = 1 << 20
 
     /// A letter stays here until its turn is held.
@@ -37,6 +39,7 @@ struct Gate: Sendable {
     var hasMail = false
     /// How many of `held` are in flight.
     private var flying = 0
+    private var isEnqueued = false
     private var heldBytes = 0
     /// The actor is loading or running.
     private var isBusy = false
@@ -47,13 +50,19 @@ struct Gate: Sendable {
 
     var isIdle: Bool { waiting.isEmpty && held.isEmpty && !isBusy && !hasMail }
 
+    /// Prepares an idle gate for another actor. Small arrays keep their memory.
+    mutating func reset() {
+        if waiting.capacity > 4 || held.capacity > 4 { (waiting, held) = ([], []) }
+        singles = 0
+    }
+
     mutating func add(_ letter: Letter) { waiting.append(letter) }
 
     // MARK: Running
 
     /// If the actor has work and room, returns the request ids of the letters to run next.
     mutating func beginLoad() -> [ClusterName?]? {
-        guard !isBusy, hasMail || !waiting.isEmpty, held.count < Self.heldLimit, heldBytes < Self.flightBytes,
+        guard !isBusy, hasMail || !waiting.isEmpty, held.count < Self.heldLimit, heldBytes < Self.heldLimitBytes,
             singles == 0 || held.isEmpty
         else { return nil }
         (isBusy, hasMail) = (true, false)
@@ -79,26 +88,31 @@ struct Gate: Sendable {
 
     mutating func append(_ turn: HeldTurn) {
         held.append(turn)
-        heldBytes += turn.sizeBytes
+        heldBytes += turn.memoryBytes
     }
 
     /// The state after the held turns, which `stored` may or may not include.
     func state(over stored: StoredState?) -> StoredState? {
-        guard let step = held.reversed().lazy.compactMap({ $0.steps.last(where: \.changesState) }).first else {
-            return stored
+        for index in held.indices.reversed() {
+            guard let step = held[index].steps.last(where: \.changesState) else { continue }
+            return if case .save(let state) = step { state } else { nil }
         }
-        return if case .save(let state) = step { state } else { nil }
+        return stored
     }
 
     // MARK: Flights
 
-    /// Whether the next flight is a commit. Nil if none can start.
-    var nextFlightCommits: Bool? {
-        flying > 0 || held.isEmpty ? nil : held.prefix(nextFlightCount).contains { !$0.steps.isEmpty }
+    /// If the gate now begins to wait for a flight, returns whether that is a commit.
+    mutating func enqueue() -> Bool? {
+        guard flying == 0, !held.isEmpty, !exchange(&isEnqueued, with: true) else { return nil }
+        return nextFlightCommits
     }
 
+    /// Once it is true, later turns do not change it.
+    var nextFlightCommits: Bool { (0..<nextFlightCount).contains { !held[$0].steps.isEmpty } }
+
     private var nextFlightCount: Int {
-        guard singles == 0 else { return 1 }
+        guard singles == 0, held.count > 1 else { return 1 }
         var bytes = 0
         return held.prefix { turn in
             defer { bytes += turn.sizeBytes }
@@ -108,7 +122,9 @@ struct Gate: Sendable {
 
     /// Returns the steps to commit, with only the last state.
     mutating func beginFlight() -> [CommitStep] {
-        flying = nextFlightCount
+        (flying, isEnqueued) = (nextFlightCount, false)
+        // A turn saves at most once.
+        guard flying > 1 else { return held[0].steps }
         let steps = held.prefix(flying).flatMap(\.steps)
         let last = steps.lastIndex(where: \.changesState)
         return steps.indices.compactMap { if case .save = steps[$0], $0 != last { nil } else { steps[$0] } }
@@ -118,7 +134,7 @@ struct Gate: Sendable {
     mutating func release() -> [HeldTurn] {
         let turns = Array(held.prefix(flying))
         held.removeFirst(exchange(&flying, with: 0))
-        for turn in turns { heldBytes -= turn.sizeBytes }
+        for turn in turns { heldBytes -= turn.memoryBytes }
         singles = max(0, singles - turns.count)
         return turns
     }
@@ -148,6 +164,13 @@ struct Gate: Sendable {
 extension HeldTurn {
     /// Without the state: a flight has only one.
     var sizeBytes: Int { steps.reduce(0) { $0 + ($1.changesState ? 0 : $1.sizeBytes) } }
+
+    /// With the state, the answers and the notices.
+    var memoryBytes: Int {
+        var bytes = steps.reduce(0) { $0 + $1.sizeBytes } + notices.reduce(0) { $0 + $1.sizeBytes }
+        if case .done(let answers)? = verdict { for case .value(let value) in answers { bytes += value.count } }
+        return bytes
+    }
 
     /// How a turn failed, which decides what happens to an inbox item.
     enum Failure {

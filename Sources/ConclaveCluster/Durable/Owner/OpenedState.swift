@@ -8,6 +8,9 @@ struct OpenedState<Actor: DurableBehavior> {
     /// The stored fields that a rewrite would lose.
     private var unread: [String] = []
 
+    /// The encoding of `init()`, if the value has taken fields from it that are not stored yet.
+    private var defaults: [UInt8]?
+
     private static var version: UInt64 { UInt64(Actor.version) }
 
     /// - Throws: `ClusterError`, with `incompatible` if this build must not use the state at all.
@@ -15,6 +18,7 @@ struct OpenedState<Actor: DurableBehavior> {
         guard let stored else {
             value = Actor()
             baseline = try Self.encode(value, limit: .max)
+            defaults = baseline
             return
         }
         guard stored.version <= Self.version else {
@@ -38,11 +42,12 @@ struct OpenedState<Actor: DurableBehavior> {
                     throw Self.refusal(actor, "is unreadable for this build: \(error)", advice)
                 }
                 (bytes, added) = (completed, added + 1)
+                self.defaults = defaults
             }
         }
         baseline = try Self.encode(value, limit: .max)
         // A type may write more than it reads.
-        if baseline == stored.bytes { unread = [] }
+        if !unread.isEmpty, haveSameContent(baseline, stored.bytes) { unread = [] }
         // One field missing and another unknown looks like a renaming. Even a read would then be wrong.
         if added > 0 { try requireWhole(actor) }
     }
@@ -50,7 +55,10 @@ struct OpenedState<Actor: DurableBehavior> {
     /// Returns the state to store, or nil if the value has not changed.
     mutating func save() throws -> StoredState? {
         let bytes = try Self.encode(value, limit: max(DurableLimit.stateBytes, baseline.count))
-        guard bytes != baseline else { return nil }
+        // A default such as `UUID()` would be another one in the next turn.
+        let used = defaults.take()
+        guard try bytes != baseline || used.map({ try !haveSameContent($0, Self.encode(Actor(), limit: .max)) }) == true
+        else { return nil }
         baseline = bytes.count <= DurableLimit.stateBytes ? bytes : try Self.encode(value)
         return StoredState(version: Self.version, bytes: baseline)
     }
@@ -68,4 +76,26 @@ struct OpenedState<Actor: DurableBehavior> {
     private static func refusal(_ actor: ActorKey, _ problem: String, _ advice: String) -> ClusterError {
         ClusterError(.incompatible, "the state of \(actor) \(problem). It is kept unchanged. \(advice)")
     }
+}
+
+/// Whether two encodings differ at most in the order of elements, as those of equal sets and dictionaries may.
+private func haveSameContent(_ a: [UInt8], _ b: [UInt8]) -> Bool {
+    a == b || a.count == b.count && sortedContent(of: a).map { $0 == sortedContent(of: b) } == true
+}
+
+/// JSON with the elements of each list and record sorted. Its strings are in hexadecimal, so they have no punctuation.
+private func sortedContent(of bytes: [UInt8]) -> String? {
+    guard let json = try? WireFormat.json(bytes, quote: { $0.utf8.map { "x" + String($0, radix: 16) }.joined() + "'" })
+    else { return nil }
+    var levels = [[""]]
+    func append(_ text: String) { levels[levels.count - 1][levels[levels.count - 1].count - 1] += text }
+    for symbol in json.unicodeScalars {
+        switch symbol {
+        case "[", "{": levels.append([""])
+        case ",": levels[levels.count - 1].append("")
+        case "]", "}": append("(" + levels.removeLast().sorted().joined(separator: ",") + String(symbol))
+        default: append(String(symbol))
+        }
+    }
+    return levels[0][0]
 }

@@ -12,6 +12,8 @@ struct OwnedShards {
     private(set) var content = ClusterBoard.Content()
     private(set) var shards: [ShardID: Shard] = [:]
     var agenda = Agenda()
+    /// The kinds that this server hosts, sorted.
+    private var kinds: [ClusterName] = []
     /// When each kind may be offered again.
     private var offersAt: [ClusterName: UInt64] = [:]
 
@@ -20,13 +22,16 @@ struct OwnedShards {
     /// A replayed log also has tenures of earlier starts, which name another process.
     var tenure: Tenure? { content.ownership.tenures.first { $0.server == parts.id && $0.process == parts.process } }
 
+    mutating func add(_ kind: ClusterName) { kinds = (kinds + [kind]).sorted() }
+
     /// Reads the replica's placement, offers the kinds that it lacks, and asks for the inboxes of new shards.
-    mutating func follow(kinds: [ClusterName], _ owner: ActorRef<DurableOwner.Message>) {
+    /// Returns whether shards may have moved.
+    mutating func follow(_ owner: ActorRef<DurableOwner.Message>) -> Bool {
         let old = exchange(&content, with: parts.board.content)
         for kind in kinds { offer(kind) }
         // A snapshot brings inbox items that no wake has announced.
         let isRestored = old.restores != content.restores
-        guard isRestored || old.shards != content.shards else { return }
+        guard isRestored || old.shards != content.shards else { return false }
         let (before, own, now) = (exchange(&shards, with: [:]), tenure?.epoch, parts.board.timeOfDay)
         for kind in kinds {
             for (index, shard) in (content.shards.kinds[kind]?.shards ?? []).enumerated() where shard.owner == own {
@@ -36,7 +41,7 @@ struct OwnedShards {
             }
         }
         let gained = shards.filter { isRestored || before[$0.key]?.epoch != $0.value.epoch }.keys.sorted()
-        guard !gained.isEmpty else { return }
+        guard !gained.isEmpty else { return true }
         parts.readReplica(
             DurableQuery { table in
                 // The agenda puts them in order.
@@ -48,6 +53,7 @@ struct OwnedShards {
                 owner.send(.wakes(wakes))
             }
         )
+        return true
     }
 
     private mutating func offer(_ kind: ClusterName) {

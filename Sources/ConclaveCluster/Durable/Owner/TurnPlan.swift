@@ -12,7 +12,7 @@ struct LoadedActor: Sendable {
 
     init(_ actor: ActorKey, requestIDs: [ClusterName?], at now: Microseconds, from table: DurableTable) {
         (state, shard) = (table.state(of: actor), table.map[actor.shard])
-        answers = requestIDs.map { $0.flatMap { table.requests(of: actor)?.answers[$0] } }
+        answers = requestIDs.map { $0.flatMap { table.requests(of: actor)?.answer(to: $0) } }
         let inbox = table.inbox(of: actor)
         nextDue = inbox?.nextDue
         guard let inbox else { return }

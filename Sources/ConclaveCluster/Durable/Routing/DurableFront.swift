@@ -8,11 +8,14 @@ import ConclaveRemote
 struct DurableFront<Actor: DurableBehavior>: AsyncBehavior {
     typealias Message = KeyedMessage<String, Actor.Message>
 
+    let kind: ClusterName
     let parts: ClusterParts
     let router: ActorRef<DurableRouter.Message>
     let directory: DurableDirectory
     /// The weight that may be sent without asking the router.
     var credit = 0
+
+    func started(_ context: borrowing Context<Message>) async { context.runAfterReadyActors() }
 
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) async {
         let content = message.takeContent()
@@ -34,7 +37,7 @@ struct DurableFront<Actor: DurableBehavior>: AsyncBehavior {
         do {
             let bytes = try encodeDurable(message, limit: parts.durable.messageLimitBytes, context: collector)
             let letter = try Letter(
-                actor: ActorKey(kind: Actor.kind, key: key),
+                actor: ActorKey(kind: kind, key: ClusterName(key, as: "a key")),
                 requestID: requestID.map { try ClusterName($0, as: "a request id") },
                 message: bytes
             )

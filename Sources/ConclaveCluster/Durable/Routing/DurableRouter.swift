@@ -31,11 +31,12 @@ struct DurableRouter: Behavior {
     }
 
     private let parts: ClusterParts
+    private let owner: ActorRef<DurableOwner.Message>
     private var fronts: [ActorHandle] = []
     private var calls: [UInt64: Call] = [:]
     private var lastNumber: UInt64 = 0
     private var weight = 0
-    /// Invariant: none is empty after a batch.
+    /// An empty route stays until the next tick.
     private var routes: [ShardID: ShardRoute] = [:]
     private var changed: [ShardID] = []
     private var links: [Link] = []
@@ -43,7 +44,12 @@ struct DurableRouter: Behavior {
     private var drained: Reply<Void>?
     private var isFollowing = false
 
-    init(_ parts: ClusterParts) { self.parts = parts }
+    init(_ parts: ClusterParts, owner: ActorRef<DurableOwner.Message>) { (self.parts, self.owner) = (parts, owner) }
+
+    func started(_ context: borrowing Context<Message>) {
+        context.runAfterReadyActors()
+        owner.send(.router(context.myself))
+    }
 
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
         switch consume message {
@@ -51,7 +57,7 @@ struct DurableRouter: Behavior {
         case .frontEnded(let front): fronts.removeAll { $0 == front }
         case .send(var call):
             lastNumber += 1
-            call.letter.number = lastNumber
+            (call.letter.origin, call.letter.number) = (parts.own, lastNumber)
             calls[lastNumber] = call
             weight += call.letter.weight
             routes[call.letter.actor.shard, default: ShardRoute()].add(lastNumber)
@@ -68,6 +74,7 @@ struct DurableRouter: Behavior {
             for id in routes.keys.sorted() where routes[id]?.target?.owner.holder == server { giveUp(id) }
         case .check: changed = routes.keys.sorted()
         case .tick:
+            routes = routes.filter { !$0.value.isEmpty }
             changed = routes.keys.sorted()
             for id in changed { removeAbandoned(id) }
         case .drain(let reply):
@@ -78,12 +85,14 @@ struct DurableRouter: Behavior {
 
     mutating func batchEnded(_ context: borrowing Context<Message>) {
         if !changed.isEmpty {
-            let content = parts.board.content
-            for id in exchange(&changed, with: []) { advance(id, content, context) }
+            let (content, now) = (parts.board.content, context.now.nanoseconds)
+            for id in exchange(&changed, with: []) { advance(id, content, at: now, context) }
         }
         for index in links.indices { flush(index) }
         if weight < Letter.routerWeight {
-            for reply in exchange(&creditors, with: []) { reply(Letter.routerWeight - weight) }
+            // Each front may use its credit later.
+            let share = (Letter.routerWeight - weight) / max(fronts.count, 1) + 1
+            for reply in exchange(&creditors, with: []) { reply(share) }
         }
         if calls.isEmpty, fronts.isEmpty { drained.take()?() }
     }
@@ -104,21 +113,27 @@ struct DurableRouter: Behavior {
         context.every(.nanoseconds(parts.times.tick)) { .tick }
     }
 
-    private mutating func advance(_ id: ShardID, _ content: ClusterBoard.Content, _ context: borrowing Context<Message>)
-    {
-        let (shard, now) = (content.shards[id], context.now.nanoseconds)
-        if routes[id]?.isOverdue(epoch: shard.epoch, content.ownership, at: now, patience: parts.times.lease) == true {
-            giveUp(id)
+    private mutating func advance(
+        _ id: ShardID,
+        _ content: ClusterBoard.Content,
+        at now: UInt64,
+        _ context: borrowing Context<Message>
+    ) {
+        guard let route = routes.index(forKey: id) else { return }
+        let shard = content.shards[id]
+        if routes.values[route].isOverdue(epoch: shard.epoch, content.ownership, at: now, patience: parts.times.lease) {
+            for number in routes.values[route].giveUp() { finish(number, .failed(.outcomeUnknown)) }
         }
-        guard routes[id]?.isEmpty == false else { return routes[id] = nil }
-        guard let owner = content.ownership.tenure(epoch: shard.owner), let index = link(to: owner.holder, context),
-            !links[index].isClosed
+        guard routes.values[route].hasWaitingLetters, let owner = content.ownership.tenure(epoch: shard.owner),
+            let index = link(to: owner.holder, context), !links[index].isClosed
         else { return }
-        for number in routes[id]?.depart(epoch: shard.epoch, owner: owner) ?? [] {
-            guard var letter = calls[number]?.letter else { continue }
+        var letters = exchange(&links[index].letters, with: [])
+        routes.values[route].depart(epoch: shard.epoch, owner: owner) { [calls] number in
+            guard var letter = calls[number]?.letter else { return }
             letter.epoch = shard.epoch
-            links[index].letters.append(letter)
+            letters.append(letter)
         }
+        links[index].letters = letters
     }
 
     /// A link lasts as long as its connection, so that no letter follows a lost one unnoticed.
@@ -136,7 +151,13 @@ struct DurableRouter: Behavior {
 
     private mutating func flush(_ index: Int) {
         let (letters, server) = (exchange(&links[index].letters, with: []), links[index].queue.receiver)
-        if !letters.isEmpty { links[index].queue.add(.letters(letters), parts) }
+        if !letters.isEmpty {
+            if server == parts.own {
+                owner.send(.letters(letters))
+            } else {
+                links[index].queue.add(.letters(letters), parts)
+            }
+        }
         if links[index].owesSettled,
             !routes.values.contains(where: { $0.hasLettersInFlight && $0.target?.owner.holder == server })
         {
@@ -148,11 +169,13 @@ struct DurableRouter: Behavior {
     }
 
     private mutating func land(_ number: UInt64, _ verdict: Verdict, from sender: ServerProcess) {
-        guard let id = calls[number]?.letter.actor.shard, routes[id]?.target?.owner.holder == sender,
-            routes[id]?.land(number, wasRefused: verdict == .moved) == true
+        let wasRefused = if case .moved = verdict { true } else { false }
+        guard let id = calls[number]?.letter.actor.shard, let route = routes.index(forKey: id),
+            routes.values[route].target?.owner.holder == sender,
+            routes.values[route].land(number, wasRefused: wasRefused)
         else { return }
-        changed.append(id)
-        if verdict != .moved { finish(number, verdict) }
+        if routes.values[route].hasWaitingLetters { changed.append(id) }
+        if !wasRefused { finish(number, verdict) }
     }
 
     private mutating func giveUp(_ id: ShardID) {

@@ -60,19 +60,20 @@ enum Packet: Sendable {
     /// Splits the packet, so that only a single letter or verdict makes one larger than `targetBytes`.
     func encoded(from sender: ServerProcess, to process: UInt64) -> [[UInt8]] {
         func split<Part>(_ code: UInt8, _ parts: [Part], _ put: (Part, inout FieldWriter) -> Void) -> [[UInt8]] {
-            var header = FieldWriter()
-            header.put(raw: [1, code])
-            header.put(sender.server.rawValue, sender.process, process)
-            var packets = [header.bytes]
+            var (packets, writer) = ([[UInt8]](), FieldWriter())
+            writer.reserve(bytes: 900)
+            writer.put(raw: [1, code])
+            writer.put(sender.server.rawValue, sender.process, process)
+            let headerBytes = writer.bytes.count
             for part in parts {
-                var writer = FieldWriter()
+                let size = writer.bytes.count
                 put(part, &writer)
-                let size = packets[packets.count - 1].count
-                if size > header.bytes.count, size + writer.bytes.count > Self.targetBytes {
-                    packets.append(header.bytes)
-                }
-                packets[packets.count - 1] += writer.bytes
+                guard size > headerBytes, writer.bytes.count > Self.targetBytes else { continue }
+                let full = exchange(&writer, with: FieldWriter()).bytes
+                packets.append(Array(full[..<size]))
+                writer.put(raw: Array(full[..<headerBytes] + full[size...]))
             }
+            packets.append(writer.bytes)
             return packets
         }
         switch self {

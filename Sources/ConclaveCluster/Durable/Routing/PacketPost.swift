@@ -2,7 +2,7 @@ import Conclave
 import ConclaveRemote
 import RaftCore
 
-/// Passes the packets of all servers to this server's owner and router.
+/// Passes the packets of the other servers to this server's owner and router.
 struct PacketPost: Behavior {
     let parts: ClusterParts
     let owner: ActorRef<DurableOwner.Message>
@@ -23,7 +23,7 @@ struct PacketPost: Behavior {
     }
 }
 
-/// The packets for one server, this one included. They wait here while the connection's queue is full.
+/// The packets for another server. They wait here while the connection's queue is full.
 struct PacketQueue {
     let receiver: ServerProcess
     private var packets: ArraySlice<[UInt8]> = []
@@ -33,7 +33,7 @@ struct PacketQueue {
     var isEmpty: Bool { packets.isEmpty }
 
     mutating func add(_ packet: Packet, _ parts: ClusterParts) {
-        packets += packet.encoded(from: ServerProcess(server: parts.id, process: parts.process), to: receiver.process)
+        packets += packet.encoded(from: parts.own, to: receiver.process)
     }
 
     mutating func flush(to post: ActorRef<[UInt8]>) {
@@ -43,6 +43,8 @@ struct PacketQueue {
 }
 
 extension ClusterParts {
+    var own: ServerProcess { ServerProcess(server: id, process: process) }
+
     func post(at server: NodeID) -> ActorRef<[UInt8]> { remote.service(Packet.service, at: server, of: [UInt8].self) }
 
     func noteDeadLetter(for recipient: String, of type: Any.Type, _ error: any Error) {

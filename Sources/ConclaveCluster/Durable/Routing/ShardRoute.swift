@@ -7,19 +7,21 @@ struct ShardRoute {
     /// Where the letters in flight went.
     private(set) var target: (epoch: UInt64, owner: Tenure)?
     private var waiting: [UInt64] = []
-    private var flying: Set<UInt64> = []
+    private var flying: [UInt64] = []
     /// The owner of this epoch has refused a letter.
     private var refusedEpoch: UInt64 = 0
     private var givesUpAt: UInt64?
 
     var isEmpty: Bool { waiting.isEmpty && flying.isEmpty }
+    var hasWaitingLetters: Bool { !waiting.isEmpty }
     var hasLettersInFlight: Bool { !flying.isEmpty }
 
     mutating func add(_ number: UInt64) { waiting.append(number) }
 
     /// Returns false if the letter is not in flight.
     mutating func land(_ number: UInt64, wasRefused: Bool) -> Bool {
-        guard flying.remove(number) != nil else { return false }
+        guard let index = flying.firstIndex(of: number) else { return false }
+        flying.remove(at: index)
         if wasRefused {
             refusedEpoch = target?.epoch ?? 0
             waiting.append(number)
@@ -44,11 +46,15 @@ struct ShardRoute {
         return removed
     }
 
-    /// The letters to send to this owner now, in order.
-    mutating func depart(epoch: UInt64, owner: Tenure) -> [UInt64] {
-        guard !waiting.isEmpty, epoch > refusedEpoch, flying.isEmpty || epoch == target?.epoch else { return [] }
+    /// Calls `send` for each letter that may go to this owner now, in order.
+    mutating func depart(epoch: UInt64, owner: Tenure, _ send: (UInt64) -> Void) {
+        guard !waiting.isEmpty, epoch > refusedEpoch, flying.isEmpty || epoch == target?.epoch else { return }
         (target, givesUpAt) = ((epoch, owner), nil)
-        flying.formUnion(waiting)
-        return exchange(&waiting, with: []).sorted()
+        if waiting.count > 1 { waiting.sort() }
+        for number in waiting {
+            flying.append(number)
+            send(number)
+        }
+        waiting.removeAll(keepingCapacity: true)
     }
 }

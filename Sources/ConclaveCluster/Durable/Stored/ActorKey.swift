@@ -6,8 +6,11 @@ struct ActorKey: Hashable, Comparable, Sendable, CustomStringConvertible {
     init(kind: ClusterName, key: ClusterName) {
         // FNV-1a. The hash is part of the stored format.
         var hash: UInt64 = 0xCBF2_9CE4_8422_2325
-        for byte in kind.bytes { hash = (hash ^ UInt64(byte)) &* 0x100_0000_01B3 }
-        for byte in key.bytes { hash = (hash ^ UInt64(byte)) &* 0x100_0000_01B3 }
+        func add(_ bytes: UnsafeRawBufferPointer) {
+            for byte in bytes { hash = (hash ^ UInt64(byte)) &* 0x100_0000_01B3 }
+        }
+        kind.forEachPiece(add)
+        key.forEachPiece(add)
         shard = ShardID(kind: kind, index: Int(hash.mixed % UInt64(ShardID.count)))
         self.key = key
     }

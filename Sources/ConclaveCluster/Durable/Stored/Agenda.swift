@@ -3,7 +3,7 @@ struct Agenda: Sendable {
     private typealias Entry = (time: Microseconds, actor: ActorKey)
 
     private var times: [ActorKey: Microseconds] = [:]
-    /// A binary heap. An entry whose time is not in `times` was replaced by an earlier one.
+    /// A binary heap. An entry whose time is not in `times` was removed, or replaced by an earlier one.
     private var heap: [Entry] = []
 
     /// No actor is due before this time.
@@ -21,6 +21,8 @@ struct Agenda: Sendable {
             child = (child - 1) / 2
         }
     }
+
+    mutating func remove(_ actor: ActorKey) { times[actor] = nil }
 
     mutating func takeDue(at now: Microseconds) -> ActorKey? {
         while let first = heap.first, first.time <= now {

@@ -30,6 +30,9 @@ struct Commit: Equatable, Sendable {
     /// The shard's epoch when the turns ran.
     let epoch: UInt64
     var steps: [CommitStep]
+
+    /// At least the encoded size.
+    var sizeBytes: Int { steps.reduce(16 + actor.kind.count + actor.key.count) { $0 + $1.sizeBytes } }
 }
 
 /// What became of a commit. The raw value is stored.
@@ -155,6 +158,7 @@ extension FieldWriter {
     }
 
     fileprivate mutating func put(_ batch: CommitBatch) {
+        reserve(bytes: batch.commits.reduce(32) { $0 + $1.sizeBytes })
         put(short: batch.tenure)
         put(count: batch.lane)
         put(short: batch.sequence)

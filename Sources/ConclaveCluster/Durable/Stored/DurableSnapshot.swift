@@ -35,11 +35,11 @@ extension DurableTable {
                 }
             }
             for (key, log) in content.requests.sorted(by: { $0.key < $1.key }) {
-                for entry in log.entries {
+                try log.forEach { entry, answer in
                     try begin(6, id, key)
                     writer.put(entry.id)
                     writer.put(short: entry.time)
-                    writer.put(blob: log.answers[entry.id] ?? [])
+                    writer.put(blob: answer)
                 }
             }
         }
@@ -97,7 +97,7 @@ extension DurableTable {
         case 6:
             let (actor, entry) = try (from.actor(), RequestLog.Entry(id: from.name(), time: from.short()))
             let answer = try from.blob(atMost: RequestLog.answerLimitBytes)
-            changeRequests(of: actor) { $0.restore(entry, answer: answer) }
+            changeRequests(of: actor) { $0.remember(entry, answer: answer) }
         default: throw UnreadableClusterData()
         }
     }
@@ -112,6 +112,8 @@ struct SnapshotSplitter {
     private var phase = Phase.start
     private var table = DurableTable()
     private var bytes: [UInt8] = []
+
+    init(_ settings: DurableTable.Settings) { table.settings = settings }
 
     mutating func take(_ piece: UnsafeRawBufferPointer) throws(UnreadableClusterData) {
         bytes.append(contentsOf: piece)

@@ -16,7 +16,14 @@ struct DurableTable: Sendable {
         var results: [UInt8] = []
     }
 
-    /// An actor's inbox has changed, and its next item is due at this time.
+    /// Not replicated. The result of a command does not depend on which request ids are kept.
+    struct Settings: Sendable {
+        var requestRetention: Microseconds = 600_000_000
+        /// Plants a bug.
+        var skipsEpochCheck = false
+    }
+
+    /// An actor's inbox has changed, and its next item is due at this time; `.max` if it has none.
     typealias Wake = (actor: ActorKey, due: Microseconds)
 
     private static let stateOverheadBytes = 160
@@ -31,9 +38,8 @@ struct DurableTable: Sendable {
     private(set) var sizeBytes = 0
     /// Not replicated: the machine takes them after each batch.
     var wakes: [Wake] = []
-    /// Plants a bug.
-    var skipsEpochCheck = false
-    /// Has each actor without state no later than the expiry of its request ids.
+    var settings = Settings()
+    /// Has each actor no later than the next expiry of its request ids.
     private var expiries = Agenda()
 
     func state(of actor: ActorKey) -> StoredState? { shards[actor.shard]?.states[actor.key] }
@@ -44,7 +50,7 @@ struct DurableTable: Sendable {
 
     /// Call this after each change of the tenures.
     mutating func follow(_ ownership: Ownership) {
-        lanes = lanes.filter { ownership.tenure(epoch: $0.key) != nil || skipsEpochCheck }
+        lanes = lanes.filter { ownership.tenure(epoch: $0.key) != nil || settings.skipsEpochCheck }
         map.follow(ownership, counter: &counter)
     }
 
@@ -82,7 +88,7 @@ struct DurableTable: Sendable {
     // MARK: Commits
 
     private mutating func apply(_ commit: Commit, mayGrow: Bool, at now: Microseconds) -> CommitResult {
-        guard map[commit.actor.shard].epoch == commit.epoch || skipsEpochCheck else { return .stale }
+        guard map[commit.actor.shard].epoch == commit.epoch || settings.skipsEpochCheck else { return .stale }
         guard fitsInboxes(commit) else { return .inboxFull }
         guard mayGrow || !grows(commit) else { return .noSpace }
         for step in commit.steps { apply(step, to: commit.actor, at: now) }
@@ -112,7 +118,8 @@ struct DurableTable: Sendable {
             addTimer(name, to: actor, due: later(delay), interval: interval, message)
         case .cancelTimer(let name):
             changeInbox(of: actor) { if let id = $0.timer(named: name)?.id { $0.remove(id) } }
-        case .remember(let id, let answer): changeRequests(of: actor) { $0.remember(id, answer: answer, at: now) }
+        case .remember(let id, let answer):
+            changeRequests(of: actor) { $0.remember(RequestLog.Entry(id: id, time: now), answer: answer) }
         case .postpone(let id, let failures, let pause):
             // The handler has returned, so the item does not end the process.
             changeInbox(of: actor) { inbox in
@@ -158,7 +165,7 @@ struct DurableTable: Sendable {
             case .consume(let id): bytes -= inbox?.item(id).map { $0.interval > 0 ? 0 : $0.sizeBytes } ?? 0
             case .send(_, let message): bytes += InboxItem.overheadBytes + message.count
             case .startTimer(let name, _, _, let message):
-                bytes += InboxItem.overheadBytes + name.bytes.count + message.count
+                bytes += InboxItem.overheadBytes + name.count + message.count
                 bytes -= inbox?.timer(named: name)?.sizeBytes ?? 0
             case .remember(_, let answer): bytes += RequestLog.overheadBytes + answer.count
             case .delete, .cancelTimer, .postpone, .setAside, .attempt: break
@@ -175,7 +182,7 @@ struct DurableTable: Sendable {
     }
 
     private mutating func wake(_ actor: ActorKey) {
-        if let due = inbox(of: actor)?.nextDue { wakes.append((actor, due)) }
+        wakes.append((actor, inbox(of: actor)?.nextDue ?? .max))
     }
 
     private mutating func addTimer(
@@ -191,7 +198,7 @@ struct DurableTable: Sendable {
     }
 
     private static func sizeBytes(_ state: StoredState, _ actor: ActorKey) -> Int {
-        stateOverheadBytes + actor.key.bytes.count + state.bytes.count
+        stateOverheadBytes + actor.key.count + state.bytes.count
     }
 
     mutating func setState(_ state: StoredState?, of actor: ActorKey) {
@@ -215,19 +222,24 @@ struct DurableTable: Sendable {
         sizeBytes -= log.sizeBytes
         change(&log)
         sizeBytes += log.sizeBytes
-        if !log.entries.isEmpty { shards[actor.shard, default: Content()].requests[actor.key] = log }
+        if log.count > 0 { shards[actor.shard, default: Content()].requests[actor.key] = log }
         noteExpiry(of: actor)
     }
 
+    /// An actor without state also loses its last ids, all at once.
     private mutating func noteExpiry(of actor: ActorKey) {
-        if state(of: actor) == nil, let expiry = requests(of: actor)?.expiry { expiries.add(actor, at: expiry) }
+        guard let log = requests(of: actor) else { return }
+        if let time = log.surplusSince { expiries.add(actor, at: time + settings.requestRetention) }
+        if state(of: actor) == nil { expiries.add(actor, at: log.lastTime + settings.requestRetention) }
     }
 
     /// The result depends only on the contents, so it is the same on a server that has restored a snapshot.
     private mutating func removeExpiredRequests(at now: Microseconds) {
         while let actor = expiries.takeDue(at: now) {
-            guard state(of: actor) == nil else { continue }
-            changeRequests(of: actor) { if $0.expiry <= now { $0 = RequestLog() } }
+            let (end, hasState) = (now + 1 - settings.requestRetention, state(of: actor) != nil)
+            changeRequests(of: actor) {
+                if hasState || $0.lastTime >= end { $0.removeSurplus(before: end) } else { $0 = RequestLog() }
+            }
         }
     }
 }
@@ -260,9 +272,9 @@ extension CommitStep {
     var sizeBytes: Int {
         switch self {
         case .save(let state): 32 + state.bytes.count
-        case .send(let actor, let message): 32 + actor.kind.bytes.count + actor.key.bytes.count + message.count
-        case .startTimer(let name, _, _, let bytes), .remember(let name, let bytes): 32 + name.bytes.count + bytes.count
-        case .cancelTimer(let name): 32 + name.bytes.count
+        case .send(let actor, let message): 32 + actor.kind.count + actor.key.count + message.count
+        case .startTimer(let name, _, _, let bytes), .remember(let name, let bytes): 32 + name.count + bytes.count
+        case .cancelTimer(let name): 32 + name.count
         case .setAside(_, let reason): 32 + reason.count
         case .delete, .consume, .postpone, .attempt: 32
         }

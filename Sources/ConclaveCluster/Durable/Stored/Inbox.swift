@@ -21,7 +21,7 @@ struct InboxItem: Equatable, Sendable {
 
     static let overheadBytes = 160
 
-    var sizeBytes: Int { Self.overheadBytes + message.count + reason.count + (timer?.bytes.count ?? 0) }
+    var sizeBytes: Int { Self.overheadBytes + message.count + reason.count + (timer?.count ?? 0) }
 }
 
 /// The stored messages of one actor. A pure value.

@@ -3,39 +3,6 @@ import ConclaveCoding
 import ConclaveRemote
 import Synchronization
 
-/// Some turns of one actor. Their results are readable even if the handler traps.
-final class TurnJob: Sendable {
-    typealias Run = @Sendable (TurnJob) -> Void
-
-    let actor: ActorKey
-    let state: StoredState?
-    let inputs: [TurnInput]
-    fileprivate let progress = Mutex<(turns: [HeldTurn], running: Int?)>(([], nil))
-
-    init(_ actor: ActorKey, state: StoredState?, inputs: [TurnInput]) {
-        (self.actor, self.state, self.inputs) = (actor, state, inputs)
-    }
-
-    /// The turns that have run. If one has not returned, it fails with `reason`.
-    func turns(after reason: ExitReason) -> [HeldTurn] {
-        let (turns, running) = progress.withLock { $0 }
-        guard let running else { return turns }
-        let error = RemoteError(typeName: "ActorTrap", text: "the handler did not return: \(reason)")
-        return turns + [HeldTurn(inputs[running], failed: .thrown(error), .fatal)]
-    }
-}
-
-/// Runs one job and ends. So keys run in parallel, and an idle durable actor is nothing but its stored bytes.
-struct TurnRunner: Behavior {
-    let job: TurnJob
-    let run: TurnJob.Run
-
-    func receive(_ message: consuming Void, _ context: borrowing Context<Void>) {
-        run(job)
-        context.stop()
-    }
-}
-
 /// Calls the user's code.
 struct TurnLoop<Actor: DurableBehavior> {
     private struct Unreadable: Error { let error: ClusterError }
@@ -46,21 +13,18 @@ struct TurnLoop<Actor: DurableBehavior> {
     /// Nil before the first turn, and after a failure or a deletion.
     private var opened: OpenedState<Actor>?
 
-    static func run(_ job: TurnJob, in cluster: ActorCluster) {
+    static func run(_ job: TurnJob, at desk: TurnDesk, in cluster: ActorCluster) {
         var loop = TurnLoop(cluster: cluster, key: job.actor, stored: job.state)
         var (steps, bytes, hasFailedItem) = ([CommitStep](), 0, false)
-        for (index, input) in job.inputs.enumerated() where bytes < Gate.flightBytes {
+        for (index, input) in job.inputs.enumerated() where bytes < Gate.heldLimitBytes {
             if case .item(let item) = input {
                 let isEnded = item.timer.map { name in steps.contains { $0.ends(timer: name) } } ?? false
                 if hasFailedItem || isEnded { continue }
             }
-            job.progress.withLock { $0.running = index }
+            desk.begin(index)
             let turn = loop.run(input)
-            job.progress.withLock {
-                $0.turns.append(turn)
-                $0.running = nil
-            }
-            bytes += turn.sizeBytes
+            desk.end(turn)
+            bytes += turn.memoryBytes
             guard turn.item != nil else { continue }
             steps += turn.steps
             if turn.warning != nil { hasFailedItem = true }
@@ -101,7 +65,7 @@ struct TurnLoop<Actor: DurableBehavior> {
         if saved != nil || turn.isDeleted || !turn.steps.isEmpty || !turn.notices.isEmpty || held.item != nil {
             try state.requireWhole(key)
         }
-        held.steps += turn.steps
+        if !turn.steps.isEmpty { held.steps += turn.steps }
         if let saved { held.steps.append(.save(saved)) }
         if turn.isDeleted { held.steps.append(.delete) }
         if let id = held.letter?.requestID { held.steps.append(.remember(id, answer: verdict.stored)) }
@@ -129,7 +93,7 @@ private final class TurnReplies: ReplyReader {
 
     /// A handler could pass its reply to another thread.
     private final class Outcomes: Sendable {
-        let byIndex = Mutex<[Int: Outcome]>([:])
+        let byIndex = Mutex<[Outcome]>([])
     }
 
     private let root: ActorHandle
@@ -149,7 +113,10 @@ private final class TurnReplies: ReplyReader {
             case .thrown(let error): outcome = Outcome(error: error)
             case .dropped, .expired: return
             }
-            outcomes.byIndex.withLock { $0[index] = outcome }
+            outcomes.byIndex.withLock {
+                while $0.count <= index { $0.append(Outcome()) }
+                $0[index] = outcome
+            }
         }
         made.append((index, reply, relay))
         return reply
@@ -159,14 +126,13 @@ private final class TurnReplies: ReplyReader {
     func expire() { for entry in made { entry.relay.expire() } }
 
     func answers(limit: Int) throws(ClusterError) -> [Answer] {
-        let outcomes = outcomes.byIndex.withLock { $0 }
         var (answers, bytes) = ([Answer](), 0)
-        for index in 0..<(outcomes.keys.max().map { $0 + 1 } ?? 0) {
-            if let value = outcomes[index]?.value {
+        for outcome in outcomes.byIndex.withLock({ $0 }) {
+            if let value = outcome.value {
                 let encoded = try encodeDurable(value, as: "a durable actor's answer", limit: limit)
                 bytes += encoded.count
                 answers.append(.value(encoded))
-            } else if let error = outcomes[index]?.error {
+            } else if let error = outcome.error {
                 bytes += 2 * DurableLimit.reasonBytes
                 answers.append(.thrown(RemoteError(error)))
             } else {

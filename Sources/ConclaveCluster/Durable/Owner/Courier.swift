@@ -1,0 +1,55 @@
+import Conclave
+
+/// A message for an actor that is not durable.
+struct Notice: Sendable {
+    typealias Delivery = @Sendable (_ releasedAt: UInt64, inout NameLookups) async throws -> Void
+
+    let recipient: String
+    let type: Any.Type
+    let sizeBytes: Int
+    let deliver: Delivery
+    var releasedAt: UInt64 = 0
+}
+
+/// Delivers the messages of committed turns to names, groups and singletons, in order.
+struct Courier: AsyncBehavior {
+    let parts: ClusterParts
+    var lookups = NameLookups()
+
+    mutating func receive(_ message: consuming Notice, _ context: borrowing Context<Notice>) async {
+        let notice = consume message
+        do { try await notice.deliver(notice.releasedAt, &lookups) } catch {
+            parts.noteDeadLetter(for: notice.recipient, of: notice.type, error)
+        }
+    }
+}
+
+/// Lets the notices for one name share a query, if it began after their release.
+struct NameLookups: Sendable {
+    private static let limit = 1000
+
+    private var latest: [ClusterName: (beganAt: UInt64, type: Any.Type, found: Result<ActorHandle, any Error>)] = [:]
+
+    mutating func find<Message: Codable & Sendable>(
+        _ name: String,
+        of type: Message.Type,
+        since releasedAt: UInt64,
+        in cluster: ActorCluster
+    ) async throws -> ActorRef<Message> {
+        let (key, beganAt) = (try ClusterName(name), cluster.parts.now)
+        if let known = latest[key], known.beganAt > releasedAt, known.type == type,
+            let actor = try known.found.get().reference(of: type)
+        {
+            return actor
+        }
+        if latest.count >= Self.limit { latest = [:] }
+        do {
+            let actor = try await cluster.find(name, of: type, timeout: .nanoseconds(cluster.parts.times.lease))
+            latest[key] = (beganAt, type, .success(ActorHandle(actor)))
+            return actor
+        } catch {
+            latest[key] = (beganAt, type, .failure(error))
+            throw error
+        }
+    }
+}
