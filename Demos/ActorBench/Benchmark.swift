@@ -19,6 +19,7 @@ struct Benchmark: Sendable {
     enum Unit {
         case operationsPerSecond
         case bytesPerActor
+        case p99Nanoseconds
     }
 
     /// Slow implementations do fewer operations.
@@ -38,7 +39,7 @@ struct Benchmark: Sendable {
     static let all: [Benchmark] = [
         pingPong, pingPong100, oneToOne, eightToOne, ring, spawnStop, idleMemory, big, skynet, askFromTask,
         askFromExecutor, askFromActor, askFromThread, askFromMany, askAsync, askChain, askKeyed, poolAsync,
-        agentSend, parallelSum, instrumented,
+        askFlooded, agentSend, channel, parallelSum, instrumented,
     ]
 }
 

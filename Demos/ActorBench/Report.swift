@@ -23,6 +23,7 @@ enum Report {
             switch benchmark.unit {
             case .operationsPerSecond: "ops_per_s"
             case .bytesPerActor: "bytes_per_actor"
+            case .p99Nanoseconds: "p99_ns"
             }
         return #"{"bench":"\#(benchmark.name)","impl":"\#(implementation)","\#(key)":\#(Int(value.rounded()))}"#
     }
@@ -33,6 +34,7 @@ enum Report {
         case .operationsPerSecond where value >= 100: "\(decimal(value / 1e3, 2)) k/s"
         case .operationsPerSecond: "\(decimal(value, 2)) /s"
         case .bytesPerActor: "\(Int(value.rounded())) B"
+        case .p99Nanoseconds: "\(decimal(value / 1e3, 1)) µs"
         }
     }
 

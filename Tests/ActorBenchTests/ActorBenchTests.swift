@@ -9,6 +9,7 @@ import Testing
         var impl: String
         var ops_per_s: Int?
         var bytes_per_actor: Int?
+        var p99_ns: Int?
     }
 
     @Test("every benchmark runs on every implementation and prints one JSON object a line")
@@ -19,14 +20,19 @@ import Testing
         }
         #expect(output.status == 0)
         for line in lines {
-            let value = line.bench == "idle-memory" ? line.bytes_per_actor : line.ops_per_s
+            let value =
+                switch line.bench {
+                case "idle-memory": line.bytes_per_actor
+                case "ask-flooded": line.p99_ns
+                default: line.ops_per_s
+                }
             #expect(value != nil, "\(line)")
             if line.bench != "idle-memory" { #expect(value ?? 0 > 0, "\(line)") }
         }
         let benches = [
             "ping-pong", "ping-pong-100", "1-to-1", "8-to-1", "ring", "spawn-stop", "idle-memory", "big", "skynet",
             "ask-task", "ask-executor", "ask-actor", "ask-thread", "agent-send", "parallel-sum", "instrument",
-            "ask-64", "ask-async", "ask-chain", "ask-keyed", "pool-async",
+            "ask-64", "ask-async", "ask-chain", "ask-keyed", "pool-async", "ask-flooded", "channel",
         ]
         let implementations = ["conclave", "swift-actor", "async-stream", "dispatch-queue"]
         for bench in benches {
@@ -36,7 +42,8 @@ import Testing
                 case "ask-task": implementations + ["borrowing"]
                 case "ask-executor": ["conclave", "borrowing", "swift-actor"]
                 case "ask-actor", "ask-thread": ["conclave"]
-                case "ask-64", "ask-async", "ask-chain", "ask-keyed": ["conclave", "swift-actor"]
+                case "ask-64", "ask-async", "ask-chain", "ask-keyed", "ask-flooded": ["conclave", "swift-actor"]
+                case "channel": ["conclave", "async-stream"]
                 case "pool-async": ["conclave", "task"]
                 case "instrument": ["conclave", "empty", "waiting-times"]
                 case "agent-send": implementations + ["with-argument"]

@@ -1,0 +1,100 @@
+// How long a quiet actor takes to answer while others have more messages than the processors can handle.
+
+import Conclave
+import Synchronization
+
+extension Benchmark {
+    static let askFlooded = Benchmark(
+        name: "ask-flooded",
+        title: "the 99th percentile of the time for a question to a quiet actor, while others are flooded",
+        unit: .p99Nanoseconds,
+        operations: 300,
+        granularity: 10,
+        contenders: [.conclave { try await conclaveFlooded($0) }, .swiftActor { await actorFlooded($0) }]
+    )
+}
+
+/// Twice as many as there are workers.
+private let floodedActors = 2 * ActorSystem.processorCount
+/// The messages that each flooded actor always has.
+private let backlog = 64
+
+/// Each message costs some arithmetic.
+@inline(never)
+private func work(_ dice: inout Dice) { for _ in 0..<500 { _ = dice.roll(6) } }
+
+/// The 99th percentile of the times that `ask` takes, in nanoseconds. The pauses make each question arrive at a
+/// random point of the other actors' work.
+private func p99(of count: Int, _ ask: () async throws -> Void) async rethrows -> Double {
+    var times: [Duration] = []
+    for _ in 0..<count {
+        try? await Task.sleep(for: .microseconds(200))
+        times.append(try await ContinuousClock().measure(ask))
+    }
+    return times.sorted()[(count - 1) * 99 / 100] / .nanoseconds(1)
+}
+
+// MARK: Conclave
+
+/// Relaxed: no other data depends on it.
+private final class Flag: Sendable { let value = Atomic(false) }
+
+private struct Flooded: Behavior {
+    let isOver: Flag
+    var dice = Dice(1)
+
+    mutating func receive(_ message: consuming Int, _ context: borrowing Context<Int>) {
+        work(&dice)
+        if !isOver.value.load(ordering: .relaxed) { context.myself.send(0) }
+    }
+}
+
+private struct Quiet: Behavior {
+    mutating func receive(_ reply: consuming Reply<Void>, _ context: borrowing Context<Reply<Void>>) { reply() }
+}
+
+private func conclaveFlooded(_ count: Int) async throws -> Double {
+    let (system, isOver) = (ActorSystem("bench"), Flag())
+    let quiet = try system.spawn { Quiet() }
+    for _ in 0..<floodedActors {
+        let flooded = try system.spawn { Flooded(isOver: isOver) }
+        for _ in 0..<backlog { flooded.send(0) }
+    }
+    let time = try await p99(of: count) { try await quiet.ask(timeout: .seconds(60)) { $0 } }
+    isOver.value.store(true, ordering: .relaxed)
+    await system.shutdownAfterMail()
+    return time
+}
+
+// MARK: Swift's actors: a flooded one has as many callers as ours has messages
+
+private actor NativeQuiet {
+    private var served = 0
+
+    func receive() { served += 1 }
+}
+
+private actor NativeFlooded {
+    private var dice = Dice(1)
+
+    func receive() { work(&dice) }
+}
+
+private func actorFlooded(_ count: Int) async -> Double {
+    await withTaskGroup(of: Void.self) { group in
+        for _ in 0..<floodedActors {
+            let flooded = NativeFlooded()
+            for _ in 0..<backlog {
+                group.addTask {
+                    while !Task.isCancelled {
+                        await flooded.receive()
+                        await Task.yield()  // otherwise the task could keep its thread for ever
+                    }
+                }
+            }
+        }
+        defer { group.cancelAll() }
+        let quiet = NativeQuiet()
+        return await p99(of: count) { await quiet.receive() }
+    }
+}
