@@ -1,24 +1,28 @@
 /// A first-in, first-out queue. Its array doubles as needed, and is freed when the queue becomes empty.
+@usableFromInline
 package struct Ring<Element> {
     /// The array is kept up to this capacity.
-    private static var keptCapacity: Int { 64 }
+    @inlinable static var keptCapacity: Int { 64 }
 
     /// Invariant: the length is 0 or a power of two. Only the `count` slots from `head` on are not nil.
-    private var slots: [Element?] = []
-    private var head = 0
-    package private(set) var count = 0
+    @usableFromInline var slots: [Element?] = []
+    @usableFromInline var head = 0
+    @usableFromInline package internal(set) var count = 0
 
+    @inlinable
     package init() {}
 
-    package var isEmpty: Bool { count == 0 }
-    package var first: Element? { isEmpty ? nil : slots[head] }
+    @inlinable package var isEmpty: Bool { count == 0 }
+    @inlinable package var first: Element? { isEmpty ? nil : slots[head] }
 
+    @inlinable
     package mutating func append(_ element: Element) {
         if count == slots.count { grow() }
         slots[(head + count) & (slots.count - 1)] = element
         count += 1
     }
 
+    @inlinable
     package mutating func popFirst() -> Element? {
         guard count > 0 else { return nil }
         let element = slots[head].take()
@@ -28,12 +32,14 @@ package struct Ring<Element> {
         return element
     }
 
+    @inlinable
     subscript(offset: Int) -> Element {
         get { slots[(head + offset) & (slots.count - 1)].unsafelyUnwrapped }
         set { slots[(head + offset) & (slots.count - 1)] = newValue }
     }
 
-    private mutating func grow() {
+    @inlinable @inline(never)
+    mutating func grow() {
         var larger: [Element?] = []
         larger.reserveCapacity(max(4, 2 * slots.count))
         for offset in 0..<count { larger.append(self[offset]) }

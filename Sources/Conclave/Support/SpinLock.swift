@@ -48,6 +48,17 @@ struct SpinLock: ~Copyable, Sendable {
         conclave_leave_section()
     }
 
+    /// Like `lock`, for threads that take the lock again and again. After a collision the caller stands back, so that
+    /// the other thread gets many turns while the memory is in its cache.
+    @usableFromInline
+    func lockPatiently() {
+        conclave_enter_section()
+        // Acquiring: see `lock`.
+        if state.exchange(State.held, ordering: .acquiring) == State.free { return }
+        Pause.standBack()
+        lockContended()
+    }
+
     @inline(never)
     private func lockContended() {
         var pause = Pause()
@@ -82,6 +93,9 @@ struct Pause {
 
     /// Whether the next wait is a spin or a yield.
     var isShort: Bool { rounds < Self.spins + Self.yields }
+
+    /// Spins for about a microsecond, and touches no memory.
+    static func standBack() { for _ in 0..<64 { conclave_cpu_relax() } }
 
     mutating func wait() {
         rounds += 1

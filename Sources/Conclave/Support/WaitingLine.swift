@@ -1,12 +1,13 @@
 /// A first-in, first-out queue of waiters. A waiter that gives up is removed by its ticket.
+@usableFromInline
 struct WaitingLine<Waiter> {
     /// The line is sorted by its tickets, which increase.
-    typealias Ticket = UInt64
+    @usableFromInline typealias Ticket = UInt64
 
     /// Invariant: the first place is occupied. Empty places are limited to half of all places or `emptyPlacesKept`,
     /// whichever is more.
-    private var places: Ring<(ticket: Ticket, waiter: Waiter?)> = Ring()
-    private var emptyPlaces = 0
+    @usableFromInline var places: Ring<(ticket: Ticket, waiter: Waiter?)> = Ring()
+    @usableFromInline var emptyPlaces = 0
     private var nextTicket: Ticket = 1
     private static var emptyPlacesKept: Int { 16 }
 
@@ -19,8 +20,9 @@ struct WaitingLine<Waiter> {
         return nextTicket
     }
 
+    @inlinable
     mutating func popFirst() -> Waiter? {
-        let waiter = places.popFirst()?.waiter
+        guard let waiter = places.popFirst()?.waiter else { return nil }
         trim()
         return waiter
     }
@@ -47,7 +49,8 @@ struct WaitingLine<Waiter> {
         return low < places.count && places[low].ticket == ticket ? low : nil
     }
 
-    private mutating func trim() {
+    @inlinable
+    mutating func trim() {
         while let first = places.first, first.waiter == nil {
             _ = places.popFirst()
             emptyPlaces -= 1

@@ -4,11 +4,11 @@
 /// value is received once, and values of one sender in the order sent. After `close` the remaining values can still be
 /// received. A channel needs no actor system.
 public final class Channel<Element: Sendable>: @unchecked Sendable {
-    // SAFETY: `state` is only accessed under `lock`.
-    private let lock = SpinLock()
-    private var state: State
+    // SAFETY: `state` is only accessed under `lock`, so it needs no exclusivity checks.
+    @usableFromInline let lock = SpinLock()
+    @exclusivity(unchecked) @usableFromInline var state: State
 
-    private typealias State = ChannelState<Element, ChannelWaiter<Void>, ChannelWaiter<Element?>>
+    @usableFromInline typealias State = ChannelState<Element, ChannelWaiter<Void>, ChannelWaiter<Element?>>
 
     /// Makes a channel that buffers up to `capacity` values, or hands each directly to a receiver if it is 0.
     public init(capacity: Int) {
@@ -34,6 +34,16 @@ public final class Channel<Element: Sendable>: @unchecked Sendable {
         for (_, sender) in waiting.senders { sender.resume(throwing: ChannelError.closed) }
         for receiver in waiting.receivers { receiver.resume(returning: nil) }
     }
+
+    var favorsRetry: Bool { lock.withLock { state.favorsRetry } }
+
+    /// Returns false at once, unless the caller should try again before it waits.
+    @usableFromInline
+    func pauseForRetry() -> Bool {
+        guard favorsRetry else { return false }
+        Pause.standBack()
+        return true
+    }
 }
 
 /// Why a value was not sent.
@@ -44,12 +54,22 @@ public enum ChannelError: Error, Hashable {
 
 // MARK: - Sending
 
+// What needs no wait is inlinable, because unspecialised code takes several times as long. The functions that read the
+// thread's state are not inlined: the task may resume on another thread, and must not reuse the old thread's state.
+
 extension Channel {
     /// Sends `value`, and waits while the channel is full.
     ///
     /// - Throws: `ChannelError.closed`, or `CancellationError` if the task is cancelled first.
+    @inlinable
     public func send(_ value: Element) async throws {
         if try sendAtOnce(value) { return }
+        if pauseForRetry(), try sendAtOnce(value) { return }
+        try await sendWaiting(value)
+    }
+
+    @usableFromInline
+    func sendWaiting(_ value: Element) async throws {
         let waiter = ChannelWaiter<Void>()
         try await withTaskCancellationHandler {
             try await withUnsafeThrowingContinuation { wait($0, waiter, with: value) }
@@ -59,12 +79,14 @@ extension Channel {
     }
 
     /// Sends `value` without waiting, or returns false if the channel is full or closed.
+    @inlinable
     public func trySend(_ value: Element) -> Bool { (try? sendAtOnce(value)) ?? false }
 
-    private func sendAtOnce(_ value: Element) throws(ChannelError) -> Bool {
+    @inlinable @inline(never)
+    func sendAtOnce(_ value: Element) throws(ChannelError) -> Bool {
         if ThreadState.current.isDiscarding { throw .closed }
         ThreadState.current.noteHandOff()
-        lock.lock()
+        lock.lockPatiently()
         let action = offer(value)
         lock.unlock()
         switch action {
@@ -77,7 +99,8 @@ extension Channel {
     }
 
     /// Sends under the lock. Skips receivers that another channel has served.
-    private func offer(_ value: Element) -> State.SendAction {
+    @inlinable
+    func offer(_ value: Element) -> State.SendAction {
         var action = state.send(value)
         while case .hand(let value, let receiver) = action, !receiver.claim() { action = state.send(value) }
         return action
@@ -125,12 +148,19 @@ extension Channel {
     /// Waits for the next value, or returns nil once the channel is closed and empty.
     ///
     /// - Throws: `CancellationError` if the task is cancelled while it waits. No value is lost in that case.
+    @inlinable
     public func receive() async throws -> Element? {
         switch receiveAtOnce() {
         case .take(let value, _): return value
         case .finished: return nil
         case .empty: break
         }
+        if pauseForRetry(), let value = tryReceive() { return value }
+        return try await receiveWaiting()
+    }
+
+    @usableFromInline
+    func receiveWaiting() async throws -> Element? {
         let waiter = ChannelWaiter<Element?>()
         return try await withTaskCancellationHandler {
             try await withUnsafeThrowingContinuation { wait($0, waiter) }
@@ -140,13 +170,15 @@ extension Channel {
     }
 
     /// Returns the next value without waiting, or nil if the channel is empty.
+    @inlinable
     public func tryReceive() -> Element? {
         if case .take(let value, _) = receiveAtOnce() { value } else { nil }
     }
 
-    private func receiveAtOnce() -> State.ReceiveAction {
+    @inlinable @inline(never)
+    func receiveAtOnce() -> State.ReceiveAction {
         if ThreadState.current.isDiscarding { return .finished }
-        lock.lock()
+        lock.lockPatiently()
         let action = state.receive()
         lock.unlock()
         if case .take(_, let sender) = action { sender?.resume(returning: ()) }
@@ -190,7 +222,12 @@ extension Channel {
     /// When a fair `select` last served this channel: see `SelectTurns`.
     var lastTurn: UInt64 { lock.withLock { state.lastTurn } }
 
-    func noteTurn(_ turn: UInt64) { lock.withLock { state.noteTurn(turn) } }
+    @inlinable
+    func noteTurn(_ turn: UInt64) {
+        lock.lock()
+        state.noteTurn(turn)
+        lock.unlock()
+    }
 
     /// Serves `receiver` if there is a value, or else queues it.
     func join(_ receiver: ChannelWaiter<Element?>) {
@@ -221,12 +258,14 @@ extension Channel {
 extension Channel: AsyncSequence {
     /// An iterator that competes with others for values until the channel is closed and empty or its task is cancelled.
     public struct AsyncIterator: AsyncIteratorProtocol {
-        let channel: Channel
+        @usableFromInline let channel: Channel
 
         /// The next value; nil at the end of the channel or if the task is cancelled.
+        @inlinable
         public mutating func next() async -> Element? { try? await channel.receive() }
 
         /// The next value; nil at the end of the channel or if the task is cancelled.
+        @inlinable
         public mutating func next(isolation actor: isolated (any Swift.Actor)?) async -> Element? {
             try? await channel.receive()
         }
@@ -237,6 +276,7 @@ extension Channel: AsyncSequence {
 }
 
 /// A task waiting on a channel.
+@usableFromInline
 class ChannelWaiter<Value: Sendable>: @unchecked Sendable {
     // SAFETY: all properties are written under the channel's lock. `continuation` does not change after that, and only
     // the thread that removes the waiter from its line uses it.
@@ -247,7 +287,9 @@ class ChannelWaiter<Value: Sendable>: @unchecked Sendable {
 
     /// Whether the waiter can still be served. Called under the channel's lock. After a true result, the caller must
     /// resume the waiter.
+    @usableFromInline
     func claim() -> Bool { true }
+    @usableFromInline
     func resume(returning value: Value) { continuation.unsafelyUnwrapped.resume(returning: value) }
     final func resume(throwing error: any Error) { continuation.unsafelyUnwrapped.resume(throwing: error) }
 }

@@ -3,15 +3,16 @@
 /// The caller holds the channel's lock. If an action returns waiting tasks, the caller unlocks before resuming them.
 ///
 /// Invariant: receivers wait only if no value or sender is waiting. Senders wait only if the buffer is full.
+@usableFromInline
 struct ChannelState<Element, Sender, Receiver> {
     /// The maximum number of waiting values. With 0, a sender hands its value to a receiver.
-    let capacity: Int
-    private var buffer: Ring<Element> = Ring()
-    private var senders: WaitingLine<(value: Element, sender: Sender)> = WaitingLine()
-    private var receivers: WaitingLine<Receiver> = WaitingLine()
-    private(set) var isClosed = false
+    @usableFromInline let capacity: Int
+    @usableFromInline var buffer: Ring<Element> = Ring()
+    @usableFromInline var senders: WaitingLine<(value: Element, sender: Sender)> = WaitingLine()
+    @usableFromInline var receivers: WaitingLine<Receiver> = WaitingLine()
+    @usableFromInline var isClosed = false
     /// The highest turn in which a fair `select` has served this channel; 0 if none has.
-    private(set) var lastTurn: UInt64 = 0
+    @usableFromInline var lastTurn: UInt64 = 0
 
     typealias Ticket = UInt64
 
@@ -22,8 +23,13 @@ struct ChannelState<Element, Sender, Receiver> {
     var waitingSenders: Int { senders.count }
     var waitingReceivers: Int { receivers.count }
 
+    /// Whether a task that cannot continue should try once more before it waits. With a large buffer, a running task at
+    /// the other end makes room or values for many calls in less time than a suspension takes.
+    var favorsRetry: Bool { capacity >= 16 && senders.isEmpty && receivers.isEmpty }
+
     // MARK: Sending
 
+    @usableFromInline
     enum SendAction {
         case stored
         /// The value goes to the receiver that has waited longest.
@@ -34,6 +40,7 @@ struct ChannelState<Element, Sender, Receiver> {
         case closed(Element)
     }
 
+    @inlinable
     mutating func send(_ value: Element) -> SendAction {
         if isClosed { return .closed(value) }
         if let receiver = receivers.popFirst() { return .hand(value, to: receiver) }
@@ -52,6 +59,7 @@ struct ChannelState<Element, Sender, Receiver> {
 
     // MARK: Receiving
 
+    @usableFromInline
     enum ReceiveAction {
         /// The received value, and the waiting sender, if any, whose send has now completed.
         case take(Element, resume: Sender?)
@@ -59,6 +67,7 @@ struct ChannelState<Element, Sender, Receiver> {
         case finished
     }
 
+    @inlinable
     mutating func receive() -> ReceiveAction {
         if let value = buffer.popFirst() {
             guard let waiting = senders.popFirst() else { return .take(value, resume: nil) }
@@ -75,6 +84,7 @@ struct ChannelState<Element, Sender, Receiver> {
     /// Removes a waiting receiver. Returns nil if it has received a value, or the channel has been closed.
     mutating func cancelReceive(_ ticket: Ticket) -> Receiver? { receivers.leave(ticket) }
 
+    @inlinable
     mutating func noteTurn(_ turn: UInt64) { lastTurn = max(lastTurn, turn) }
 
     // MARK: Closing

@@ -5,11 +5,12 @@
 ///
 /// - Throws: `CancellationError` if the task is cancelled while it waits, or the error of a timeout's clock. No value
 ///   is lost in these cases.
+@inlinable
 public func select<Output: Sendable>(_ cases: [SelectCase<Output>]) async throws -> Output? {
-    for case .channel(let channel) in cases.lazy.map(\.source) {
-        if let output = channel.receiveAtOnce(nil) { return output }
+    for listed in cases {
+        if let output = listed.receiveAtOnce(nil) { return output }
     }
-    return try await wait(for: cases.compactMap(\.channel), cases.compactMap(\.timeout), turn: nil)
+    return try await selectWaiting(cases, turn: nil)
 }
 
 /// Like `select(_:)`, but channels that have a value take turns.
@@ -20,13 +21,11 @@ public func select<Output: Sendable>(_ cases: [SelectCase<Output>]) async throws
 ///
 /// - Throws: the same errors as `select(_:)`.
 public func select<Output: Sendable>(fairly cases: [SelectCase<Output>]) async throws -> Output? {
-    let listed = cases.compactMap(\.channel)
-    let turns = SelectTurns(lastTurns: listed.map { $0.lastTurn() })
-    let channels = turns.order.map { listed[$0] }
-    for channel in channels {
-        if let output = channel.receiveAtOnce(turns.next) { return output }
+    let turns = SelectTurns(lastTurns: cases.map { $0.channel?.lastTurn() ?? 0 })
+    for position in turns.order {
+        if let output = cases[position].receiveAtOnce(turns.next) { return output }
     }
-    return try await wait(for: channels, cases.compactMap(\.timeout), turn: turns.next)
+    return try await selectWaiting(turns.order.map { cases[$0] }, turn: turns.next)
 }
 
 /// A channel that `select` receives from, or a limit for its wait.
@@ -37,18 +36,32 @@ public struct SelectCase<Output: Sendable>: Sendable {
     }
 
     fileprivate let source: Source
+    /// Takes a waiting value of the channel, which then notes `turn`. The turn is nil unless the `select` is fair.
+    @usableFromInline let receiveAtOnce: @Sendable (_ turn: UInt64?) -> Output?
 
     /// Receives from `channel` and runs `transform` in the task that calls `select`.
+    @inlinable
     public static func receive<Element>(
         from channel: Channel<Element>,
         _ transform: @escaping @Sendable (Element) -> Output
     ) -> SelectCase {
-        let selected = SelectedChannel<Output> {
-            channel.lastTurn
-        } receiveAtOnce: { turn in
+        receive(from: channel, transform) { turn in
             guard let value = channel.tryReceive() else { return nil }
             if let turn { channel.noteTurn(turn) }
             return .some(transform(value))
+        }
+    }
+
+    @usableFromInline
+    static func receive<Element>(
+        from channel: Channel<Element>,
+        _ transform: @escaping @Sendable (Element) -> Output,
+        atOnce: @escaping @Sendable (UInt64?) -> Output?
+    ) -> SelectCase {
+        let selected = SelectedChannel<Output> {
+            channel.lastTurn
+        } favorsRetry: {
+            channel.favorsRetry
         } join: { selection, turn in
             let receiver = SelectingReceiver(selection) { (value: Element) in
                 if let turn { channel.noteTurn(turn) }
@@ -57,7 +70,7 @@ public struct SelectCase<Output: Sendable>: Sendable {
             channel.join(receiver)
             return { channel.leave(receiver) }
         }
-        return SelectCase(source: .channel(selected))
+        return SelectCase(source: .channel(selected), receiveAtOnce: atOnce)
     }
 
     /// Makes `select` return `output()` if no channel has had a value for `duration`. Then no value is taken.
@@ -80,7 +93,7 @@ public struct SelectCase<Output: Sendable>: Sendable {
             let deadline = clock.now.advanced(by: duration)
             return { try await clock.sleep(until: deadline, tolerance: nil) }
         }
-        return SelectCase(source: .timeout(timeout))
+        return SelectCase(source: .timeout(timeout)) { _ in nil }
     }
 
     fileprivate var channel: SelectedChannel<Output>? {
@@ -91,7 +104,7 @@ public struct SelectCase<Output: Sendable>: Sendable {
 
 /// The order in which a fair `select` tries its channels. A plain value.
 struct SelectTurns {
-    /// Positions in the list of channels, least recently served first. Ties keep the order of the list.
+    /// Positions in the list of cases, least recently served first. Ties keep the order of the list.
     let order: [Int]
     /// The turn of the channel that is served now, which puts it behind all the others.
     let next: UInt64
@@ -102,10 +115,10 @@ struct SelectTurns {
     }
 }
 
-/// A channel without its element type. It notes `turn` if it is served. The turn is nil unless the `select` is fair.
+/// A channel without its element type. It notes `turn` if it is served.
 private struct SelectedChannel<Output: Sendable>: Sendable {
     let lastTurn: @Sendable () -> UInt64
-    let receiveAtOnce: @Sendable (_ turn: UInt64?) -> Output?
+    let favorsRetry: @Sendable () -> Bool
     /// Queues the selection on the channel. Returns a function that removes it.
     let join: @Sendable (Selection<Output>, _ turn: UInt64?) -> () -> Void
 }
@@ -118,12 +131,16 @@ private struct SelectTimeout<Output: Sendable>: Sendable {
     let start: @Sendable () -> @Sendable () async throws -> Void
 }
 
-private func wait<Output: Sendable>(
-    for channels: [SelectedChannel<Output>],
-    _ timeouts: [SelectTimeout<Output>],
-    turn: UInt64?
-) async throws -> Output? {
+@usableFromInline
+func selectWaiting<Output: Sendable>(_ cases: [SelectCase<Output>], turn: UInt64?) async throws -> Output? {
+    let (channels, timeouts) = (cases.compactMap { $0.channel }, cases.compactMap { $0.timeout })
     if channels.isEmpty { return nil }
+    if channels.contains(where: { $0.favorsRetry() }), !timeouts.contains(where: { $0.isDue }) {
+        Pause.standBack()
+        for listed in cases {
+            if let output = listed.receiveAtOnce(turn) { return output }
+        }
+    }
     let selection = Selection<Output>(openChannels: channels.count)
     if timeouts.isEmpty { return try await selection.wait(for: channels, turn: turn) {}?() }
     if let due = timeouts.first(where: \.isDue) {
