@@ -9,6 +9,11 @@ struct AgentLoop<State: Sendable>: Sendable {
     @usableFromInline init(_ run: @escaping @Sendable (RunnableCell) -> BatchEnd) { self.run = run }
 }
 
+extension RunnableCell {
+    /// False for a new incarnation, which needs attention first: its behaviour may not exist yet.
+    var hasBehaviorThatReceives: Bool { header.pointee.isReceiving && !incarnation.pointee.needsAttention }
+}
+
 @usableFromInline
 struct AgentBehavior<State: Sendable>: Behavior {
     @usableFromInline typealias Message = AgentAction<State>
@@ -54,10 +59,7 @@ struct AgentBehavior<State: Sendable>: Behavior {
 
     @usableFromInline
     static func runBatch(_ runnable: RunnableCell) -> BatchEnd {
-        // A new incarnation needs attention first: its behaviour may not exist yet.
-        guard runnable.header.pointee.isReceiving, !runnable.incarnation.pointee.needsAttention else {
-            return .needsAttention
-        }
+        guard runnable.hasBehaviorThatReceives else { return .needsAttention }
         return runnable.incarnation.behavior(Self.self).pointee.loop.run(runnable)
     }
 

@@ -1,3 +1,5 @@
+internal import Synchronization
+
 /// Actors of one kind, one for each key, such as a customer, a room or a device.
 ///
 /// The first message to a key starts its actor. An actor that stays idle is stopped and uses no memory
@@ -21,11 +23,12 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
     /// The messages of this actor. Use the methods of its reference instead.
     public typealias Message = KeyedMessage<Key, Child.Message>
 
-    private typealias Entry = KeyedChild<Key, Child.Message>
+    fileprivate typealias Entry = KeyedEntry<Key, Child.Message>
 
     /// The children by key. An object, so that their undelivered messages become dead letters even after a kill.
-    private final class Table {
-        var entries: [Key: Entry] = [:]
+    @usableFromInline
+    final class Table {
+        @exclusivity(unchecked) @usableFromInline var entries: [Key: KeyedChild] = [:]
 
         func remove(_ key: Key) {
             entries[key] = nil
@@ -35,10 +38,10 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
         }
 
         /// In start order. Dictionary order would differ between two runs of a simulation.
-        func inOrder(where isIncluded: (Entry) -> Bool) -> [Entry] {
-            entries.values.filter(isIncluded).compactMap { entry in entry.cell.map { (entry, $0.number) } }.sorted {
-                $0.1 < $1.1
-            }.map(\.0)
+        fileprivate func inOrder(where isIncluded: (KeyedChild) -> Bool) -> [Entry] {
+            let numbered = entries.values.filter(isIncluded).compactMap { entry in entry.cell.map { (entry, $0.number) }
+            }
+            return numbered.sorted { $0.1 < $1.1 }.map { unsafeDowncast($0.0, to: Entry.self) }
         }
 
         /// Runs after all children are gone, unless the parent's own code was abandoned.
@@ -62,8 +65,10 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
 
     private let options: SpawnOptions
     private let factory: BehaviorFactory<Child>
-    private let table = Table()
-    private var schedule: KeyedSchedule<Key, Child.Message>
+    @usableFromInline let table = Table()
+    /// The mailbox loop, specialised in the module that makes this value. See `AgentLoop`.
+    private let loop: (RunnableCell) -> BatchEnd
+    @usableFromInline var schedule: KeyedSchedule
     private var isIdleTimerSet = false
     /// `schedule.placements` when the timer for `reconsider` was set. Nil if it is not set.
     private var placementsAtTimer: UInt64?
@@ -77,6 +82,7 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
     ///   - options: used for every actor. An actor ends if it exceeds its restart budget, and the next message
     ///     starts a new one.
     ///   - make: makes the behaviour for a key, once for each incarnation. It may load state that `stopping` has saved.
+    @inlinable
     public init(
         idleTime: Duration,
         options: SpawnOptions = .transient,
@@ -89,12 +95,25 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
     ///
     /// At the limit, a new key waits until the least recently used actor has stopped. Actors that would not be stopped
     /// as idle are passed over. The other initialiser describes the other parameters.
+    @inlinable
     public init(
         idleTime: Duration,
         limit: Int,
         options: SpawnOptions = .transient,
         _ make: @escaping @Sendable (Key) throws -> Child
     ) {
+        self.init(idleTime, limit, options, make) { Self.runBatch($0, NoProbe()) }
+    }
+
+    @usableFromInline
+    init(
+        _ idleTime: Duration,
+        _ limit: Int,
+        _ options: SpawnOptions,
+        _ make: @escaping @Sendable (Key) throws -> Child,
+        loop: @escaping (RunnableCell) -> BatchEnd
+    ) {
+        self.loop = loop
         precondition(idleTime.nanoseconds > 0, "actors must be idle for some time before they are stopped")
         precondition(limit > 0, "the limit of keyed actors must be at least 1")
         schedule = KeyedSchedule(idleTime: idleTime.nanoseconds, limit: limit, stopsAtOnce: Self.stopsAtOnce.idle)
@@ -108,52 +127,77 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
     /// A supervisor may take as long to stop as its children need.
     public static var isSupervisor: Bool { true }
 
+    /// The mailbox loop. Only the runtime calls it.
+    public static func runBatch(_ runnable: RunnableCell) -> BatchEnd {
+        runnable.hasBehaviorThatReceives
+            ? runnable.incarnation.behavior(Self.self).pointee.loop(runnable) : .needsAttention
+    }
+
     /// Sets up supervision. Actors start on demand.
     public mutating func started(_ context: borrowing Context<Message>) throws {
         context.superviseDynamically()
-        context.call {
-            $0.children.pace = StopPace(width: Self.stopsAtOnce.shutdown)
-            $0.children.defersEndOfMail = true
-        }
+        context.call { $0.children.pace = StopPace(width: Self.stopsAtOnce.shutdown) }
     }
 
     /// Passes messages on, and starts and stops actors.
+    @inlinable
     public mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
-        let now = context.now.nanoseconds
+        let now = context.cell.now
         switch (consume message).take() {
         case .deliver(let key, let message, let ticket, let wait):
             let known = table.entries[key]
-            let entry: Entry
+            let entry: KeyedChild
             do { entry = try known ?? add(key, context.cell.packBaggage(), context) } catch {
                 return context.refuse(consume message, to: "\(key)", .failed(error))
             }
-            guard let cell = entry.cell else { preconditionFailure("\(key) has no actor") }
-            let node = ActorRef(cell).makeNode(Transferred(consume message).value, awaitedBy: wait)
+            let node = ActorRef(entry.actor).makeNode(Transferred(consume message).value, awaitedBy: wait)
             schedule.use(entry, at: now)
-            entry.send(KeyedParcel(node: node, mustNotBeDropped: ticket != nil, ticket: ticket))
-            if known != nil { return }
+            entry.send(node, ticket: ticket)
+            if known == nil { performSteps(at: now, context) }
         case .deliverOnce(let key, let message, _):
-            return context.refuse(consume message, to: "\(key)", .failed(RequestIDUnsupported()))
-        case .news(let news, let entry):
-            // The news may be for an earlier incarnation of this actor.
-            guard table.entries[entry.key] === entry else { return }
-            schedule.note(news, of: entry, at: now)
-            if news == .ended { replace(entry, at: now, context) }
-        case .checkIdle: isIdleTimerSet = false
-        case .reconsider:
-            if placementsAtTimer.take() == schedule.placements, schedule.isStuck { warn(at: now, context) }
-            schedule.reconsiderDeclined()
-        case .endOfMail: schedule.endStops()
-        case .keys(let reply): return reply(table.inOrder { $0.stage != .waitsForPlace }.map(\.key))
+            context.refuse(consume message, to: "\(key)", .failed(RequestIDUnsupported()))
+        case .keys(let reply): reply(keys)
+        case .news(let news, let key, let entry): note(news, of: entry, key, at: now, context)
+        case .checkIdle: checkIdle(at: now, context)
+        case .reconsider: reconsider(at: now, context)
         }
-        performSteps(at: now, context)
-        if schedule.hasEndedStops { resumeEndOfMail(context) }
     }
 
     /// Does nothing. Undelivered messages become dead letters when this value is destroyed.
     public mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) {}
 
-    private mutating func add(_ key: Key, _ baggage: Baggage?, _ context: borrowing Context<Message>) throws -> Entry {
+    @usableFromInline var keys: [Key] { table.inOrder { $0.stage != .waitsForPlace }.map(\.key) }
+
+    @usableFromInline
+    mutating func note(
+        _ news: KeyedNews,
+        of entry: KeyedChild,
+        _ key: Key,
+        at now: UInt64,
+        _ context: borrowing Context<Message>
+    ) {
+        // The news may be for an earlier incarnation of this actor.
+        guard table.entries[key] === entry else { return }
+        schedule.note(news, of: entry, at: now)
+        if news == .ended { replace(entry, key, at: now, context) }
+        performSteps(at: now, context)
+    }
+
+    @usableFromInline
+    mutating func checkIdle(at now: UInt64, _ context: borrowing Context<Message>) {
+        isIdleTimerSet = false
+        performSteps(at: now, context)
+    }
+
+    @usableFromInline
+    mutating func reconsider(at now: UInt64, _ context: borrowing Context<Message>) {
+        if placementsAtTimer.take() == schedule.placements, schedule.isStuck { warn(at: now, context) }
+        schedule.reconsiderDeclined()
+        performSteps(at: now, context)
+    }
+
+    @usableFromInline
+    mutating func add(_ key: Key, _ baggage: Baggage?, _ context: borrowing Context<Message>) throws -> KeyedChild {
         let entry = Entry(key, baggage)
         entry.cell = try context.call { try $0.spawnUnstarted(options, factory, keeper: entry) }
         if entry.cell === nil { throw SpawnError.parentStopping }
@@ -163,11 +207,15 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
     }
 
     /// Passes the messages that an ended actor did not receive to a new one.
-    private mutating func replace(_ ended: Entry, at now: UInt64, _ context: borrowing Context<Message>) {
-        table.remove(ended.key)
-        // Otherwise a start that always fails would be repeated for ever.
-        if ended.cell?.bounded.hasDelivered == false { ended.discardOldestLeftover() }
-        guard ended.hasLeftovers, let next = try? add(ended.key, ended.leftoverBaggage, context) else {
+    private mutating func replace(
+        _ ended: KeyedChild,
+        _ key: Key,
+        at now: UInt64,
+        _ context: borrowing Context<Message>
+    ) {
+        table.remove(key)
+        ended.chargeFailedStart()
+        guard ended.hasLeftovers, let next = try? add(key, ended.leftoverBaggage, context) else {
             ended.discardLeftovers()
             return
         }
@@ -175,7 +223,8 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
         for parcel in ended.takeLeftovers() { next.send(parcel) }
     }
 
-    private mutating func performSteps(at now: UInt64, _ context: borrowing Context<Message>) {
+    @usableFromInline
+    mutating func performSteps(at now: UInt64, _ context: borrowing Context<Message>) {
         while let step = schedule.nextStep(at: now) {
             switch step {
             case .start(let entry): entry.cell?.allowStart()
@@ -192,17 +241,8 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
         context.after(.nanoseconds(due - min(due, now)), send: Message(request: .checkIdle))
     }
 
-    /// Lets this actor stop, now that the mail for keys that were stopping is with their new actors.
-    private func resumeEndOfMail(_ context: borrowing Context<Message>) {
-        context.call { cell in
-            guard cell.children.defersEndOfMail else { return }
-            cell.children.defersEndOfMail = false
-            cell.deliver(EndOfMail(cell))
-        }
-    }
-
-    private func question(_ entry: Entry, stops: Bool) {
-        if let cell = entry.cell { cell.deliver(KeyedQuestion<Key, Child>(entry, cell, stops: stops)) }
+    private func question(_ entry: KeyedChild, stops: Bool) {
+        if let cell = entry.cell { cell.deliver(KeyedQuestion<Child>(entry, cell, stops: stops)) }
     }
 
     private mutating func warn(at now: UInt64, _ context: borrowing Context<Message>) {
@@ -215,12 +255,34 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
     }
 }
 
+extension KeyedActors: KeepingBehavior {
+    /// If the children were to finish their mail, gives each key that ended before that a new actor.
+    ///
+    /// Each actor takes at least one message. A key gets no more actors than it had messages left at first, so an actor
+    /// that keeps sending to itself cannot delay the parent's end for ever.
+    static func startSuccessors(in cell: ActorCell) {
+        if case .killed = cell.life.endReason { return }
+        guard cell.incarnation.pointee.hasBehavior else { return }
+        // SAFETY: the behaviour exists, and no handler runs while its actor ends.
+        let parent = cell.incarnation.behavior(Self.self).pointee
+        if case .brutalKill = parent.options.shutdown { return }
+        // Relaxed: see `orderEnd`.
+        guard parent.options.stopsAfterMail || cell.system.stopsAfterMail.load(ordering: .relaxed) else { return }
+        let entries = parent.table.inOrder { $0.hasEndedEarly && $0.successorsLeft > 0 }
+        cell.children.admitSuccessors {
+            for entry in entries {
+                entry.startSuccessor { try cell.spawnUnstarted(parent.options, parent.factory, keeper: entry) }
+            }
+        }
+    }
+}
+
 /// Makes the behaviour of the keyed actor that is starting. All keys share it, which saves two allocations for each.
 private struct KeyedRecipe<Key: Hashable & Sendable, Child: ActorBehavior>: Sendable {
     let make: @Sendable (Key) throws -> Child
 
     @Sendable func behavior() throws -> Child {
-        guard let entry = MailboxKeeper.current as? KeyedChild<Key, Child.Message> else {
+        guard let entry = MailboxKeeper.current as? KeyedEntry<Key, Child.Message> else {
             preconditionFailure("a keyed actor has no key")
         }
         return try make(entry.key)
@@ -229,7 +291,8 @@ private struct KeyedRecipe<Key: Hashable & Sendable, Child: ActorBehavior>: Send
 
 extension Context {
     /// Turns an undeliverable message into a dead letter, and fails any ask that it carries.
-    fileprivate func refuse<Other>(_ message: consuming Other, to child: String, _ reason: ExitReason) {
+    @usableFromInline
+    func refuse<Other>(_ message: consuming Other, to child: String, _ reason: ExitReason) {
         cell.system.publishDeadLetter(
             DeadLetter(messageType: Other.self, recipient: "\(cell.path)/\(child)", sender: nil, reason: .ended(reason))
         )

@@ -4,33 +4,30 @@ internal import Synchronization
 ///
 /// An actor closes its bounded mailbox before it calls `actorEnded`, and makes dead letters after that. So each message
 /// is received, or taken out of the mailbox by `actorEnded`, or refused by the closed mailbox.
-final class KeyedChild<Key: Hashable & Sendable, ChildMessage>: MailboxKeeper, @unchecked Sendable {
-    // SAFETY: `key` is constant. The actor writes `unreceived` once, and the parent reads it after the news of the
-    // actor's end or after all its children are gone. Only the actor uses `baggage`, and only the parent the
-    // other variables.
+@usableFromInline
+class KeyedChild: MailboxKeeper, @unchecked Sendable {
+    // SAFETY: the actor writes `unreceived` once, and the parent reads it after the news of the actor's end or after
+    // all its children are gone. The parent sets `baggage` before the actor starts, and the actor takes it. Only the
+    // parent uses the other variables. No access runs other code, so those of each message need no exclusivity checks.
 
     /// Where the child is in `KeyedSchedule`.
-    var stage = KeyedStage.waitsForPlace
-    var inquiry = KeyedInquiry.none
-    let key: Key
+    final var stage = KeyedStage.waitsForPlace
+    @exclusivity(unchecked) final var inquiry = KeyedInquiry.none
+    /// While the parent ends: how many more actors may start for this key's mail. See `KeyedActors.startSuccessors`.
+    final var successorsLeft = UInt32.max
     /// When the child last got a message or declined to stop, in nanoseconds.
-    var lastUse: UInt64 = 0
+    @exclusivity(unchecked) final var lastUse: UInt64 = 0
     /// Nil after `takeLeftovers`, which so ends the reference cycle with the mailbox.
-    var cell: ActorCell?
+    @exclusivity(unchecked) final var cell: ActorCell?
     private var unreceived: [KeyedParcel] = []
     /// Messages that found the mailbox closed.
     private var refused: [KeyedParcel] = []
     /// That of the first message.
     private var baggage: Baggage?
 
-    init(_ key: Key, _ baggage: Baggage?) {
-        self.key = key
-        self.baggage = baggage
-    }
+    init(_ baggage: Baggage?) { self.baggage = baggage }
 
     // MARK: Called by the actor
-
-    override var name: String { "\(key)" }
 
     override func takeBaggage() -> Baggage? { baggage.take() }
 
@@ -46,15 +43,23 @@ final class KeyedChild<Key: Hashable & Sendable, ChildMessage>: MailboxKeeper, @
         tell(.ended, from: cell)
     }
 
-    /// Sends a signal, because the parent's mailbox may be full.
-    func tell(_ news: KeyedNews, from cell: ActorCell) {
-        cell.parent?.deliver(MessageSignal(KeyedMessage<Key, ChildMessage>(request: .news(news, self))))
-    }
+    func tell(_ news: KeyedNews, from cell: ActorCell) { fatalError("KeyedChild.tell is abstract") }
 
     // MARK: Called by the parent
 
-    func send(_ parcel: KeyedParcel) {
-        guard let cell else { preconditionFailure("a message for \(key) went to a forgotten actor") }
+    @usableFromInline
+    final var actor: ActorCell {
+        guard let cell else { preconditionFailure("a message for \(name) went to a forgotten actor") }
+        return cell
+    }
+
+    @usableFromInline
+    final func send(_ node: NodePointer, ticket: RoomTicket?) {
+        send(KeyedParcel(node: node, mustNotBeDropped: ticket != nil, ticket: ticket))
+    }
+
+    final func send(_ parcel: KeyedParcel) {
+        let cell = actor
         if parcel.node.dropIfInCycle(at: cell) { return }
         let lane = cell.bounded
         guard parcel.mustNotBeDropped || lane.overflow == .suspendSender else {
@@ -77,6 +82,27 @@ final class KeyedChild<Key: Hashable & Sendable, ChildMessage>: MailboxKeeper, @
 
     var hasLeftovers: Bool { !unreceived.isEmpty || !refused.isEmpty }
 
+    /// Whether the ended actor left messages that it would have received before its parent's order to stop.
+    ///
+    /// False if it was killed for missing that order's deadline.
+    var hasEndedEarly: Bool {
+        guard let cell, hasLeftovers, !hasFinishedMail else { return false }
+        guard case .killed = cell.exitReason else { return true }
+        return !cell.life.isEndOrdered || inquiry == .stopping
+    }
+
+    /// Passes the leftovers to the actor that `spawn` makes with this keeper. It starts with the order to stop.
+    func startSuccessor(_ spawn: () throws -> ActorCell) {
+        chargeFailedStart()
+        mayStart.store(false, ordering: .relaxed)  // relaxed: no actor has this keeper now
+        guard hasLeftovers, let next = try? spawn() else { return }
+        successorsLeft = min(successorsLeft, UInt32(clamping: unreceived.count + refused.count)) - 1
+        (baggage, inquiry) = (leftoverBaggage, .none)
+        let parcels = takeLeftovers()
+        cell = next
+        for parcel in parcels { send(parcel) }
+    }
+
     /// The baggage of the oldest message that the ended actor did not receive.
     var leftoverBaggage: Baggage? {
         guard let node = (unreceived.first ?? refused.first)?.node, node.pointee.hasEnvelope else { return nil }
@@ -98,9 +124,10 @@ final class KeyedChild<Key: Hashable & Sendable, ChildMessage>: MailboxKeeper, @
         return parcels.count
     }
 
-    /// Turns the oldest of those messages into a dead letter, and fails its ask.
-    func discardOldestLeftover() {
-        guard let cell, hasLeftovers else { return }
+    /// Turns the oldest of those messages into a dead letter, if the actor has received none. Otherwise a start that
+    /// always fails would be repeated for ever.
+    func chargeFailedStart() {
+        guard let cell, hasLeftovers, !cell.bounded.hasDelivered else { return }
         discard(unreceived.isEmpty ? refused.removeFirst() : unreceived.removeFirst(), for: cell)
     }
 
@@ -114,6 +141,24 @@ final class KeyedChild<Key: Hashable & Sendable, ChildMessage>: MailboxKeeper, @
     var seemsActive: Bool { cell?.tail.load(ordering: .relaxed) != CellHeader.idle }
 }
 
+/// A child with its key. Only this part is generic, because code that is not specialised is several times slower.
+final class KeyedEntry<Key: Hashable & Sendable, ChildMessage>: KeyedChild, @unchecked Sendable {
+    // SAFETY: constant.
+    let key: Key
+
+    init(_ key: Key, _ baggage: Baggage?) {
+        self.key = key
+        super.init(baggage)
+    }
+
+    override var name: String { "\(key)" }
+
+    /// Sends a signal, because the parent's mailbox may be full.
+    override func tell(_ news: KeyedNews, from cell: ActorCell) {
+        cell.parent?.deliver(MessageSignal(KeyedMessage<Key, ChildMessage>(request: .news(news, key, self))))
+    }
+}
+
 /// A message on its way to a keyed actor.
 struct KeyedParcel {
     let node: NodePointer
@@ -123,13 +168,13 @@ struct KeyedParcel {
 }
 
 /// A question of the parent, which the actor answers after the messages before it.
-final class KeyedQuestion<Key: Hashable & Sendable, Child: ActorBehavior>: Signal {
-    private let child: KeyedChild<Key, Child.Message>
+final class KeyedQuestion<Child: ActorBehavior>: Signal {
+    private let child: KeyedChild
     private let cell: ActorCell
     private let stops: Bool
 
     /// - Parameter stops: the actor ends, unless it has or expects more work. If false, it only answers.
-    init(_ child: KeyedChild<Key, Child.Message>, _ cell: ActorCell, stops: Bool) {
+    init(_ child: KeyedChild, _ cell: ActorCell, stops: Bool) {
         self.child = child
         self.cell = cell
         self.stops = stops
@@ -151,4 +196,9 @@ final class KeyedQuestion<Key: Hashable & Sendable, Child: ActorBehavior>: Signa
         cell.relations?.isBusy == true || !cell.bounded.isQuiet
             || holdsAwaitedReply(cell.incarnation.behavior(Child.self).pointee)
     }
+}
+
+extension ActorCell {
+    /// The time of this actor's system, in nanoseconds.
+    @usableFromInline var now: UInt64 { owningSystem._withUnsafeGuaranteedRef { $0.timers.now } }
 }

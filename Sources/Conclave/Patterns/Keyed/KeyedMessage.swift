@@ -1,23 +1,25 @@
 /// A message to `KeyedActors`.
 public struct KeyedMessage<Key: Hashable & Sendable, ChildMessage> {
+    @usableFromInline
     enum Request {
         case deliver(Key, ChildMessage, RoomTicket? = nil, HandlerWait? = nil)
         /// Only for durable actors.
         case deliverOnce(Key, ChildMessage, requestID: String)
-        case news(KeyedNews, KeyedChild<Key, ChildMessage>)
+        case news(KeyedNews, Key, KeyedChild)
         case checkIdle
         /// Actors that have declined to stop may be asked again.
         case reconsider
-        /// The parent must stop after its mail.
-        case endOfMail
         case keys(Reply<[Key]>)
     }
-    let request: Request
+    @usableFromInline let request: Request
+
+    @inlinable init(request: Request) { self.request = request }
 
     /// Returns the request as the only copy, so that an ask fails as soon as its message is destroyed.
-    consuming func take() -> Request { request }
+    @inlinable consuming func take() -> Request { request }
 
     /// A message to the actor with this key. For use in `Context.ask`.
+    @inlinable
     public static func to(_ key: Key, _ message: ChildMessage) -> Self { Self(request: .deliver(key, message)) }
 
     /// Replies with the keys of the running actors, in start order.
@@ -41,14 +43,17 @@ extension KeyedMessage {
         case .deliver(let key, let message, _, _): .message(key, message, requestID: nil)
         case .deliverOnce(let key, let message, let id): .message(key, message, requestID: id)
         case .keys(let reply): .keys(reply)
-        case .news, .checkIdle, .reconsider, .endOfMail: .other
+        case .news, .checkIdle, .reconsider: .other
         }
     }
 }
 
 /// `KeyedActors` cannot keep the promise of a request id.
+@usableFromInline
 struct RequestIDUnsupported: Error, CustomStringConvertible {
-    var description: String { "only durable actors take a request id. Ask without one" }
+    @usableFromInline init() {}
+
+    @usableFromInline var description: String { "only durable actors take a request id. Ask without one" }
 }
 
 extension KeyedMessage: Sendable where ChildMessage: Sendable {}
@@ -66,14 +71,11 @@ extension KeyedMessage: ForwardedMessage {
         guard case .deliver(let key, let forwarded, _, _) = message.pointee.request else { return }
         message.pointee = Self(request: .deliver(key, forwarded, nil, wait))
     }
-
-    static func makeEndOfMail(at destination: UnsafeMutableRawPointer) {
-        destination.bindMemory(to: Self.self, capacity: 1).initialize(to: Self(request: .endOfMail))
-    }
 }
 
 extension ActorRef {
     /// Sends a message to the actor with this key, and starts the actor if necessary. Returns at once.
+    @inlinable
     public func send<Key, ChildMessage>(_ message: consuming sending ChildMessage, to key: Key)
     where Message == KeyedMessage<Key, ChildMessage> {
         send(KeyedMessage(request: .deliver(key, message)))
@@ -82,6 +84,7 @@ extension ActorRef {
     /// Asks the actor with this key, and starts the actor if necessary.
     ///
     /// The other parameters and the errors are those of `ask`. If the actor fails to start, the error says why.
+    @inlinable
     nonisolated(nonsending) public func ask<Key, ChildMessage, Value>(
         _ key: Key,
         timeout: Duration = .seconds(5),

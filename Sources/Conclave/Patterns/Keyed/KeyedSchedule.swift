@@ -29,13 +29,15 @@ enum KeyedInquiry {
 }
 
 /// What a keyed actor tells its parent.
+@usableFromInline
 enum KeyedNews: Sendable {
     case started, caughtUp, declined, ended
 }
 
 /// Decides which keyed actors start and stop next. The caller passes the time, in nanoseconds, and performs the steps.
-struct KeyedSchedule<Key: Hashable & Sendable, ChildMessage> {
-    typealias Child = KeyedChild<Key, ChildMessage>
+@usableFromInline
+struct KeyedSchedule {
+    typealias Child = KeyedChild
 
     enum Step {
         case start(Child)
@@ -49,7 +51,7 @@ struct KeyedSchedule<Key: Hashable & Sendable, ChildMessage> {
 
     private let idleTime: UInt64
     private let limit: Int
-    private var stopsAtOnce: Int
+    private let stopsAtOnce: Int
     /// Both may contain children that have ended meanwhile.
     private var waitingForPlace = Ring<Child>()
     private var waitingForStart = Ring<Child>()
@@ -77,10 +79,7 @@ struct KeyedSchedule<Key: Hashable & Sendable, ChildMessage> {
     var hasDeclined: Bool { !declined.isEmpty }
 
     /// Whether keys wait for a place, and every actor has declined to stop or has not answered.
-    var isStuck: Bool { unplaced > 0 && stopping == 0 && stopsAtOnce > 0 }
-
-    /// Whether `endStops` was called, and the stops before it are over.
-    var hasEndedStops: Bool { stopsAtOnce == 0 && stopping == 0 }
+    var isStuck: Bool { unplaced > 0 && stopping == 0 }
 
     // MARK: Events
 
@@ -89,7 +88,8 @@ struct KeyedSchedule<Key: Hashable & Sendable, ChildMessage> {
         waitingForPlace.append(child)
     }
 
-    mutating func use(_ child: Child, at now: UInt64) {
+    @usableFromInline
+    mutating func use(_ child: KeyedChild, at now: UInt64) {
         // Distinct times keep the order exact, even if the clock stands still.
         latestUse = max(now, latestUse + 1)
         child.lastUse = latestUse
@@ -119,9 +119,6 @@ struct KeyedSchedule<Key: Hashable & Sendable, ChildMessage> {
             byUse.remove(child)
         }
     }
-
-    /// No further child is asked to stop.
-    mutating func endStops() { stopsAtOnce = 0 }
 
     /// Lets the children that have declined be asked again.
     mutating func reconsiderDeclined() {

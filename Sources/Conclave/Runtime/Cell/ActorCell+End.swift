@@ -42,6 +42,9 @@ extension ActorCell {
     /// Whether all children are gone. Stops the next child once the previous one has ended.
     var isLastChildGone: Bool {
         guard let children = relations?.children else { return true }
+        if children.pace != nil, children.last == nil {
+            (header.pointee.runtime as? any KeepingBehavior.Type)?.startSuccessors(in: self)
+        }
         guard let last = children.last else {
             children.stoppingChild = nil
             return true

@@ -10,8 +10,6 @@ final class ChildTable: @unchecked Sendable {
     var stopTogether = false
     /// Limits how many of those children stop at a time.
     var pace: StopPace?
-    /// The parent receives an `EndOfMail` as a message, and delivers it again when it has forwarded all its mail.
-    var defersEndOfMail = false
     /// The child that was told to stop last.
     var stoppingChild: ActorCell?
 
@@ -185,12 +183,19 @@ final class ChildTable: @unchecked Sendable {
         withExtendedLifetime(unwanted) {}
     }
 
+    /// Lets `body` add children, although the parent is ending. All others are gone. Only for the parent.
+    func admitSuccessors(_ body: () -> Void) {
+        lock.withLock { isClosed = false }
+        body()
+        close()
+        pace?.reset()
+    }
+
     /// Resets the table for the next incarnation.
     func reopen(_ intensity: RestartIntensity) {
         supervision = SupervisionState(SupervisionRules(intensity: intensity))
         stopTogether = false
         pace = nil
-        defersEndOfMail = false
         lock.withLock {
             isClosed = false
             group = nil

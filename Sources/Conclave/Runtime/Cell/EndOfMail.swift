@@ -1,14 +1,18 @@
 /// A stop that waits in the mailbox, behind the messages that the actor must still receive.
 final class EndOfMail: Signal {
     private let cell: ActorCell
+    /// Set if the parent is ending, and so has forwarded all its messages.
+    private let keeper: MailboxKeeper?
 
-    init(_ cell: ActorCell) { self.cell = cell }
+    init(_ cell: ActorCell) {
+        self.cell = cell
+        let keeper = cell.lane?.keeper
+        let isLast = keeper != nil && cell.parent?.childTable?.takeUnretainedValue().isClosing == true
+        self.keeper = isLast ? keeper : nil
+    }
 
     override func makeMessage(at destination: UnsafeMutableRawPointer) -> Bool {
-        if cell.relations?.children?.defersEndOfMail == true, let kind = cell.forwardedKind {
-            kind.makeEndOfMail(at: destination)
-            return true
-        }
+        keeper?.hasFinishedMail = true
         cell.require().owesLastBatchEnd = true
         cell.requestEnd(.shutdown)
         return false

@@ -6,11 +6,14 @@ internal import Synchronization
 ///
 /// The child's bounded mailbox retains its keeper. A name and a monitor would cost several times as much memory. The
 /// keeper is a `TimerEntry`, so that the parent can sort its children in a `TimerHeap`.
+@usableFromInline
 class MailboxKeeper: TimerEntry, @unchecked Sendable {
-    // SAFETY: `mayStart` is atomic.
+    // SAFETY: `mayStart` is atomic. The actor writes `hasFinishedMail`, and its parent reads it after the actor's end.
 
     /// Relaxed: the system mail that follows the store makes it visible.
-    fileprivate final let mayStart = Atomic<Bool>(false)
+    final let mayStart = Atomic<Bool>(false)
+    /// The actor has received all that its parent forwarded before it began to end: see `EndOfMail`.
+    final var hasFinishedMail = false
 
     /// The actor's name. Called on any thread.
     var name: String { fatalError("MailboxKeeper.name is abstract") }
@@ -23,6 +26,12 @@ class MailboxKeeper: TimerEntry, @unchecked Sendable {
 
     /// The actor has ended and has notified its watches. Its mailbox is closed, and has not been drained yet.
     func actorEnded(_ cell: ActorCell) {}
+}
+
+/// A behaviour whose children have keepers.
+protocol KeepingBehavior {
+    /// Called while the actor ends, each time that all its children are gone. May start others for the mail they left.
+    static func startSuccessors(in cell: ActorCell)
 }
 
 extension ActorCell {

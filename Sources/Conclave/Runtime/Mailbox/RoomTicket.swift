@@ -1,6 +1,7 @@
 // Lets `sendWhenRoom` wait for the mailbox of a child, if a supervisor forwards the message there.
 
 /// Travels with a forwarded message. Its sender waits until the ticket is released, however that happens.
+@usableFromInline
 final class RoomTicket: Sendable {
     private let wait: AsyncStream<Never>.Continuation
 
@@ -15,8 +16,6 @@ protocol ForwardedMessage {
     static func attach(_ ticket: RoomTicket, to message: UnsafeMutableRawPointer)
     /// The supervisor puts `wait` into the envelope for the child.
     static func attach(_ wait: HandlerWait, to message: UnsafeMutableRawPointer)
-    /// Initialises `destination` with the message that stands for an `EndOfMail`: see `ChildTable.defersEndOfMail`.
-    static func makeEndOfMail(at destination: UnsafeMutableRawPointer)
 }
 
 extension ActorCell {

@@ -12,6 +12,8 @@ struct StopPace {
 
     init(width: Int) { self.width = width }
 
+    mutating func reset() { self = StopPace(width: width) }
+
     /// Returns the children whose turn has come, youngest first. Call it again whenever a child is gone.
     mutating func next(of children: ChildTable) -> [ActorCell] {
         var waiting = waiting.take() ?? children.all

@@ -1,0 +1,126 @@
+import Conclave
+import Testing
+
+/// Keyed actors that end by themselves while their parent lets them finish their mail.
+@Suite(.timeLimit(.minutes(1))) struct KeyedLastMailTests {
+    private let world = SteppedWorld()
+    private let journal = Journal<String>()
+
+    private static var afterMail: SpawnOptions {
+        var options = SpawnOptions.transient
+        options.stopsAfterMail = true
+        return options
+    }
+
+    @Test("shutdownAfterMail delivers the mail behind a key's own end", arguments: [false, true])
+    func ownEnd(fails: Bool) async throws {
+        let system = ActorSystem("keyed", failureOutput: .none)
+        let gate = AsyncGate()
+        let actors = try system.spawn { [journal] in
+            KeyedActors(idleTime: .seconds(600)) { (key: Int) in Closer(key, fails, gate, journal) }
+        }
+
+        for number in 0..<9 { actors.send(number, to: 0) }
+        actors.send(1, to: 1)
+        await system.shutdownAfterMail()
+        #expect(journal.entries == (0..<9).map { "\($0)" })
+        #expect(system.deadLetterCount == 0)
+        await world.shutdown()
+    }
+
+    /// Key 0 ends after every third message, but not before key 1 has stopped.
+    private struct Closer: AsyncBehavior {
+        let key: Int
+        let fails: Bool
+        let gate: AsyncGate
+        let journal: Journal<String>
+
+        init(_ key: Int, _ fails: Bool, _ gate: AsyncGate, _ journal: Journal<String>) {
+            (self.key, self.fails, self.gate, self.journal) = (key, fails, gate, journal)
+        }
+
+        mutating func receive(_ number: consuming Int, _ context: borrowing Context<Int>) async throws {
+            let number = number
+            guard key == 0 else { return }
+            await gate.wait()
+            journal.note("\(number)")
+            if number % 3 == 0 { if fails { throw Planned() } else { context.stop() } }
+        }
+        mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Int>) { if key == 1 { gate.open() } }
+    }
+
+    private func puppets(starting: @escaping Puppet.Act = { _ in }) throws -> ActorRef<
+        KeyedMessage<Int, Puppet.Message>
+    > {
+        try world.system.spawn { [journal] in
+            KeyedActors(idleTime: .seconds(10), options: Self.afterMail) { (_: Int) in
+                Puppet(journal, starting: starting)
+            }
+        }
+    }
+
+    @Test("an actor that sends to itself and ends cannot keep its parent from stopping")
+    func endlessSelfSends() async throws {
+        let actors = try puppets()
+        @Sendable func again() -> Puppet.Message {
+            .act { context in
+                context.myself.send(again())
+                context.stop()
+            }
+        }
+        actors.send(again(), to: 0)
+        actors.send(.note("mail"), to: 0)
+        actors.stopAfterMail()
+        world.settle()
+        #expect(journal.entries == ["mail"])
+        #expect(world.system.deadLetterCount == 1)
+        await world.shutdown()
+    }
+
+    @Test("a message that an actor sends itself after the order starts no new actor")
+    func laterMail() async throws {
+        let actors = try puppets { [journal] _ in journal.note("start") }
+        actors.send(.act { $0.myself.send(.note("later")) }, to: 0)
+        actors.stopAfterMail()
+        world.settle()
+        #expect(journal.entries == ["start"])
+        await world.shutdown()
+    }
+
+    @Test("while the parent stops, each failed start still costs one message")
+    func failedStarts() async throws {
+        let starts = Counter()
+        let actors = try puppets { _ in
+            starts.up()
+            if starts.value <= 2 { throw Planned() }
+        }
+        for number in 0..<4 { actors.send(.note("\(number)"), to: 0) }
+        actors.stopAfterMail()
+        world.settle()
+        #expect(journal.entries == ["2", "3"])
+        #expect(world.system.deadLetterCount == 2)
+        await world.shutdown()
+    }
+
+    private struct Sleeper: AsyncBehavior {
+        let journal: Journal<String>
+
+        mutating func receive(_ number: consuming Int, _ context: borrowing Context<Int>) async throws {
+            journal.note("mail")
+            try await context.sleep(for: .seconds(3600))
+        }
+    }
+
+    @Test("an actor that misses its shutdown timeout gets no successor")
+    func timedOut() async throws {
+        let actors = try world.system.spawn { [journal] in
+            KeyedActors(idleTime: .seconds(600), options: Self.afterMail) { (_: Int) in Sleeper(journal: journal) }
+        }
+        for number in 0..<3 { actors.send(number, to: 0) }
+        actors.stopAfterMail()
+        for _ in 0..<30 { world.advance(by: .seconds(1)) }
+        #expect(journal.entries == ["mail"])
+        #expect(world.system.deadLetterCount == 2)
+        await world.shutdown()
+    }
+}
