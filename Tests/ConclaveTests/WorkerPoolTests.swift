@@ -184,6 +184,28 @@ private func text(_ result: Result<Int, any Error>) -> String {
         await world.shutdown()
     }
 
+    @Test("a worker takes its next job without the pool, but not after a stop", arguments: [false, true])
+    func pullsItself(stops: Bool) async throws {
+        let world = SteppedWorld()
+        let (begun, results) = (Journal<Int>(), Journal<String>())
+        let pool = try WorkerPool(workers: 1, in: world.system) { (job: Int) in
+            begun.note(job)
+            return job
+        }
+        let actor = try world.system.spawn { Puppet(results) }
+        world.settle()
+        actor.act { context in for job in 1...2 { context.submit(job, to: pool) { .note(describe($0)) } } }
+        world.scheduler.step()  // the actor submits its jobs
+        world.scheduler.step()  // the pool gives the first one to its worker
+        if stops { pool.stop() }
+        world.scheduler.step()  // the worker
+        #expect(begun.entries == (stops ? [1] : [1, 2]))
+        world.settle()
+        #expect(results.entries == ["1", stops ? "stopped(shutdown)" : "2"])
+        #expect(world.system.deadLetterCount == 0)
+        await world.shutdown()
+    }
+
     #if os(Linux)
         @Test("if a worker ends, its job fails and a new worker takes over")
         func trap() async {

@@ -51,8 +51,8 @@ final class JobAttempt: Sendable {
     private let isLast: Bool
     private let onOverdue: @Sendable () -> Void
 
-    init<Job, Output>(
-        _ job: PooledJob<Job, Output>,
+    init(
+        _ job: PooledJob,
         _ options: PoolOptions,
         _ timers: TimerService,
         onOverdue: @escaping @Sendable () -> Void
@@ -60,7 +60,7 @@ final class JobAttempt: Sendable {
         self.options = options
         self.timers = timers
         self.onOverdue = onOverdue
-        ask = job.reply.token.promise
+        ask = job.ask
         askDeadline = job.askDeadline
         isLast = job.retriesLeft == 0
     }

@@ -1,41 +1,7 @@
-/// A job and its submitter's reply token.
-struct PooledJob<Job: Sendable, Output: Sendable>: Sendable {
-    let job: Job
-    let reply: Reply<Output>
-    var retriesLeft = 0
-    /// A time at which the ask has timed out, if its caller may not be there to cancel the job then.
-    var askDeadline: UInt64?
-    /// The submitter's. Set by the pool, which may start the job while it handles another message.
-    var baggage: Baggage?
-}
-
-/// One attempt at a job, as its worker gets it.
-struct PoolAssignment<Job: Sendable, Output: Sendable>: Sendable {
-    let job: PooledJob<Job, Output>
-    let number: UInt64
-    /// Nil unless the pool interrupts jobs.
-    let attempt: JobAttempt?
-
-    /// Ends the attempt. Reports the result to the pool, and to the submitter unless the job is retried.
-    ///
-    /// The worker replies directly, because a stopping pool receives no messages.
-    /// - Returns: whether the worker's task was or is about to be cancelled.
-    @discardableResult
-    func finish(_ result: Result<Output, any Error>, worker: Int, _ pool: ActorRef<PoolMessage<Job, Output>>) -> Bool {
-        let end = attempt?.end()
-        let result = end?.error.map { .failure($0) } ?? result
-        var retried: (any Error)?
-        if case .failure(let error) = result, job.retriesLeft > 0 { retried = error }
-        // Sent before the reply, so that the submitter's next job finds this worker idle.
-        pool.send(.done(worker: worker, assignment: number, retryAfter: retried))
-        if retried == nil { job.reply(with: result.mapError(PoolError.workerFailed)) }
-        return end?.isInterrupted == true
-    }
-}
-
-enum PoolMessage<Job: Sendable, Output: Sendable>: Sendable {
+@usableFromInline
+enum PoolMessage: Sendable {
     /// `timeout` is set if the caller is an actor, which may end before its ask does.
-    case submit(PooledJob<Job, Output>, timeout: Duration? = nil)
+    case submit(PooledJob, timeout: Duration? = nil)
     /// A worker has started or restarted.
     case started(worker: Int)
     /// A worker has finished its job, or the job threw. The worker wants another.
@@ -52,80 +18,69 @@ enum PoolMessage<Job: Sendable, Output: Sendable>: Sendable {
     case drain
 }
 
-enum PoolWorkerMessage<Job: Sendable, Output: Sendable>: Sendable {
-    case perform(PoolAssignment<Job, Output>)
-    /// Sent to a restarted worker. If the worker receives this message without having finished the assignment, the job
-    /// was lost in the restart.
-    case report(assignment: UInt64)
-}
-
-/// Starts the worker with this number, as a child of the pool.
-typealias WorkerStart<Job: Sendable, Output: Sendable> =
+/// Starts a worker, as a child of the pool.
+typealias WorkerStart =
     @Sendable (
-        _ number: Int, SpawnOptions, borrowing Context<PoolMessage<Job, Output>>
-    ) throws -> ActorRef<PoolWorkerMessage<Job, Output>>
+        PoolSeat, SpawnOptions, borrowing Context<PoolMessage>
+    ) throws -> ActorRef<PoolWorkerMessage>
 
-struct PoolBehavior<Job: Sendable, Output: Sendable>: Behavior {
-    typealias Message = PoolMessage<Job, Output>
+struct PoolBehavior: Behavior {
+    typealias Message = PoolMessage
 
     /// How long a job may take to return after its time limit, before its worker is killed.
     private static var grace: Duration { .seconds(1) }
 
     private let options: PoolOptions
     private let running: RunningJobs
-    private let ownership: RunningJobs.Ownership
-    private let startWorker: WorkerStart<Job, Output>
+    private let board: PoolBoard
+    private let ownership: PoolOwnership
+    private let startWorker: WorkerStart
     private let workerCount: Int
-    private var queue: PoolQueue<PooledJob<Job, Output>>
-    private var workers: [ActorRef<PoolWorkerMessage<Job, Output>>] = []
+    private var workers: [ActorRef<PoolWorkerMessage>] = []
     /// By worker. Each sends `graceOver`.
     private var graceTimers: [Int: ActorTimer] = [:]
-    private var stall = PoolStall()
-    /// What `stall` becomes if `seemedStuck` confirms the suspicion. Reset when a job ends.
+    /// What the board's `stall` becomes if `seemedStuck` confirms the suspicion. Reset when a job ends.
     private var stallIfReported: PoolStall?
+    private var isDraining = false
 
     private var interruptsJobs: Bool { options.jobTimeLimit != nil || options.cancelsJobWhenCallerGivesUp }
 
-    init(workers: Int, options: PoolOptions, running: RunningJobs, startWorker: @escaping WorkerStart<Job, Output>) {
+    init(
+        workers: Int,
+        options: PoolOptions,
+        _ running: RunningJobs,
+        _ board: PoolBoard,
+        startWorker: @escaping WorkerStart
+    ) {
         self.options = options
         self.running = running
-        ownership = RunningJobs.Ownership(of: running)
+        self.board = board
+        ownership = PoolOwnership(running, board)
         self.startWorker = startWorker
         workerCount = workers
-        queue = PoolQueue(workers: workers, limit: options.queueLimit)
     }
 
     mutating func started(_ context: borrowing Context<Message>) throws {
-        context.call { $0.children.stopTogether = true }
+        guard let children = context.call({ $0.children }) else { return }
+        children.stopTogether = true
         let workerOptions = SpawnOptions(
             restart: .permanent,
             shutdown: options.shutdown,
             onStop: .finishHandler,
             runsOn: options.runsOn
         )
-        for number in 0..<workerCount { workers.append(try startWorker(number, workerOptions, context)) }
+        for number in 0..<workerCount {
+            let seat = PoolSeat(number: number, pool: context.myself, siblings: children, board: board)
+            workers.append(try startWorker(seat, workerOptions, context))
+        }
     }
 
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
         switch consume message {
-        case .submit(var job, let timeout):
-            job.retriesLeft = options.retries
-            job.baggage = context.cell.packBaggage()
-            if let timeout, options.cancelsJobWhenCallerGivesUp {
-                // Strictly later than the ask's own deadline, so that the ask's timer fires first.
-                job.askDeadline = context.system.timers.deadline(after: timeout).addingWithoutOverflow(1)
-            }
-            switch queue.submit(job) {
-            case .run(let worker): send(job, to: worker, context)
-            case .queued: checkForStall(context)
-            case .full:
-                checkForStall(context)
-                job.reply(throwing: PoolError.queueFull)
-            case .draining: job.reply(throwing: PoolError.draining)
-            }
+        case .submit(let job, let timeout): submit(job, timeout, context)
         case .started(let worker):
             // The worker's job may have been lost with the previous incarnation, or may still be in its mailbox.
-            if let assignment = queue.assignment(of: worker) {
+            if let assignment = board.assignment(of: worker) {
                 workers[worker].send(.report(assignment: assignment))
             } else {
                 giveWork(to: worker, context)
@@ -139,38 +94,67 @@ struct PoolBehavior<Job: Sendable, Output: Sendable>: Behavior {
             failed(job, .workerEnded, context)
             giveWork(to: worker, context)
         case .overdue(let worker, let assignment):
-            guard queue.assignment(of: worker) == assignment else { break }
+            guard board.assignment(of: worker) == assignment else { break }
             graceTimers[worker] = context.after(Self.grace, send: .graceOver(worker: worker, assignment: assignment))
         case .graceOver(let worker, let assignment):
             // The job may just have returned. The kill then overtakes the next job, which waits for the restart.
-            if queue.assignment(of: worker) == assignment { workers[worker].kill() }
+            if board.assignment(of: worker) == assignment { workers[worker].kill() }
         case .callerTimedOut(let timeout): checkForStall(expiredTimeout: timeout, context)
         case .seemedStuck(let nanoseconds):
             guard let reported = stallIfReported.take() else { break }
-            stall = reported
+            board.withLock { $0.stall.noteReport(of: reported) }
             warnOfStall(nanoseconds, context)
-        case .drain: queue.drain()
+        case .drain:
+            isDraining = true
+            board.withLock { $0.queue.drain() }
         }
-        if queue.isDrained { context.stop() }
+        if isDraining, board.withLock({ $0.queue.isDrained }) { context.stop() }
     }
 
     /// Fails the unfinished jobs. An abandoned worker may still hold their reply tokens.
     mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) {
         for worker in workers.indices {
-            guard let assignment = queue.assignment(of: worker), let job = finish(worker, assignment, context),
-                job.reply.isAwaited
+            guard let assignment = board.assignment(of: worker), let job = finish(worker, assignment, context),
+                job.isAwaited
             else { continue }
-            job.reply(throwing: AskError.stopped(by: reason))
+            job.fail(AskError.stopped(by: reason))
+        }
+    }
+
+    private mutating func submit(_ job: PooledJob, _ timeout: Duration?, _ context: borrowing Context<Message>) {
+        job.retriesLeft = options.retries
+        job.baggage = context.cell.packBaggage()
+        if let timeout, options.cancelsJobWhenCallerGivesUp {
+            // Strictly later than the ask's own deadline, so that the ask's timer fires first.
+            job.askDeadline = context.system.timers.deadline(after: timeout).addingWithoutOverflow(1)
+        }
+        let now = context.cell.now
+        let (submission, mayBeStuck) = board.withLock { ($0.queue.submit(job), $0.stall.isReportable(at: now)) }
+        switch submission {
+        case .run(let worker): send(job, to: worker, at: now, context)
+        case .queued: if mayBeStuck { checkForStall(context) }
+        case .full:
+            if mayBeStuck { checkForStall(context) }
+            job.fail(PoolError.queueFull)
+        case .draining: job.fail(PoolError.draining)
         }
     }
 
     private mutating func giveWork(to worker: Int, _ context: borrowing Context<Message>) {
-        if let job = queue.pull(worker, isWanted: \.reply.isAwaited) { send(job, to: worker, context) }
+        var skipped: [PooledJob] = []
+        let job = board.withLock { $0.pull(worker, skipping: &skipped) }
+        if let job { send(job, to: worker, at: context.cell.now, context) }
+        withExtendedLifetime(skipped) {}
     }
 
     /// The queue has just assigned the job to this worker.
-    private mutating func send(_ job: PooledJob<Job, Output>, to worker: Int, _ context: borrowing Context<Message>) {
-        guard let assignment = queue.assignment(of: worker) else { preconditionFailure("worker \(worker) has no job") }
+    private mutating func send(_ job: PooledJob, to worker: Int, at now: UInt64, _ context: borrowing Context<Message>)
+    {
+        let assignment = board.withLock { state in
+            state.stall.noteProgress(at: now)
+            return state.queue.assignment(of: worker)
+        }
+        guard let assignment else { preconditionFailure("worker \(worker) has no job") }
         var attempt: JobAttempt?
         if interruptsJobs {
             let made = JobAttempt(job, options, context.system.timers) { [pool = context.myself] in
@@ -179,12 +163,8 @@ struct PoolBehavior<Job: Sendable, Output: Sendable>: Behavior {
             running.start(made, on: worker)
             attempt = made
         }
-        // Only a pool whose workers all have a job can be stuck, so only the last start before that matters.
-        if !queue.hasIdleWorker { stall.noteProgress(at: context.now.nanoseconds) }
-        workers[worker].send(
-            .perform(PoolAssignment(job: job, number: assignment, attempt: attempt)),
-            with: job.baggage
-        )
+        let message = PoolAssignment(job: job, number: assignment, isLast: job.retriesLeft == 0, attempt: attempt)
+        workers[worker].send(.perform(message), with: job.baggage)
     }
 
     /// Ends an assignment and returns its job. Returns nil if `assignment` is not the worker's current one.
@@ -192,8 +172,8 @@ struct PoolBehavior<Job: Sendable, Output: Sendable>: Behavior {
         _ worker: Int,
         _ assignment: UInt64,
         _ context: borrowing Context<Message>
-    ) -> PooledJob<Job, Output>? {
-        guard let job = queue.finish(worker, assignment) else { return nil }
+    ) -> PooledJob? {
+        guard let job = board.withLock({ $0.queue.finish(worker, assignment) }) else { return nil }
         stallIfReported = nil
         if interruptsJobs {
             running.finish(worker)
@@ -203,19 +183,19 @@ struct PoolBehavior<Job: Sendable, Output: Sendable>: Behavior {
     }
 
     private mutating func checkForStall(expiredTimeout: Duration? = nil, _ context: borrowing Context<Message>) {
-        let now = context.now.nanoseconds
-        guard stallIfReported == nil, stall.isReportable(at: now), let jobs = queue.jobsIfAllRun else { return }
-        for attempt in running.all { stall.noteProgress(at: attempt.interruptedAt) }
-        var reported = stall
-        let isAwaited = jobs.contains(where: \.reply.isAwaited)
-        guard
-            let length = reported.check(
-                at: now,
-                isAnyJobAwaited: isAwaited,
-                expiredTimeout: expiredTimeout?.nanoseconds
-            )
-        else { return }
-        // An answered ask looks like one whose caller has given up. Its worker has sent `done`, which arrives first.
+        guard stallIfReported == nil else { return }
+        let (now, interruption) = (context.cell.now, running.all.map(\.interruptedAt).max())
+        let suspicion: (PoolStall, UInt64)? = board.withLock { state in
+            guard state.stall.isReportable(at: now), let jobs = state.queue.jobsIfAllRun else { return nil }
+            if let interruption { state.stall.noteProgress(at: interruption) }
+            var stall = state.stall
+            let isAwaited = jobs.contains { $0.isAwaited }
+            let length = stall.check(at: now, isAnyJobAwaited: isAwaited, expiredTimeout: expiredTimeout?.nanoseconds)
+            return length.map { (stall, $0) }
+        }
+        guard let (reported, length) = suspicion else { return }
+        // An answered ask looks like one whose caller has given up. If its job is still on the board, its worker has
+        // sent `done`, which arrives first.
         stallIfReported = reported
         context.cell.deliver(MessageSignal(Message.seemedStuck(nanoseconds: length)))
     }
@@ -232,60 +212,12 @@ struct PoolBehavior<Job: Sendable, Output: Sendable>: Behavior {
     }
 
     private mutating func failed(
-        _ job: PooledJob<Job, Output>,
+        _ job: PooledJob,
         _ error: PoolError,
         _ context: borrowing Context<Message>
     ) {
-        guard job.retriesLeft > 0, job.reply.isAwaited else { return job.reply(throwing: error) }
-        var job = job
+        guard job.retriesLeft > 0, job.isAwaited else { return job.fail(error) }
         job.retriesLeft -= 1
-        if let worker = queue.retry(job) { send(job, to: worker, context) }
-    }
-}
-
-struct PoolWorkerBehavior<Worker: PoolWorker>: Behavior {
-    typealias Message = PoolWorkerMessage<Worker.Job, Worker.Output>
-
-    let number: Int
-    let pool: ActorRef<PoolMessage<Worker.Job, Worker.Output>>
-    var worker: Worker
-
-    mutating func started(_ context: borrowing Context<Message>) { pool.send(.started(worker: number)) }
-
-    mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
-        switch consume message {
-        case .perform(let assignment):
-            let result = Result {
-                try assignment.attempt?.begin(in: nil)
-                return try worker.perform(assignment.job.job)
-            }
-            assignment.finish(result, worker: number, pool)
-        case .report(let assignment): pool.send(.passed(worker: number, assignment: assignment))
-        }
-    }
-}
-
-struct AsyncPoolWorkerBehavior<Worker: AsyncPoolWorker>: AsyncBehavior {
-    typealias Message = PoolWorkerMessage<Worker.Job, Worker.Output>
-
-    let number: Int
-    let pool: ActorRef<PoolMessage<Worker.Job, Worker.Output>>
-    var worker: Worker
-
-    mutating func started(_ context: borrowing Context<Message>) { pool.send(.started(worker: number)) }
-
-    mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) async {
-        switch consume message {
-        case .perform(let assignment):
-            let result: Result<Worker.Output, any Error>
-            do {
-                try assignment.attempt?.begin(in: context.handlerTask())
-                result = .success(try await worker.perform(assignment.job.job))
-            } catch {
-                result = .failure(error)
-            }
-            if assignment.finish(result, worker: number, pool) { context.retireHandlerTask() }
-        case .report(let assignment): pool.send(.passed(worker: number, assignment: assignment))
-        }
+        if let worker = board.withLock({ $0.queue.retry(job) }) { send(job, to: worker, at: context.cell.now, context) }
     }
 }

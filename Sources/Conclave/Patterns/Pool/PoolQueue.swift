@@ -89,3 +89,5 @@ struct PoolQueue<Job> {
         running[worker] = (lastAssignment, job)
     }
 }
+
+extension PoolQueue: Sendable where Job: Sendable {}

@@ -11,6 +11,9 @@ struct PoolStall {
     /// A job has started, has returned, or was just interrupted and should return soon.
     mutating func noteProgress(at now: UInt64) { lastProgress = max(lastProgress, now) }
 
+    /// The stall that `check` has found in a copy of this value was reported.
+    mutating func noteReport(of copy: PoolStall) { lastReport = copy.lastReport }
+
     /// Whether the stall is long enough to be reported, and neither it nor another has been reported lately.
     func isReportable(at now: UInt64) -> Bool {
         if let lastReport, lastReport > lastProgress || now < lastReport + Self.pauseNanoseconds { return false }
@@ -37,16 +40,6 @@ struct PoolStall {
 ///
 /// So a job is cancelled even while its pool stops and receives no messages. Other pools do not use it.
 final class RunningJobs: Sendable {
-    /// Held by the pool's behaviour alone. Removes the attempts however the pool ends, because they form reference
-    /// cycles: an ask's closure may own the pool.
-    final class Ownership {
-        private let jobs: RunningJobs
-
-        init(of jobs: RunningJobs) { self.jobs = jobs }
-
-        deinit { for worker in jobs.attempts.withLock({ $0.indices }) { jobs.finish(worker) } }
-    }
-
     private let attempts: Guarded<[JobAttempt?]>
 
     init(workers: Int) { attempts = Guarded(Array(repeating: nil, count: workers)) }
@@ -56,14 +49,17 @@ final class RunningJobs: Sendable {
     func start(_ attempt: JobAttempt, on worker: Int) { attempts.withLock { $0[worker] = attempt } }
 
     func finish(_ worker: Int) { attempts.withLock { $0[worker].take() }?.end() }
+
+    func finishAll() { for worker in attempts.withLock({ $0.indices }) { finish(worker) } }
 }
 
 extension WorkerPool {
     /// Called after an ask of this pool has failed with `error`. Does nothing unless the caller has given up.
+    @usableFromInline
     func askFailed(_ error: any Error, timeout: Duration) {
         let hasTimedOut = if case AskError.timeout = error { true } else { false }
         guard hasTimedOut || error is CancellationError else { return }
         for attempt in running.all { attempt.cancelIfUnwanted() }
-        if hasTimedOut { ref.cell.deliver(MessageSignal(PoolMessage<Job, Output>.callerTimedOut(after: timeout))) }
+        if hasTimedOut { ref.cell.deliver(MessageSignal(PoolMessage.callerTimedOut(after: timeout))) }
     }
 }

@@ -29,8 +29,9 @@ public protocol AsyncPoolWorker: SendableMetatype {
 /// By default a job keeps its worker until it returns: see `PoolOptions.jobTimeLimit`. If stuck jobs occupy all
 /// workers and callers give up, `ActorSystem.onLog` receives a warning.
 public struct WorkerPool<Job: Sendable, Output: Sendable>: Sendable {
-    let ref: ActorRef<PoolMessage<Job, Output>>
+    @usableFromInline let ref: ActorRef<PoolMessage>
     let running: RunningJobs
+    private let board: PoolBoard
 
     /// Starts a pool whose workers are made by `make`.
     /// - Throws: `SpawnError`, or the error of `make`. Then no actor is left behind.
@@ -41,10 +42,9 @@ public struct WorkerPool<Job: Sendable, Output: Sendable>: Sendable {
         options: PoolOptions = PoolOptions(),
         _ make: @escaping @Sendable () throws -> Worker
     ) throws where Worker.Job == Job, Worker.Output == Output {
-        try self.init(workers, system, name, options) { number, workerOptions, context in
-            let pool = context.myself
-            return try context.spawn("worker-\(number)", options: workerOptions) {
-                PoolWorkerBehavior(number: number, pool: pool, worker: try make())
+        try self.init(workers, system, name, options) { seat, workerOptions, context in
+            try context.spawn("worker-\(seat.number)", options: workerOptions) {
+                PoolWorkerBehavior(seat: seat, worker: try make())
             }
         }
     }
@@ -58,10 +58,9 @@ public struct WorkerPool<Job: Sendable, Output: Sendable>: Sendable {
         options: PoolOptions = PoolOptions(),
         _ make: @escaping @Sendable () throws -> Worker
     ) throws where Worker.Job == Job, Worker.Output == Output {
-        try self.init(workers, system, name, options) { number, workerOptions, context in
-            let pool = context.myself
-            return try context.spawn("worker-\(number)", options: workerOptions) {
-                AsyncPoolWorkerBehavior(number: number, pool: pool, worker: try make())
+        try self.init(workers, system, name, options) { seat, workerOptions, context in
+            try context.spawn("worker-\(seat.number)", options: workerOptions) {
+                AsyncPoolWorkerBehavior(seat: seat, worker: try make())
             }
         }
     }
@@ -71,14 +70,15 @@ public struct WorkerPool<Job: Sendable, Output: Sendable>: Sendable {
         _ system: ActorSystem,
         _ name: String?,
         _ options: PoolOptions,
-        startWorker: @escaping WorkerStart<Job, Output>
+        startWorker: @escaping WorkerStart
     ) throws {
         precondition(workers > 0, "a pool needs at least one worker")
         precondition(options.jobTimeLimit.map { $0 > .zero } ?? true, "the time limit of a job must be above zero")
         let running = RunningJobs(workers: workers)
-        self.running = running
+        let board = PoolBoard(workers: workers, limit: options.queueLimit)
+        (self.running, self.board) = (running, board)
         ref = try system.spawn(name, options: SpawnOptions(shutdown: .infinite, intensity: options.intensity)) {
-            PoolBehavior(workers: workers, options: options, running: running, startWorker: startWorker)
+            PoolBehavior(workers: workers, options: options, running, board, startWorker: startWorker)
         }
     }
 
@@ -115,9 +115,10 @@ public struct WorkerPool<Job: Sendable, Output: Sendable>: Sendable {
     ///   - timeout: covers both queueing and running. A job that times out in the queue never starts. One that is
     ///     running continues, unless `PoolOptions.cancelsJobWhenCallerGivesUp` is set.
     /// - Throws: `PoolError`; `AskError`, such as `noProcess`; `CancellationError` if the task is cancelled.
+    @inlinable
     public func submit(_ job: Job, timeout: Duration = .seconds(5)) async throws -> Output {
         do {
-            return try await ref.ask(timeout: timeout) { .submit(PooledJob(job: job, reply: $0)) }
+            return try await ref.ask(timeout: timeout) { .submit(TypedJob(job, $0)) }
         } catch {
             askFailed(error, timeout: timeout)
             throw error
@@ -133,7 +134,10 @@ public struct WorkerPool<Job: Sendable, Output: Sendable>: Sendable {
     }
 
     /// Ends the pool after the current jobs: see `PoolOptions.shutdown`. Waiting jobs fail with `AskError.stopped`.
-    public func stop() { ref.stop() }
+    public func stop() {
+        board.withLock { $0.isStopping = true }
+        ref.stop()
+    }
 
     /// Waits until the pool has ended and returns the reason.
     /// - Throws: `CancellationError` as soon as the calling task is cancelled.
@@ -151,7 +155,7 @@ extension Context {
         _ message: @escaping (Result<Output, any Error>) -> Message
     ) {
         ask(pool.ref, timeout: timeout) {
-            .submit(PooledJob(job: job, reply: $0), timeout: timeout)
+            .submit(TypedJob(job, $0), timeout: timeout)
         } _: { (result: Result<Output, any Error>) in
             if case .failure(let error) = result { pool.askFailed(error, timeout: timeout) }
             return message(result)

@@ -1,0 +1,86 @@
+/// A job and its submitter's reply token, without their types. So the pool's code needs no generic metadata.
+@usableFromInline
+class PooledJob: @unchecked Sendable {
+    // SAFETY: only the pool's actor changes the variables, while the job is neither queued nor assigned. Workers read
+    // them under the board's lock. So they need no exclusivity checks.
+    final let ask: AskPromise
+    @exclusivity(unchecked) final var retriesLeft = 0
+    /// A time at which the ask has timed out, if its caller may not be there to cancel the job then.
+    @exclusivity(unchecked) final var askDeadline: UInt64?
+    /// The submitter's. Set by the pool, which may start the job while it handles another message.
+    @exclusivity(unchecked) final var baggage: Baggage?
+
+    @usableFromInline init(_ ask: AskPromise) { self.ask = ask }
+
+    final var isAwaited: Bool { ask.isPending }
+
+    @usableFromInline func fail(_ error: any Error) { fatalError("PooledJob.fail is abstract") }
+}
+
+@usableFromInline
+final class TypedJob<Job: Sendable, Output: Sendable>: PooledJob, @unchecked Sendable {
+    // SAFETY: constant.
+    @usableFromInline let job: Job
+    @usableFromInline let reply: Reply<Output>
+
+    @inlinable
+    init(_ job: Job, _ reply: Reply<Output>) {
+        self.job = job
+        self.reply = reply
+        super.init(reply.token.promise)
+    }
+
+    @usableFromInline override func fail(_ error: any Error) { reply(throwing: error) }
+}
+
+/// The queue of a pool, which its actor and its workers share.
+///
+/// The actor adds jobs and gives them to idle workers. A worker whose job has succeeded takes the next one itself, so a
+/// busy pool needs no message between the two. See `PoolSeat.pullNext`.
+final class PoolBoard: Sendable {
+    struct State {
+        var queue: PoolQueue<PooledJob>
+        var stall = PoolStall()
+        /// The pool was told to stop, or has ended. Workers no longer take jobs themselves.
+        var isStopping = false
+
+        /// - Parameter skipped: gets the jobs whose callers have given up. Release them outside the lock.
+        mutating func pull(_ worker: Int, skipping skipped: inout [PooledJob]) -> PooledJob? {
+            queue.pull(worker) { job in
+                if job.isAwaited { return true }
+                skipped.append(job)
+                return false
+            }
+        }
+    }
+
+    private let state: Guarded<State>
+
+    init(workers: Int, limit: Int) { state = Guarded(State(queue: PoolQueue(workers: workers, limit: limit))) }
+
+    func withLock<Result: Sendable>(_ body: (inout State) -> Result) -> Result { state.withLock { body(&$0) } }
+
+    func assignment(of worker: Int) -> UInt64? { withLock { $0.queue.assignment(of: worker) } }
+}
+
+/// Held by the pool's behaviour alone. Releases all jobs and attempts however the pool ends.
+///
+/// That fails their asks. It also ends reference cycles, because an ask's closure may own the pool.
+final class PoolOwnership {
+    private let running: RunningJobs
+    private let board: PoolBoard
+
+    init(_ running: RunningJobs, _ board: PoolBoard) {
+        self.running = running
+        self.board = board
+    }
+
+    deinit {
+        running.finishAll()
+        // Returns the jobs, so that they are released outside the lock.
+        _ = board.withLock { state in
+            defer { (state.queue, state.isStopping) = (PoolQueue(workers: 0, limit: 0), true) }
+            return state.queue
+        }
+    }
+}

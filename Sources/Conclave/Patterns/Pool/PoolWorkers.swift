@@ -1,0 +1,135 @@
+// The actors that run a pool's jobs.
+
+enum PoolWorkerMessage: Sendable {
+    case perform(PoolAssignment)
+    /// Sent to a restarted worker. If the worker receives this message without having finished the assignment, the job
+    /// was lost in the restart.
+    case report(assignment: UInt64)
+}
+
+/// One attempt at a job, as its worker gets it.
+struct PoolAssignment: Sendable {
+    let job: PooledJob
+    let number: UInt64
+    /// The job is not retried if this attempt fails.
+    let isLast: Bool
+    /// Nil unless the pool interrupts jobs.
+    let attempt: JobAttempt?
+}
+
+/// A worker's connection to its pool. Each incarnation has its own copy.
+struct PoolSeat: Sendable {
+    let number: Int
+    let pool: ActorRef<PoolMessage>
+    let siblings: ChildTable
+    let board: PoolBoard
+    /// The last assignment that this incarnation has taken itself.
+    var lastPulled: UInt64 = 0
+
+    /// Ends an attempt, and fails its ask if the job has failed for good.
+    ///
+    /// The worker replies directly, because a stopping pool receives no messages. It reports first, so that the
+    /// submitter's next job finds this worker idle. Never inlined: a task may resume on another thread, and the
+    /// compiler must not reuse the old thread's state.
+    /// - Returns: whether the caller must reply with the job's result.
+    @inline(never)
+    mutating func finish(
+        _ assignment: PoolAssignment,
+        _ thrown: (any Error)?,
+        _ context: borrowing Context<PoolWorkerMessage>
+    ) -> Bool {
+        var error = thrown
+        if let end = assignment.attempt?.end() {
+            error = end.error ?? thrown
+            if end.isInterrupted, context.cell.isAsynchronous { context.retireHandlerTask() }
+        } else if error == nil, pullNext(after: assignment, context) {
+            return true
+        }
+        pool.send(.done(worker: number, assignment: assignment.number, retryAfter: assignment.isLast ? nil : error))
+        if let error, assignment.isLast { assignment.job.fail(PoolError.workerFailed(error)) }
+        return error == nil
+    }
+
+    /// Answers `PoolWorkerMessage.report`. A job that this incarnation has taken was not lost, and may be behind it.
+    func report(_ assignment: UInt64) {
+        if assignment > lastPulled { pool.send(.passed(worker: number, assignment: assignment)) }
+    }
+
+    /// Takes the next job, or becomes idle. Returns false if the pool must decide instead.
+    ///
+    /// The job goes through this worker's mailbox, so a stop or a kill still comes first.
+    private mutating func pullNext(after done: PoolAssignment, _ context: borrowing Context<PoolWorkerMessage>) -> Bool
+    {
+        var skipped: [PooledJob] = []
+        // They are released as the actor's code, because a job's `deinit` may hang.
+        defer { withExtendedLifetime(skipped) {} }
+        // Inside `call` the worker cannot be abandoned, so a job that it takes also reaches its mailbox.
+        let hasPulled = context.call { cell in
+            guard !siblings.isClosing else { return false }
+            let now = cell.now
+            let (isOpen, next): (Bool, PoolAssignment?) = board.withLock { state in
+                guard !state.isStopping, !state.queue.isDraining, state.queue.finish(number, done.number) != nil else {
+                    return (false, nil)
+                }
+                state.stall.noteProgress(at: now)
+                guard let job = state.pull(number, skipping: &skipped), let next = state.queue.assignment(of: number)
+                else { return (true, nil) }
+                return (true, PoolAssignment(job: job, number: next, isLast: job.retriesLeft == 0, attempt: nil))
+            }
+            if let next {
+                lastPulled = next.number
+                ActorRef<PoolWorkerMessage>(cell).send(.perform(next), with: next.job.baggage)
+            }
+            return isOpen
+        }
+        return hasPulled ?? false
+    }
+}
+
+struct PoolWorkerBehavior<Worker: PoolWorker>: Behavior {
+    typealias Message = PoolWorkerMessage
+
+    var seat: PoolSeat
+    var worker: Worker
+
+    mutating func started(_ context: borrowing Context<Message>) { seat.pool.send(.started(worker: seat.number)) }
+
+    mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
+        switch consume message {
+        case .perform(let assignment):
+            let job = unsafeDowncast(assignment.job, to: TypedJob<Worker.Job, Worker.Output>.self)
+            do {
+                try assignment.attempt?.begin(in: nil)
+                let output = try worker.perform(job.job)
+                if seat.finish(assignment, nil, context) { job.reply(output) }
+            } catch {
+                _ = seat.finish(assignment, error, context)
+            }
+        case .report(let assignment): seat.report(assignment)
+        }
+    }
+}
+
+struct AsyncPoolWorkerBehavior<Worker: AsyncPoolWorker>: AsyncBehavior {
+    typealias Message = PoolWorkerMessage
+
+    var seat: PoolSeat
+    var worker: Worker
+
+    mutating func started(_ context: borrowing Context<Message>) { seat.pool.send(.started(worker: seat.number)) }
+
+    mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) async {
+        switch consume message {
+        case .perform(let assignment):
+            let job = unsafeDowncast(assignment.job, to: TypedJob<Worker.Job, Worker.Output>.self)
+            do {
+                try assignment.attempt?.begin(in: context.handlerTask())
+                let output = try await worker.perform(job.job)
+                if seat.finish(assignment, nil, context) { job.reply(output) }
+            } catch {
+                _ = seat.finish(assignment, error, context)
+            }
+        case .report(let assignment): seat.report(assignment)
+        }
+    }
+}
