@@ -250,6 +250,40 @@ func agentSend(count int) {
 	must(<-result == count, "an action was lost")
 }
 
+// Two clients with a channel each, and a bank that selects between them.
+func channelTransfers(count int) {
+	var inputs [2]chan int
+	for c := range inputs {
+		input := make(chan int, 256)
+		inputs[c] = input
+		go func() {
+			for number := 0; number < count/2; number++ {
+				input <- number
+			}
+			close(input)
+		}()
+	}
+	balances, transfers := make([]int, 1_000), 0
+	for inputs[0] != nil || inputs[1] != nil {
+		number, from, isOpen := 0, 0, false
+		select {
+		case number, isOpen = <-inputs[0]:
+		case number, isOpen = <-inputs[1]:
+			from = 1
+		}
+		if !isOpen {
+			inputs[from] = nil
+			continue
+		}
+		random := dice(number)
+		amount := 1 + random.roll(64)
+		balances[random.roll(1_000)] -= amount
+		balances[random.roll(1_000)] += amount
+		transfers++
+	}
+	must(transfers == count, "a transfer was lost")
+}
+
 func addUp(numbers []int64) (total int64) {
 	for _, n := range numbers {
 		total += n
@@ -314,6 +348,8 @@ func main() {
 		value = rate(million, ask)
 	case "agent-send":
 		value = rate(2*million, agentSend)
+	case "channel":
+		value = rate(2*million, channelTransfers)
 	case "parallel-sum":
 		value = parallelSum(100 * million)
 	default:
