@@ -1,6 +1,7 @@
 // How long a quiet actor takes to answer while others have more messages than the processors can handle.
 
 import Conclave
+import Dispatch
 import Synchronization
 
 extension Benchmark {
@@ -8,9 +9,9 @@ extension Benchmark {
         name: "ask-flooded",
         title: "the 99th percentile of the time for a question to a quiet actor, while others are flooded",
         unit: .p99Nanoseconds,
-        operations: 300,
+        operations: 200,
         granularity: 10,
-        contenders: [.conclave { try await conclaveFlooded($0) }, .swiftActor { await actorFlooded($0) }]
+        contenders: [.conclave { try await conclaveFlooded($0) }, .swiftActor { try await actorFlooded($0) }]
     )
 }
 
@@ -23,13 +24,25 @@ private let backlog = 64
 @inline(never)
 private func work(_ dice: inout Dice) { for _ in 0..<500 { _ = dice.roll(6) } }
 
-/// The 99th percentile of the times that `ask` takes, in nanoseconds. The pauses make each question arrive at a
-/// random point of the other actors' work.
-private func p99(of count: Int, _ ask: () async throws -> Void) async rethrows -> Double {
+/// The 99th percentile of the times until a new task has its answer, in nanoseconds.
+///
+/// Another thread starts each task after a pause, as a server does for a request. So the time includes the wait for a
+/// thread, and questions arrive at random points of the other actors' work.
+private func p99(of count: Int, _ ask: @escaping @Sendable () async throws -> Void) async throws -> Double {
+    let requests = DispatchQueue(label: "requests")
     var times: [Duration] = []
     for _ in 0..<count {
-        try? await Task.sleep(for: .microseconds(200))
-        times.append(try await ContinuousClock().measure(ask))
+        let request: Task<Duration, any Error> = await withCheckedContinuation { started in
+            requests.asyncAfter(deadline: .now() + .microseconds(200)) {
+                let start = ContinuousClock.now
+                let task = Task {
+                    try await ask()
+                    return ContinuousClock.now - start
+                }
+                started.resume(returning: task)
+            }
+        }
+        times.append(try await request.value)
     }
     return times.sorted()[(count - 1) * 99 / 100] / .nanoseconds(1)
 }
@@ -80,8 +93,8 @@ private actor NativeFlooded {
     func receive() { work(&dice) }
 }
 
-private func actorFlooded(_ count: Int) async -> Double {
-    await withTaskGroup(of: Void.self) { group in
+private func actorFlooded(_ count: Int) async throws -> Double {
+    try await withThrowingTaskGroup(of: Void.self) { group in
         for _ in 0..<floodedActors {
             let flooded = NativeFlooded()
             for _ in 0..<backlog {
@@ -95,6 +108,6 @@ private func actorFlooded(_ count: Int) async -> Double {
         }
         defer { group.cancelAll() }
         let quiet = NativeQuiet()
-        return await p99(of: count) { await quiet.receive() }
+        return try await p99(of: count) { await quiet.receive() }
     }
 }
