@@ -83,6 +83,7 @@ struct SpinLock: ~Copyable, Sendable {
 /// Backs off while another thread finishes a few instructions.
 ///
 /// The thread first spins, then yields, then sleeps. Yielding alone gives no processor to a thread of lower priority.
+@usableFromInline
 struct Pause {
     private static var spins: Int { 100 }
     private static var yields: Int { 16 }
@@ -95,6 +96,7 @@ struct Pause {
     var isShort: Bool { rounds < Self.spins + Self.yields }
 
     /// Spins for about a microsecond, and touches no memory.
+    @usableFromInline
     static func standBack() { for _ in 0..<64 { conclave_cpu_relax() } }
 
     mutating func wait() {

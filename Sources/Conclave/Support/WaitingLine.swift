@@ -8,12 +8,13 @@ struct WaitingLine<Waiter> {
     /// whichever is more.
     @usableFromInline var places: Ring<(ticket: Ticket, waiter: Waiter?)> = Ring()
     @usableFromInline var emptyPlaces = 0
-    private var nextTicket: Ticket = 1
+    @usableFromInline var nextTicket: Ticket = 1
     private static var emptyPlacesKept: Int { 16 }
 
-    var count: Int { places.count - emptyPlaces }
-    var isEmpty: Bool { count == 0 }
+    @inlinable var count: Int { places.count - emptyPlaces }
+    @inlinable var isEmpty: Bool { count == 0 }
 
+    @inlinable
     mutating func join(_ waiter: Waiter) -> Ticket {
         defer { nextTicket += 1 }
         places.append((nextTicket, waiter))

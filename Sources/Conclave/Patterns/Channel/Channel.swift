@@ -35,10 +35,14 @@ public final class Channel<Element: Sendable>: @unchecked Sendable {
         for receiver in waiting.receivers { receiver.resume(returning: nil) }
     }
 
-    var favorsRetry: Bool { lock.withLock { state.favorsRetry } }
+    @inlinable var favorsRetry: Bool {
+        lock.lockPatiently()
+        defer { lock.unlock() }
+        return state.favorsRetry
+    }
 
     /// Returns false at once, unless the caller should try again before it waits.
-    @usableFromInline
+    @inlinable
     func pauseForRetry() -> Bool {
         guard favorsRetry else { return false }
         Pause.standBack()
@@ -54,21 +58,21 @@ public enum ChannelError: Error, Hashable {
 
 // MARK: - Sending
 
-// What needs no wait is inlinable, because unspecialised code takes several times as long. The functions that read the
+// Sending and receiving are inlinable, because unspecialised code takes several times as long. The functions that read the
 // thread's state are not inlined: the task may resume on another thread, and must not reuse the old thread's state.
 
 extension Channel {
     /// Sends `value`, and waits while the channel is full.
     ///
     /// - Throws: `ChannelError.closed`, or `CancellationError` if the task is cancelled first.
-    @inlinable
+    @inlinable @inline(__always)
     public func send(_ value: Element) async throws {
         if try sendAtOnce(value) { return }
         if pauseForRetry(), try sendAtOnce(value) { return }
         try await sendWaiting(value)
     }
 
-    @usableFromInline
+    @inlinable
     func sendWaiting(_ value: Element) async throws {
         let waiter = ChannelWaiter<Void>()
         try await withTaskCancellationHandler {
@@ -106,7 +110,8 @@ extension Channel {
         return action
     }
 
-    private func wait(
+    @inlinable
+    func wait(
         _ continuation: UnsafeContinuation<Void, any Error>,
         _ waiter: ChannelWaiter<Void>,
         with value: Element
@@ -133,7 +138,8 @@ extension Channel {
         }
     }
 
-    private func cancel(_ sender: ChannelWaiter<Void>) {
+    @usableFromInline
+    func cancel(_ sender: ChannelWaiter<Void>) {
         lock.lock()
         sender.isCancelled = true
         let left = sender.ticket.flatMap { state.cancelSend($0) }
@@ -148,7 +154,7 @@ extension Channel {
     /// Waits for the next value, or returns nil once the channel is closed and empty.
     ///
     /// - Throws: `CancellationError` if the task is cancelled while it waits. No value is lost in that case.
-    @inlinable
+    @inlinable @inline(__always)
     public func receive() async throws -> Element? {
         switch receiveAtOnce() {
         case .take(let value, _): return value
@@ -159,7 +165,7 @@ extension Channel {
         return try await receiveWaiting()
     }
 
-    @usableFromInline
+    @inlinable
     func receiveWaiting() async throws -> Element? {
         let waiter = ChannelWaiter<Element?>()
         return try await withTaskCancellationHandler {
@@ -185,7 +191,8 @@ extension Channel {
         return action
     }
 
-    private func wait(_ continuation: UnsafeContinuation<Element?, any Error>, _ waiter: ChannelWaiter<Element?>) {
+    @inlinable
+    func wait(_ continuation: UnsafeContinuation<Element?, any Error>, _ waiter: ChannelWaiter<Element?>) {
         lock.lock()
         if waiter.isCancelled {
             lock.unlock()
@@ -207,7 +214,8 @@ extension Channel {
         }
     }
 
-    private func cancel(_ receiver: ChannelWaiter<Element?>) {
+    @usableFromInline
+    func cancel(_ receiver: ChannelWaiter<Element?>) {
         lock.lock()
         receiver.isCancelled = true
         let left = receiver.ticket.flatMap { state.cancelReceive($0) }
@@ -280,10 +288,12 @@ extension Channel: AsyncSequence {
 class ChannelWaiter<Value: Sendable>: @unchecked Sendable {
     // SAFETY: all properties are written under the channel's lock. `continuation` does not change after that, and only
     // the thread that removes the waiter from its line uses it.
-    final var continuation: UnsafeContinuation<Value, any Error>?
-    final var ticket: UInt64?
+    @usableFromInline final var continuation: UnsafeContinuation<Value, any Error>?
+    @usableFromInline final var ticket: UInt64?
     /// Cancelled before it joined the line.
-    final var isCancelled = false
+    @usableFromInline final var isCancelled = false
+
+    @inlinable init() {}
 
     /// Whether the waiter can still be served. Called under the channel's lock. After a true result, the caller must
     /// resume the waiter.

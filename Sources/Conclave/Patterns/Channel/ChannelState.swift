@@ -14,7 +14,7 @@ struct ChannelState<Element, Sender, Receiver> {
     /// The highest turn in which a fair `select` has served this channel; 0 if none has.
     @usableFromInline var lastTurn: UInt64 = 0
 
-    typealias Ticket = UInt64
+    @usableFromInline typealias Ticket = UInt64
 
     init(capacity: Int) { self.capacity = capacity }
 
@@ -25,7 +25,7 @@ struct ChannelState<Element, Sender, Receiver> {
 
     /// Whether a task that cannot continue should try once more before it waits. With a large buffer, a running task at
     /// the other end makes room or values for many calls in less time than a suspension takes.
-    var favorsRetry: Bool { capacity >= 16 && senders.isEmpty && receivers.isEmpty }
+    @inlinable var favorsRetry: Bool { capacity >= 16 && senders.isEmpty && receivers.isEmpty }
 
     // MARK: Sending
 
@@ -52,6 +52,7 @@ struct ChannelState<Element, Sender, Receiver> {
     }
 
     /// Queues a sender. Call this directly after `send` returned `full`, under the same lock.
+    @inlinable
     mutating func wait(_ sender: Sender, with value: Element) -> Ticket { senders.join((value, sender)) }
 
     /// Removes a waiting sender. Returns nil if its value has been taken, or the channel has been closed.
@@ -79,6 +80,7 @@ struct ChannelState<Element, Sender, Receiver> {
     }
 
     /// Queues a receiver. Call this directly after `receive` returned `empty`, under the same lock.
+    @inlinable
     mutating func wait(_ receiver: Receiver) -> Ticket { receivers.join(receiver) }
 
     /// Removes a waiting receiver. Returns nil if it has received a value, or the channel has been closed.

@@ -5,11 +5,9 @@
 ///
 /// - Throws: `CancellationError` if the task is cancelled while it waits, or the error of a timeout's clock. No value
 ///   is lost in these cases.
-@inlinable
+@inlinable @inline(__always)
 public func select<Output: Sendable>(_ cases: [SelectCase<Output>]) async throws -> Output? {
-    for listed in cases {
-        if let output = listed.receiveAtOnce(nil) { return output }
-    }
+    if let output = selectAtOnce(cases, turn: nil) { return output }
     return try await selectWaiting(cases, turn: nil)
 }
 
@@ -22,10 +20,23 @@ public func select<Output: Sendable>(_ cases: [SelectCase<Output>]) async throws
 /// - Throws: the same errors as `select(_:)`.
 public func select<Output: Sendable>(fairly cases: [SelectCase<Output>]) async throws -> Output? {
     let turns = SelectTurns(lastTurns: cases.map { $0.channel?.lastTurn() ?? 0 })
-    for position in turns.order {
-        if let output = cases[position].receiveAtOnce(turns.next) { return output }
+    let ordered = turns.order.map { cases[$0] }
+    if let output = selectAtOnce(ordered, turn: turns.next) { return output }
+    return try await selectWaiting(ordered, turn: turns.next)
+}
+
+/// Takes the first waiting value. Tries a second time after a pause, if a channel favours that and the caller may wait.
+@inlinable
+func selectAtOnce<Output: Sendable>(_ cases: [SelectCase<Output>], turn: UInt64?) -> Output? {
+    for position in cases.indices {
+        if let output = cases[position].receiveAtOnce(turn) { return output }
     }
-    return try await selectWaiting(turns.order.map { cases[$0] }, turn: turns.next)
+    guard !cases.contains(where: { $0.isDue }), cases.contains(where: { $0.favorsRetry() }) else { return nil }
+    Pause.standBack()
+    for position in cases.indices {
+        if let output = cases[position].receiveAtOnce(turn) { return output }
+    }
+    return nil
 }
 
 /// A channel that `select` receives from, or a limit for its wait.
@@ -38,6 +49,10 @@ public struct SelectCase<Output: Sendable>: Sendable {
     fileprivate let source: Source
     /// Takes a waiting value of the channel, which then notes `turn`. The turn is nil unless the `select` is fair.
     @usableFromInline let receiveAtOnce: @Sendable (_ turn: UInt64?) -> Output?
+    /// See `ChannelState.favorsRetry`.
+    @usableFromInline let favorsRetry: @Sendable () -> Bool
+    /// This is a timeout of zero or less.
+    @usableFromInline var isDue = false
 
     /// Receives from `channel` and runs `transform` in the task that calls `select`.
     @inlinable
@@ -49,6 +64,8 @@ public struct SelectCase<Output: Sendable>: Sendable {
             guard let value = channel.tryReceive() else { return nil }
             if let turn { channel.noteTurn(turn) }
             return .some(transform(value))
+        } favorsRetry: {
+            channel.favorsRetry
         }
     }
 
@@ -56,12 +73,11 @@ public struct SelectCase<Output: Sendable>: Sendable {
     static func receive<Element>(
         from channel: Channel<Element>,
         _ transform: @escaping @Sendable (Element) -> Output,
-        atOnce: @escaping @Sendable (UInt64?) -> Output?
+        atOnce: @escaping @Sendable (UInt64?) -> Output?,
+        favorsRetry: @escaping @Sendable () -> Bool
     ) -> SelectCase {
         let selected = SelectedChannel<Output> {
             channel.lastTurn
-        } favorsRetry: {
-            channel.favorsRetry
         } join: { selection, turn in
             let receiver = SelectingReceiver(selection) { (value: Element) in
                 if let turn { channel.noteTurn(turn) }
@@ -70,7 +86,7 @@ public struct SelectCase<Output: Sendable>: Sendable {
             channel.join(receiver)
             return { channel.leave(receiver) }
         }
-        return SelectCase(source: .channel(selected), receiveAtOnce: atOnce)
+        return SelectCase(source: .channel(selected), receiveAtOnce: atOnce, favorsRetry: favorsRetry)
     }
 
     /// Makes `select` return `output()` if no channel has had a value for `duration`. Then no value is taken.
@@ -93,7 +109,12 @@ public struct SelectCase<Output: Sendable>: Sendable {
             let deadline = clock.now.advanced(by: duration)
             return { try await clock.sleep(until: deadline, tolerance: nil) }
         }
-        return SelectCase(source: .timeout(timeout)) { _ in nil }
+        return SelectCase(
+            source: .timeout(timeout),
+            receiveAtOnce: { _ in nil },
+            favorsRetry: { false },
+            isDue: timeout.isDue
+        )
     }
 
     fileprivate var channel: SelectedChannel<Output>? {
@@ -118,7 +139,6 @@ struct SelectTurns {
 /// A channel without its element type. It notes `turn` if it is served.
 private struct SelectedChannel<Output: Sendable>: Sendable {
     let lastTurn: @Sendable () -> UInt64
-    let favorsRetry: @Sendable () -> Bool
     /// Queues the selection on the channel. Returns a function that removes it.
     let join: @Sendable (Selection<Output>, _ turn: UInt64?) -> () -> Void
 }
@@ -135,12 +155,6 @@ private struct SelectTimeout<Output: Sendable>: Sendable {
 func selectWaiting<Output: Sendable>(_ cases: [SelectCase<Output>], turn: UInt64?) async throws -> Output? {
     let (channels, timeouts) = (cases.compactMap { $0.channel }, cases.compactMap { $0.timeout })
     if channels.isEmpty { return nil }
-    if channels.contains(where: { $0.favorsRetry() }), !timeouts.contains(where: { $0.isDue }) {
-        Pause.standBack()
-        for listed in cases {
-            if let output = listed.receiveAtOnce(turn) { return output }
-        }
-    }
     let selection = Selection<Output>(openChannels: channels.count)
     if timeouts.isEmpty { return try await selection.wait(for: channels, turn: turn) {}?() }
     if let due = timeouts.first(where: \.isDue) {
