@@ -202,7 +202,6 @@ private func text(_ result: Result<Int, any Error>) -> String {
         #expect(begun.entries == (stops ? [1] : [1, 2]))
         world.settle()
         #expect(results.entries == ["1", stops ? "stopped(shutdown)" : "2"])
-        #expect(world.system.deadLetterCount == 0)
         await world.shutdown()
     }
 

@@ -29,6 +29,8 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
     @usableFromInline
     final class Table {
         @exclusivity(unchecked) @usableFromInline var entries: [Key: KeyedChild] = [:]
+        /// The children that got the last successors. Nil until the parent ends.
+        fileprivate var succeeded: [Entry]?
 
         func remove(_ key: Key) {
             entries[key] = nil
@@ -268,7 +270,9 @@ extension KeyedActors: KeepingBehavior {
         if case .brutalKill = parent.options.shutdown { return }
         // Relaxed: see `orderEnd`.
         guard parent.options.stopsAfterMail || cell.system.stopsAfterMail.load(ordering: .relaxed) else { return }
-        let entries = parent.table.inOrder { $0.hasEndedEarly && $0.successorsLeft > 0 }
+        let isOwed: (KeyedChild) -> Bool = { $0.hasEndedEarly && $0.successorsLeft > 0 }
+        let entries = parent.table.succeeded?.filter(isOwed) ?? parent.table.inOrder(where: isOwed)
+        parent.table.succeeded = entries
         cell.children.admitSuccessors {
             for entry in entries {
                 entry.startSuccessor { try cell.spawnUnstarted(parent.options, parent.factory, keeper: entry) }

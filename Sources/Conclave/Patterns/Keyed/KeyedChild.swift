@@ -6,13 +6,15 @@ internal import Synchronization
 /// is received, or taken out of the mailbox by `actorEnded`, or refused by the closed mailbox.
 @usableFromInline
 class KeyedChild: MailboxKeeper, @unchecked Sendable {
-    // SAFETY: the actor writes `unreceived` once, and the parent reads it after the news of the actor's end or after
-    // all its children are gone. The parent sets `baggage` before the actor starts, and the actor takes it. Only the
-    // parent uses the other variables. No access runs other code, so those of each message need no exclusivity checks.
+    // SAFETY: the actor writes `unreceived` and `hasMissedDeadline` when it ends. The parent reads them after the news
+    // of that end, or after all its children are gone. The parent sets `baggage` before the actor starts.
+    // Only the parent uses the other variables. No access runs other code, so none needs an exclusivity check.
 
     /// Where the child is in `KeyedSchedule`.
     final var stage = KeyedStage.waitsForPlace
     @exclusivity(unchecked) final var inquiry = KeyedInquiry.none
+    /// The actor was killed after its parent's order to stop.
+    private var hasMissedDeadline = false
     /// While the parent ends: how many more actors may start for this key's mail. See `KeyedActors.startSuccessors`.
     final var successorsLeft = UInt32.max
     /// When the child last got a message or declined to stop, in nanoseconds.
@@ -40,6 +42,7 @@ class KeyedChild: MailboxKeeper, @unchecked Sendable {
             waiting = NodePointer(bitPattern: node.pointee.next.exchange(0, ordering: .relaxed))
             unreceived.append(KeyedParcel(node: node, mustNotBeDropped: true))
         }
+        if case .killed = cell.exitReason { hasMissedDeadline = cell.life.isEndOrdered }
         tell(.ended, from: cell)
     }
 
@@ -84,12 +87,8 @@ class KeyedChild: MailboxKeeper, @unchecked Sendable {
 
     /// Whether the ended actor left messages that it would have received before its parent's order to stop.
     ///
-    /// False if it was killed for missing that order's deadline.
-    var hasEndedEarly: Bool {
-        guard let cell, hasLeftovers, !hasFinishedMail else { return false }
-        guard case .killed = cell.exitReason else { return true }
-        return !cell.life.isEndOrdered || inquiry == .stopping
-    }
+    /// False if it has missed that order's deadline. The order to stop as idle is an earlier one, and does not count.
+    var hasEndedEarly: Bool { hasLeftovers && !hasFinishedMail && (!hasMissedDeadline || inquiry == .stopping) }
 
     /// Passes the leftovers to the actor that `spawn` makes with this keeper. It starts with the order to stop.
     func startSuccessor(_ spawn: () throws -> ActorCell) {
@@ -97,7 +96,7 @@ class KeyedChild: MailboxKeeper, @unchecked Sendable {
         mayStart.store(false, ordering: .relaxed)  // relaxed: no actor has this keeper now
         guard hasLeftovers, let next = try? spawn() else { return }
         successorsLeft = min(successorsLeft, UInt32(clamping: unreceived.count + refused.count)) - 1
-        (baggage, inquiry) = (leftoverBaggage, .none)
+        (baggage, inquiry, hasMissedDeadline) = (leftoverBaggage, .none, false)
         let parcels = takeLeftovers()
         cell = next
         for parcel in parcels { send(parcel) }
