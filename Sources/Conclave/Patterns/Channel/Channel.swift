@@ -58,8 +58,8 @@ public enum ChannelError: Error, Hashable {
 
 // MARK: - Sending
 
-// Sending and receiving are inlinable, because unspecialised code takes several times as long. The functions that read the
-// thread's state are not inlined: the task may resume on another thread, and must not reuse the old thread's state.
+// Sending and receiving are inlinable, because unspecialised code takes several times as long. The functions that read
+// the thread's state are never inlined: the task may resume on another thread, and must not reuse the old state.
 
 extension Channel {
     /// Sends `value`, and waits while the channel is full.

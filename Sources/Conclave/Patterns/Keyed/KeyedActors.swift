@@ -28,6 +28,7 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
     /// The children by key. An object, so that their undelivered messages become dead letters even after a kill.
     @usableFromInline
     final class Table {
+        /// Only the parent can reach it, so it needs no exclusivity checks.
         @exclusivity(unchecked) @usableFromInline var entries: [Key: KeyedChild] = [:]
         /// The children that got the last successors. Nil until the parent ends.
         fileprivate var succeeded: [Entry]?
@@ -41,8 +42,8 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
 
         /// In start order. Dictionary order would differ between two runs of a simulation.
         fileprivate func inOrder(where isIncluded: (KeyedChild) -> Bool) -> [Entry] {
-            let numbered = entries.values.filter(isIncluded).compactMap { entry in entry.cell.map { (entry, $0.number) }
-            }
+            let included = entries.values.filter(isIncluded)
+            let numbered = included.compactMap { entry in entry.cell.map { (entry, $0.number) } }
             return numbered.sorted { $0.1 < $1.1 }.map { unsafeDowncast($0.0, to: Entry.self) }
         }
 

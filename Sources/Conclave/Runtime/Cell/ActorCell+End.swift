@@ -42,10 +42,12 @@ extension ActorCell {
     /// Whether all children are gone. Stops the next child once the previous one has ended.
     var isLastChildGone: Bool {
         guard let children = relations?.children else { return true }
-        if children.pace != nil, children.last == nil {
+        var last = children.last
+        if last == nil, children.pace != nil {
             (header.pointee.runtime as? any KeepingBehavior.Type)?.startSuccessors(in: self)
+            last = children.last
         }
-        guard let last = children.last else {
+        guard let last else {
             children.stoppingChild = nil
             return true
         }
