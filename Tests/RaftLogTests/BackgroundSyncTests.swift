@@ -38,28 +38,44 @@ import Testing
         #expect(try recover(disk).entries == entries(1...10))
     }
 
-    @Test("a run of small batches carries zeros in the background, an isolated one does not")
+    @Test("zeros are written ahead for a run of small batches, but not for an isolated one")
     func zeros() throws {
-        let disk = CountingDisk(MemoryDisk())
+        let disk = MemoryDisk()
         let (log, _) = try open(disk, options: small(segmentSizeBytes: 2 << 20, zeroAheadBytes: 32 << 10))
         log.use(DeferredWriter(disk))
-        var all: [Entry] = []
-        func writesZeros(payloadBytes: Int) throws -> Bool {
-            all.append(entry(all.count + 1, payloadBytes: payloadBytes))
-            try log.append(entries: Array(all.suffix(1)))
+        // Unless the recent batches are tiny, zeros require a blocking write.
+        func blocks(payloadBytes: Int) throws -> Bool {
+            var next = entry(Int(log.lastIndex.next.rawValue))
+            next.payload = Array(repeating: 1, count: payloadBytes)
+            try log.append(entries: [next])
+            let isStarted = try log.startSync()
+            if isStarted { try log.finishSync() } else { try log.sync() }
+            return !isStarted
+        }
+        for _ in 0..<10 { _ = try blocks(payloadBytes: 30_000) }
+        #expect(try !blocks(payloadBytes: 100))
+        // These are padded to 8 KiB, which must not count as their length.
+        #expect(try (0..<30).contains { _ in try blocks(payloadBytes: 5000) })
+    }
+
+    @Test("tiny batches take their zeros along in the background, with one sync each")
+    func tinyBatches() throws {
+        let disk = CountingDisk(MemoryDisk())
+        let (log, _) = try open(disk, options: small(segmentSizeBytes: 2 << 20, zeroAheadBytes: 8 << 10))
+        log.use(DeferredWriter(disk))
+        var writesOfZeros = 0
+        for index in 1...40 {
+            try log.append(entries: [entry(index)])
             (disk.syncs, disk.writtenBytes) = (0, 0)
             try #require(try log.startSync())
             try log.finishSync()
             #expect(disk.syncs == 1)
-            return disk.writtenBytes > payloadBytes + (32 << 10)
+            if disk.writtenBytes > 8 << 10 { writesOfZeros += 1 }
         }
-        for _ in 0..<10 { _ = try writesZeros(payloadBytes: 30_000) }
-        #expect(try !writesZeros(payloadBytes: 100))
-        // These are padded to 8 KiB, which must not count as their length.
-        #expect(try (0..<30).contains { _ in try writesZeros(payloadBytes: 5000) })
-        #expect(try !writesZeros(payloadBytes: 5000))
+        // 40 sectors of 512 bytes, and 12 KiB in each write of zeros.
+        #expect(writesOfZeros == 2)
         log.close()
-        #expect(try recover(disk).entries == all)
+        #expect(try recover(disk).entries == entries(1...40))
     }
 
     @Test("P32: a failed sync in the background makes the log unusable")

@@ -176,7 +176,7 @@ extension SegmentFiles {
     ) -> Bool {
         let length = FrameHeader.lengthBytes(.append, entryCount: entries.count, payloadBytes: payloadBytes)
         guard let background, !lackedSpace, acceptsBatches, let padded = paddedLength(length),
-            active.end % alignment(length, background) == 0
+            active.end % alignment(length, background) == 0, !needsZeros(length) || carriesZeros(length)
         else { return false }
         let total = padded + (needsZeros(length) ? backgroundZeros(after: active.end + padded) : 0)
         buffer.require(total)
@@ -245,6 +245,10 @@ extension SegmentFiles {
     private func needsZeros(_ length: Int) -> Bool {
         options.zeroAheadBytes > 0 && isWorthZeros(length) && active.end + length > active.zeroedEnd
     }
+
+    /// Whether a background write takes its zeros along. Only for a run of tiny batches: larger ones would often pass
+    /// so few zeros, and are better served by one blocking write of many.
+    private func carriesZeros(_ length: Int) -> Bool { max(length, averageBatchBytes) <= options.smallBatchBytes / 4 }
 
     /// How many zeros to write together with a batch that ends at `end`. See `writeZerosAhead` for their purpose.
     private func backgroundZeros(after end: Int) -> Int {
