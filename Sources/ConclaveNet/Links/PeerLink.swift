@@ -9,7 +9,7 @@ package import Conclave
 ///
 /// A `LinkSender` keeps the queues on the way short, so that urgent frames are not delayed by large ones.
 ///
-/// Without a connection, frames are dropped. All frames of one mailbox batch are written in one system call.
+/// Without a connection, frames are dropped. The frames of one mailbox batch share a system call, up to 256 KiB.
 package struct PeerLink: Behavior {
     package enum Message: RoutineMessage, Sendable {
         /// Sends a frame; dropped if the peer speaks an older version.
@@ -77,6 +77,8 @@ package struct PeerLink: Behavior {
     private var nextCheck: ActorTimer?
     /// Checks since the peer sent a keepalive frame.
     private var openChecks = 0
+    /// Beyond this, a buffer would be freed after each batch, and its bytes would leave the processor's cache.
+    private static let earlyFlushBytes = ByteQueue.busyCapacity / 4
     /// Checks per `patience` interval.
     private static let checks = 4
     /// Consecutive handshake timeouts after connecting. The peer may be busy, so it gets more time.
@@ -108,6 +110,8 @@ package struct PeerLink: Behavior {
         case .send(let frame, let version):
             guard let io = connection(speaking: version) else { return }
             if !sender.send(frame, to: &io.outgoing, at: context.now.nanoseconds) { droppedFrames += 1 }
+            guard io.outgoing.count >= Self.earlyFlushBytes else { return }
+            do { try io.flush() } catch { fail(.socket(error), context) }
         case .sendUrgent(let frame, let version):
             guard let io = connection(speaking: version) else { return }
             if !sender.sendUrgent(frame, to: &io.outgoing) { droppedFrames += 1 }
