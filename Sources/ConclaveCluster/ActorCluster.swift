@@ -32,9 +32,9 @@ public final class ActorCluster: Sendable {
     let actors: ClusterActors
     let client: RaftClient<ClusterMachine>
     let lastRequest = Atomic<NameClaims.Request>(0)
-    let routers = Mutex<[ClusterName: any AnyRoute]>([:])
-    let offered = Mutex<Set<ClusterName>>([])
-    let groups = Mutex<[ClusterName: any AnyGroup]>([:])
+    let routers = Guarded<[ClusterName: any AnyRoute]>([:])
+    let offered = Guarded<Set<ClusterName>>([])
+    let groups = Guarded<[ClusterName: any AnyGroup]>([:])
     let hosted = Mutex<[ClusterName: (type: Any.Type, front: ActorHandle)]>([:])
 
     /// Starts the cluster's actors on a running Raft server.

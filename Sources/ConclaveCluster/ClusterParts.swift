@@ -3,7 +3,6 @@ import ConclaveCoding
 import ConclaveRaft
 import ConclaveRemote
 import RaftCore
-import Synchronization
 
 /// What the actors of one server share.
 final class ClusterParts: Sendable {
@@ -31,9 +30,9 @@ final class ClusterParts: Sendable {
     let remote: RemoteNode
     /// Subscribe before the first `setPeers`.
     let remoteEvents = Topic<RemoteEvent>()
-    let shared: Mutex<Shared>
+    let shared: Guarded<Shared>
     /// Only the `GroupKeeper` changes it.
-    let foreignMembers = Mutex(ForeignMembers())
+    let foreignMembers = Guarded(ForeignMembers())
 
     init(
         _ options: ActorClusterOptions,
@@ -48,7 +47,7 @@ final class ClusterParts: Sendable {
         durable = options.durable.fitting(options.remote)
         root = try ActorHandle(rootOf: system)
         unconfirmedFounders = options.unconfirmedFounders
-        shared = Mutex(Shared(lease: Lease(process: process)))
+        shared = Guarded(Shared(lease: Lease(process: process)))
         remote = try RemoteNode(id: id, process: process, options: options.remote, transport: transport, in: system) {
             [remoteEvents] in remoteEvents.publish($0)
         }

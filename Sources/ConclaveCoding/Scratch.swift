@@ -25,7 +25,11 @@ struct Scratch<Element: BitwiseCopyable>: ~Copyable {
 
     subscript(index: Int) -> Element {
         get { elements[index] }
-        nonmutating _modify { yield &elements[index] }
+        nonmutating _modify {
+            // Without the constant, Swift 6.3 crashes when it compiles for the thread sanitizer.
+            let elements = elements
+            yield &elements[index]
+        }
     }
 
     @inline(__always)

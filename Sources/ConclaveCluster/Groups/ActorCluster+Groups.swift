@@ -1,6 +1,5 @@
 public import Conclave
 import ConclaveRemote
-import Synchronization
 
 extension ActorCluster {
     /// Returns the group with this name, whose members are on all servers that this one reaches.

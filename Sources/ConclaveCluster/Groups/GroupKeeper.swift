@@ -1,7 +1,6 @@
 import Conclave
 import ConclaveRemote
 import RaftCore
-import Synchronization
 
 /// A change in the members that one server has in its groups.
 enum GroupUpdate: Codable, Sendable {

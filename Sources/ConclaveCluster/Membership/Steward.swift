@@ -3,7 +3,6 @@ import ConclaveNet
 import ConclaveRaft
 import ConclaveRemote
 import RaftCore
-import Synchronization
 
 /// Keeps this server's lease, runs its singletons, and on the leader removes failed servers.
 ///

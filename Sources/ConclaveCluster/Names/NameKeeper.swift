@@ -1,7 +1,6 @@
 import Conclave
 import ConclaveRaft
 import RaftCore
-import Synchronization
 
 /// An actor of any message type that has a name.
 protocol NamedActor: Sendable {

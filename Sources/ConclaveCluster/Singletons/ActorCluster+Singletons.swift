@@ -1,5 +1,4 @@
 public import Conclave
-import Synchronization
 
 extension ActorCluster {
     /// Offers to run an actor of which the cluster has at most one, and returns a reference that follows it.

@@ -1,6 +1,5 @@
 import Conclave
 import ConclaveRemote
-import Synchronization
 
 /// The steward's view of a `Route`.
 protocol AnyRoute: AnyObject, Sendable {
@@ -65,7 +64,7 @@ final class RouteGate<Message: Sendable>: Sendable {
         var waiter: CheckedContinuation<Void, Never>?
     }
 
-    private let state = Mutex(State())
+    private let state = Guarded(State())
 
     var isDraining: Bool { state.withLock { $0.isSending && $0.target == nil } }
 

@@ -1,6 +1,5 @@
 import Conclave
 import ConclaveRaft
-import Synchronization
 
 /// The latest state of this server's replica, for any thread to read. During a replay of the log it is out of date.
 package final class ClusterBoard: Sendable {
@@ -21,7 +20,7 @@ package final class ClusterBoard: Sendable {
     /// Published after `changes`, for the inboxes that a batch has changed.
     let wakes = Topic<[DurableTable.Wake]>()
     let clock: AgreedClock
-    private let latest = Mutex(Content())
+    private let latest = Guarded(Content())
 
     init(clock: AgreedClock) { self.clock = clock }
 

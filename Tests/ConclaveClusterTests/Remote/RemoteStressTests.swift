@@ -1,8 +1,8 @@
+import Conclave
 import ConclaveNet
 import ConclaveRaft
 import RaftCore
 import SocketTestSupport
-import Synchronization
 import Testing
 
 @testable import ConclaveRemote
@@ -204,9 +204,9 @@ private final class Mesh: Sendable {
     }
 
     private let isTCP: Bool
-    private let sinks = Mutex<[NodeID: any TransportSink]>([:])
-    private let directions = Mutex<[[NodeID]: Direction]>([:])
-    private let lossCount = Mutex(0)
+    private let sinks = Guarded<[NodeID: any TransportSink]>([:])
+    private let directions = Guarded<[[NodeID]: Direction]>([:])
+    private let lossCount = Guarded(0)
 
     init(overTCP: Bool) { isTCP = overTCP }
 

@@ -1,3 +1,4 @@
+import Conclave
 import ConclaveActorSimulation
 import ConclaveNet
 import ConclaveRaft
@@ -104,7 +105,7 @@ final class RemoteWorld: Sendable {
 }
 
 final class RemoteLog: Sendable {
-    private let all = Mutex<[String]>([])
+    private let all = Guarded<[String]>([])
 
     var lines: [String] { all.withLock { $0 } }
 

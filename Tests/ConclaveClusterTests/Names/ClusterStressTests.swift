@@ -1,0 +1,63 @@
+import TestSupport
+import Testing
+
+@testable import ConclaveCluster
+@testable import ConclaveRemote
+
+/// For the thread sanitizer: `Scripts/thread-sanitizer --cluster`.
+@Suite struct ClusterStressTests {
+    private typealias Message = RemoteDesk.Message
+    private static let patience = Duration.seconds(120)
+
+    @Test(
+        "names, groups and a singleton work on real sockets while connections are lost",
+        .enabled(if: stressDuration(0) > .zero, "needs real time; set CONCLAVE_STRESS_SECONDS"),
+        .timeLimit(.minutes(10))
+    )
+    func namesAmidCuts() async throws {
+        var clusters: [ActorCluster] = []
+        for number: UInt64 in 1...3 {
+            var options = ActorClusterOptions(joiningAs: NodeID(number), directory: "")
+            if number == 1 { options = ActorClusterOptions(directory: "", isNewCluster: true) }
+            (options.storage, options.lease) = (.memory(), .seconds(10))
+            let cluster = try await ActorCluster(options, in: ActorSystem("\(number)", workers: 2))
+            try await clusters.first?.add(cluster.id, at: cluster.address, timeout: Self.patience)
+            clusters.append(cluster)
+        }
+        let end = ContinuousClock.now + stressDuration(0)
+        try await withThrowingTaskGroup(of: Void.self) { group in
+            for home in clusters {
+                let router = try home.singleton("desk") { _ in RemoteDesk(log: RemoteLog()) }
+                for other in clusters {
+                    group.addTask {
+                        for round in 1... {
+                            try await Self.use(round, home, from: other, router)
+                            if ContinuousClock.now >= end { return }
+                        }
+                    }
+                }
+            }
+            try await group.waitForAll()
+        }
+        for cluster in clusters { await cluster.system.shutdown() }
+    }
+
+    private static func use(_ round: Int, _ home: ActorCluster, from other: ActorCluster, _ router: ActorRef<Message>)
+        async throws
+    {
+        let (name, actor) = ("\(home.id)/\(other.id)/\(round)", try home.system.spawn { RemoteDesk(log: RemoteLog()) })
+        try await home.register(actor, as: name, timeout: patience)
+        try home.group("desks", of: Message.self).join(actor)
+        try other.group("desks", of: Message.self).broadcast(.note(round))
+        let found = try await other.find(name, of: Message.self, timeout: patience)
+        if round % 8 == 0 { other.remote.directory.peer(home.id)?.tell(.end(.linkLost("cut"))) }
+        for target in [found, router] {
+            // An ask may fail amid cuts.
+            let answer = try? await target.ask(timeout: patience) { .echo(round, $0) }
+            #expect((answer ?? round) == round)
+        }
+        #expect(other.status.members.count > 0)
+        actor.stop()
+        _ = try await found.terminated()
+    }
+}
