@@ -25,6 +25,9 @@ struct PoolSeat: Sendable {
     let board: PoolBoard
     /// The last assignment that this incarnation has taken itself.
     var lastPulled: UInt64 = 0
+    /// The last assignment that this incarnation has reported as lost. It must not run: the previous incarnation may
+    /// have put it into the mailbox behind the pool's question.
+    var lastPassed: UInt64?
 
     /// Ends an attempt, and fails its ask if the job has failed for good.
     ///
@@ -51,8 +54,10 @@ struct PoolSeat: Sendable {
     }
 
     /// Answers `PoolWorkerMessage.report`. A job that this incarnation has taken was not lost, and may be behind it.
-    func report(_ assignment: UInt64) {
-        if assignment > lastPulled { pool.send(.passed(worker: number, assignment: assignment)) }
+    mutating func report(_ assignment: UInt64) {
+        guard assignment > lastPulled else { return }
+        lastPassed = assignment
+        pool.send(.passed(worker: number, assignment: assignment))
     }
 
     /// Takes the next job, or becomes idle. Returns false if the pool must decide instead.
@@ -97,6 +102,7 @@ struct PoolWorkerBehavior<Worker: PoolWorker>: Behavior {
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
         switch consume message {
         case .perform(let assignment):
+            guard assignment.number != seat.lastPassed else { return }
             let job = unsafeDowncast(assignment.job, to: TypedJob<Worker.Job, Worker.Output>.self)
             do {
                 try assignment.attempt?.begin(in: nil)
@@ -121,6 +127,7 @@ struct AsyncPoolWorkerBehavior<Worker: AsyncPoolWorker>: AsyncBehavior {
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) async {
         switch consume message {
         case .perform(let assignment):
+            guard assignment.number != seat.lastPassed else { return }
             let job = unsafeDowncast(assignment.job, to: TypedJob<Worker.Job, Worker.Output>.self)
             do {
                 try assignment.attempt?.begin(in: context.handlerTask())
