@@ -13,7 +13,7 @@ package enum ActorRun {
     }
 
     /// How many seeds `find` tries.
-    package static let seedLimit: UInt64 = 100
+    package static let seedLimit: UInt64 = 300
 
     /// Plants a bug, and returns the first run that shows it. Nil if the checkers miss it.
     package static func find(_ bug: ActorBug) -> RaftRunFailure? {

@@ -47,7 +47,9 @@ final class DurableWorkload: ActorWorkload {
         func launch(_ body: @escaping @Sendable () async throws -> Void) {
             stage.launch("an ask of an account", on: program.cluster, in: program.process) { try? await body() }
         }
-        switch dice.number(1...10) {
+        // A write that cannot commit holds back the reads behind it, and so would hide a stale owner's answers.
+        let onlyReads = program.cluster.id.rawValue == 2 && stage.simulation.seed % 4 < 2
+        switch onlyReads ? 1 : dice.number(1...10) {
         case 1...4: launch { _ = try await self.read(key, program) }
         case 5, 6:
             let payment = makePayment(from: key, &dice)
