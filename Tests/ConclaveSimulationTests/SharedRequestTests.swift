@@ -154,6 +154,14 @@ private final class Store {
         #expect(replies == expected)
     }
 
+    @Test("a long pipeline with muted replies lets others go first, and loses no command")
+    func muted() throws {
+        let store = try Store(clients: 2)
+        store.send([["CLIENT REPLY OFF"] + [String](repeating: "PING", count: 1500) + ["INCR k"], ["INCR k"]])
+        let replies = try store.ask([["CLIENT REPLY ON", "GET k"], [""]])
+        #expect(replies == [["OK", "'2'"], ["1"]])
+    }
+
     @Test("the reply for a closed connection reaches no other client")
     func closed() throws {
         let store = try Store(clients: 2)

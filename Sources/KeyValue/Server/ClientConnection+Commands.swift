@@ -13,10 +13,20 @@ extension ClientConnection {
         ClientLimits.replyBytes / KeyValueStore.valueSizeBytesLimit,
         WorkBudget.costlyWrites
     )
+    /// Ends the turn of a client whose replies are muted, so that it cannot hold up the others.
+    private static let stepsPerTurn = 1024
 
-    /// Executes commands until a group is in progress, there are replies to send, or no command is left.
-    mutating func advance(_ io: ConnectionIO, _ requests: inout SharedRequests, _ context: borrowing ShardContext) {
+    /// Executes commands until a group is in progress, there are replies to send, or no command is left. Returns false
+    /// if it stops before that.
+    mutating func advance(
+        _ io: ConnectionIO,
+        _ requests: inout SharedRequests,
+        _ context: borrowing ShardContext
+    ) -> Bool {
+        var steps = 0
         while inProgress == nil, io.outgoing.isEmpty, replies.isEncoded, replies.bytes.count < Self.chunkBytes {
+            steps += 1
+            if steps > Self.stepsPerTurn { return false }
             if let group = unanswered.take() {
                 ask(group)
             } else if refused != nil {
@@ -30,10 +40,11 @@ extension ClientConnection {
                     execute(handling, io, &requests, context)
                     if inProgress == nil { endCommands() }
                 } else if !hasMessages {
-                    return
+                    return true
                 }
             }
         }
+        return true
     }
 
     /// The command after CLIENT REPLY SKIP runs alone, because only its reply is discarded.

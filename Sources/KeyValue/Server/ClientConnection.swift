@@ -129,9 +129,9 @@ struct ClientConnection {
     mutating func execute(_ requests: inout SharedRequests, _ context: borrowing ShardContext) -> Int {
         guard let io, io.outgoing.isEmpty else { return 0 }
         let inputBytes = unparsedBytes(io)
-        advance(io, &requests, context)
+        let isDone = advance(io, &requests, context)
         replies.encode(upTo: Self.chunkBytes)
-        if !replies.bytes.isEmpty {
+        if !replies.bytes.isEmpty || !isDone {
             need = .proceed
         } else if input != .open, inProgress == nil {
             need = .close
@@ -141,7 +141,7 @@ struct ClientConnection {
 
     /// Sends the chunk that `execute` has encoded.
     mutating func send() {
-        if need == .proceed, let io { sendReplies(io) }
+        if need == .proceed, !replies.bytes.isEmpty, let io { sendReplies(io) }
     }
 
     mutating func endTurn(_ context: borrowing ShardContext) -> Need {

@@ -55,10 +55,18 @@ struct SharedRequests {
     /// Returns false if the caller must submit the reads. The shared query may answer only some of them, or none: see
     /// `KeyValueMachine.answer`. The caller submits the rest alone.
     mutating func take(_ group: [KeyValueRead], of slot: ClientSlot) -> Bool {
-        guard !isShortOfSpace, group.count <= Self.groupReads else { return false }
+        guard !isShortOfSpace, group.count <= Self.groupReads, group.allSatisfy(Self.isQuick) else { return false }
         readShares.append(Share(slot: slot, count: group.count))
         if reads.isEmpty { reads = group } else { reads.append(contentsOf: group) }
         return true
+    }
+
+    private static func isQuick(_ read: KeyValueRead) -> Bool {
+        switch read {
+        case .count, .keys, .scan, .randomKey: false
+        case .getAll(let keys), .countPresent(let keys), .watch(let keys): keys.count <= groupReads
+        case .get, .length, .type, .range, .deadline, .digest, .failIfPresent: true
+        }
     }
 
     /// Call this once, after the turn's last connection.
