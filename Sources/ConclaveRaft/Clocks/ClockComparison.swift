@@ -97,6 +97,7 @@ struct ClockComparison {
             if known.lowest <= answer.highest || roundTrip > Self.tolerance {
                 sample.lowest = max(min(known.lowest, answer.highest), answer.lowest)
             }
+            if roundTrip > Self.tolerance { sample.highest = max(sample.lowest, min(known.highest, answer.highest)) }
         } else if roundTrip > Self.tolerance {
             samples[peer] = nil
             if witness != nil || unconfirmed[peer] == nil { unconfirmed[peer] = (answer, now) }

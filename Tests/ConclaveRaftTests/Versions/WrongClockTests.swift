@@ -155,6 +155,15 @@ private final class Wall: Sendable {
         #expect(pair.offset == 0)
     }
 
+    @Test("a paused peer's slow answer does not excuse a clock that is ahead")
+    func slowConfirmation() {
+        var pair = Pair()
+        pair.receive(1, askedAt: 0, at: 2)
+        pair.receive(31_000, askedAt: 1000, at: 31_001)
+        let latest = pair.comparison.bounds.latestOffset(own: 20_000_000)
+        #expect(latest < ClockComparison.tolerance)
+    }
+
     @Test("a first reading that is late does not count")
     func lateFirstReading() {
         var pair = Pair()
