@@ -57,6 +57,15 @@ extension ActorCluster {
         of type: Message.Type,
         timeout: Duration = .seconds(10)
     ) async throws -> ActorRef<Message> {
+        try await find(name, of: type, timeout: timeout, waitsForConnection: true)
+    }
+
+    func find<Message: Codable & Sendable>(
+        _ name: String,
+        of type: Message.Type,
+        timeout: Duration,
+        waitsForConnection: Bool
+    ) async throws -> ActorRef<Message> {
         let (name, start, pause) = (try ClusterName(name), system.clock.now, Duration.nanoseconds(parts.times.tick))
         var remaining: Duration { timeout - start.duration(to: system.clock.now) }
         while true {
@@ -65,7 +74,7 @@ extension ActorCluster {
             else { throw ClusterError(.notFound, "no actor has the name \(name)") }
             if parts.reaches(address.server, process: address.process) { return remote.resolve(address, of: type) }
             // The connection may be about to open, or the name about to be freed.
-            guard remaining > pause * 2 else {
+            guard waitsForConnection, remaining > pause * 2 else {
                 throw ClusterError(.unreachable, "the actor \(name) is on \(address.server), which is not connected")
             }
             do { try await system.clock.sleep(for: pause) } catch { throw callError(timedOut: false) }

@@ -16,7 +16,21 @@ private struct Fragile: DurableBehavior {
     }
 }
 
+private struct Deck: DurableBehavior {
+    static let kind = "deck"
+    var cards = Array(0..<52).shuffled()
+
+    mutating func receive(_ message: consuming Int, _ turn: inout Turn<Self>) {}
+}
+
 @Suite struct DurableOwnerTests {
+    @Test("a default that differs only in its order is stored")
+    func shuffledDefault() throws {
+        var state = try OpenedState<Deck>(nil, of: ActorKey(kind: Deck.kind, key: "a"))
+        let stored = try state.save()
+        #expect(stored != nil)
+    }
+
     @Test("turns with a large state stop running while their commit waits")
     func heldBytes() throws {
         final class Count: Sendable { let turns = Atomic(0) }

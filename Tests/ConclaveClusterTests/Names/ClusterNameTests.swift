@@ -1,6 +1,7 @@
-import ConclaveCluster
 import ConclaveSimulation
 import Testing
+
+@testable import ConclaveCluster
 
 @Suite struct ClusterNameTests {
     private let n1 = NodeID(1)
@@ -102,6 +103,23 @@ import Testing
         let start = world.simulation.time
         #expect(try world.register("a", on: n1).token > first.token)
         #expect(world.simulation.time - start > .seconds(2))
+    }
+
+    @Test("only one notice of a durable actor waits for a name that is out of reach")
+    func unreachableNotices() throws {
+        let world = try CounterCluster()
+        let pair = world.others(than: try #require(try world.cluster(n1).status.leader))
+        try world.register("a", on: pair[0])
+        world.servers.cut(from: pair[0], to: pair[1])
+        world.servers.cut(from: pair[1], to: pair[0])
+        try world.simulation.advance(by: .seconds(5))
+        let (cluster, start) = (try world.cluster(pair[1]), world.simulation.time)
+        try world.simulation.run {
+            var lookups = NameLookups()
+            for _ in 0..<10 { _ = try? await lookups.find("a", of: Int.self, since: cluster.parts.now, in: cluster) }
+        }
+        let waited = world.simulation.time - start
+        #expect(waited > .seconds(1) && waited < .seconds(4))
     }
 
     @Test("a cut between two servers is reported, and disturbs no other pair")

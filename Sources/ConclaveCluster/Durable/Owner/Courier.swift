@@ -42,9 +42,13 @@ struct NameLookups: Sendable {
         {
             return actor
         }
+        // Only one notice waits for a missing connection, because all others wait behind it.
+        var waits = true
+        if case .failure(let error as ClusterError) = latest[key]?.found { waits = error.reason != .unreachable }
         if latest.count >= Self.limit { latest = [:] }
         do {
-            let actor = try await cluster.find(name, of: type, timeout: .nanoseconds(cluster.parts.times.lease))
+            let timeout = Duration.nanoseconds(cluster.parts.times.lease)
+            let actor = try await cluster.find(name, of: type, timeout: timeout, waitsForConnection: waits)
             latest[key] = (beganAt, type, .success(ActorHandle(actor)))
             return actor
         } catch {

@@ -55,10 +55,11 @@ struct OpenedState<Actor: DurableBehavior> {
     /// Returns the state to store, or nil if the value has not changed.
     mutating func save() throws -> StoredState? {
         let bytes = try Self.encode(value, limit: max(DurableLimit.stateBytes, baseline.count))
-        // A default such as `UUID()` would be another one in the next turn.
+        // A default such as `UUID()` would be another one in the next turn. Order counts, because of `shuffled()`.
         let used = defaults.take()
-        guard try bytes != baseline || used.map({ try !haveSameContent($0, Self.encode(Actor(), limit: .max)) }) == true
-        else { return nil }
+        guard try bytes != baseline || used.map({ try $0 != Self.encode(Actor(), limit: .max) }) == true else {
+            return nil
+        }
         baseline = bytes.count <= DurableLimit.stateBytes ? bytes : try Self.encode(value)
         return StoredState(version: Self.version, bytes: baseline)
     }
