@@ -319,6 +319,7 @@ private func text(_ result: Result<Int, any Error>) -> String {
         let options = PoolOptions(shutdown: .timeout(.milliseconds(1)))
         let pool = try WorkerPool(workers: 1, in: system, options: options) { (_: Int) in
             journal.note("begun")
+            // Only the cancellation ends this sleep.
             do { try await Task.sleep(for: .seconds(3_600)) } catch { journal.note("cancelled") }
         }
         let job = Task { try await pool.submit(1, timeout: .seconds(3_600)) }

@@ -79,6 +79,7 @@ extension ActorCluster {
     /// Waits until no send between durable actors is on its way. Polls, because the public API has no such event.
     func deliveredAll() async throws {
         while try await durableActors.kinds().contains(where: { $0.waitingMessages > 0 }) {
+            // Polls, because no event tells that the inboxes of real servers are empty.
             try await Task.sleep(for: .milliseconds(10))
         }
     }
