@@ -1,8 +1,8 @@
-// One server of an `ActorCluster`, for the scripts bench-cluster, bench-durable and cluster-hosts.
+// One server of an `ActorCluster`, for the scripts bench-cluster, bench-durable, bench-machine and cluster-hosts.
 //
 // It uses only the public API. It reads one command from each line of its input, and answers with one line of JSON.
 // Its log goes to standard error. The variable LOAD_WORKERS sets its number of workers, and LOAD_RETENTION the seconds
-// for which it keeps request ids.
+// for which it keeps request ids. If LOAD_MACHINE is set, it is a `RaftNode` with a state machine of its own instead.
 
 import ConclaveCluster
 import Foundation
@@ -12,26 +12,6 @@ typealias Figures = [String: Double]
 
 struct Failure: Error, CustomStringConvertible {
     let description: String
-}
-
-/// Nanoseconds on a clock that all processes of this machine share.
-func now() -> UInt64 { DispatchTime.now().uptimeNanoseconds }
-
-func secondsSince(_ start: UInt64) -> Double { Double(now() - start) / 1e9 }
-
-/// Runs `count` tasks at once, and adds their results.
-func sum(of count: Int, _ work: @escaping @Sendable (_ number: Int) async throws -> Int) async throws -> Int {
-    try await withThrowingTaskGroup(of: Int.self) { group in
-        for number in 0..<count { group.addTask { try await work(number) } }
-        return try await group.reduce(0, +)
-    }
-}
-
-/// Runs `work` for the given time. It returns how many operations it completed.
-func rate(milliseconds: Int, _ work: (_ end: UInt64) async throws -> Int) async throws -> Figures {
-    let start = now()
-    let count = try await work(start + UInt64(milliseconds) * 1_000_000)
-    return ["count": Double(count), "seconds": secondsSince(start)]
 }
 
 @main struct ClusterLoad {
@@ -56,21 +36,28 @@ func rate(milliseconds: Int, _ work: (_ end: UInt64) async throws -> Int) async 
         let workers = ProcessInfo.processInfo.environment["LOAD_WORKERS"].flatMap { Int($0) }
         let system = ActorSystem("load", workers: workers ?? ActorSystem.processorCount, failureOutput: .none)
         system.onLog { FileHandle.standardError.write(Data("\(now() / 1_000_000) \($0.level): \($0.text)\n".utf8)) }
-        let journal = try Journal(words[1] + ".journal")
-        let cluster = try await ActorCluster(options, in: system)
-        let server = ClusterLoad(cluster: cluster, journal: journal, bank: BankLoad(cluster: cluster, journal: journal))
+        if ProcessInfo.processInfo.environment["LOAD_MACHINE"] != nil {
+            let load = try MachineLoad(id: NodeID(id), peers: peers, secret: secret, directory: words[1], in: system)
+            try await serve(load.run)
+        } else {
+            let (journal, cluster) = try await (Journal(words[1] + ".journal"), ActorCluster(options, in: system))
+            let bank = BankLoad(cluster: cluster, journal: journal)
+            try await serve(ClusterLoad(cluster: cluster, journal: journal, bank: bank).run)
+        }
+        await system.shutdown()
+    }
 
+    private static func serve(_ run: (_ command: String, _ numbers: [Int]) async throws -> Figures) async throws {
         while let words = readLine()?.split(separator: " ") {
             let answer: Data
             do {
-                let figures = try await server.run(String(words.first ?? ""), words.compactMap { Int($0) })
+                let figures = try await run(String(words.first ?? ""), words.compactMap { Int($0) })
                 answer = try JSONEncoder().encode(figures)
             } catch {
                 answer = try JSONEncoder().encode(["error": "\(error)"])
             }
             FileHandle.standardOutput.write(answer + [UInt8(ascii: "\n")])
         }
-        await system.shutdown()
     }
 
     private func run(_ command: String, _ numbers: [Int]) async throws -> Figures {
@@ -81,10 +68,11 @@ func rate(milliseconds: Int, _ work: (_ end: UInt64) async throws -> Int) async 
         case ("round-trips", 2): return try await remote.roundTrips(milliseconds: numbers[0], pairs: numbers[1])
         case ("one-way", 1): return try await remote.oneWay(milliseconds: numbers[0])
         case ("pings", 2): return try await remote.pings(milliseconds: numbers[0], besideBytes: numbers[1])
-        case ("register", 1): return try await onWorkers { try await remote.register(milliseconds: numbers[0]) }
+        case ("register", 1):
+            return try await cluster.system.onWorkers { try await remote.register(milliseconds: numbers[0]) }
         case ("host", 0): return try await durable.host()
         case ("write", 4):
-            return try await onWorkers {
+            return try await cluster.system.onWorkers {
                 try await durable.write(
                     milliseconds: numbers[0],
                     callers: numbers[1],
@@ -93,11 +81,13 @@ func rate(milliseconds: Int, _ work: (_ end: UInt64) async throws -> Int) async 
                 )
             }
         case ("transfer", 3):
-            return try await onWorkers {
+            return try await cluster.system.onWorkers {
                 try await durable.transfer(milliseconds: numbers[0], callers: numbers[1], keys: numbers[2])
             }
         case ("fill", 3):
-            return try await onWorkers { try await durable.fill(numbers[0]..<numbers[1], callers: numbers[2]) }
+            return try await cluster.system.onWorkers {
+                try await durable.fill(numbers[0]..<numbers[1], callers: numbers[2])
+            }
         case ("use-tokens", 0): try TokenLoad(cluster: cluster, journal: journal).start()
         case ("use-bank", 0): try bank.start()
         case ("stop-bank", 0): await bank.stop()
@@ -105,11 +95,6 @@ func rate(milliseconds: Int, _ work: (_ end: UInt64) async throws -> Int) async 
         default: throw Failure(description: "there is no command '\(command)' with \(numbers.count) numbers")
         }
         return [:]
-    }
-
-    /// Callers on the system's own workers ask without waking another thread.
-    private func onWorkers(_ work: () async throws -> Figures) async throws -> Figures {
-        try await withTaskExecutorPreference(cluster.system.taskExecutor, operation: work)
     }
 
     private func status() async -> Figures {

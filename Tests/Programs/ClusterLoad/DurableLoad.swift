@@ -58,21 +58,6 @@ struct DurableLoad {
         }
         return [:]
     }
-
-    private func repeating(
-        _ callers: Int,
-        until end: UInt64,
-        _ request: @escaping @Sendable (inout QuickRandom) async throws -> Void
-    ) async throws -> Int {
-        try await sum(of: callers) { _ in
-            var (random, count) = (QuickRandom(), 0)
-            while now() < end {
-                try await request(&random)
-                count += 1
-            }
-            return count
-        }
-    }
 }
 
 extension ActorCluster {
@@ -82,18 +67,6 @@ extension ActorCluster {
             // Polls, because no event tells that the inboxes of real servers are empty.
             try await Task.sleep(for: .milliseconds(10))
         }
-    }
-}
-
-/// Xorshift. The system's generator makes a system call for each number.
-private struct QuickRandom: RandomNumberGenerator {
-    private var state = UInt64.random(in: 1 ... .max)
-
-    mutating func next() -> UInt64 {
-        state ^= state << 13
-        state ^= state >> 7
-        state ^= state << 17
-        return state
     }
 }
 
