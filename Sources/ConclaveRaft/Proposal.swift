@@ -64,49 +64,41 @@ package struct ProposalHeader: Hashable, Sendable {
         }
     }
 
-    /// The numbers after the code, in order.
-    private var numbers: [UInt64] {
-        switch purpose {
-        case .command: [id.process, id.sequence]
-        case .registerSession: [id.process, id.sequence, stamp]
-        case .keepSessionAlive(let session), .endSession(let session):
-            [id.process, id.sequence, stamp, session.rawValue]
-        case .sessionCommand(let command):
-            [
-                id.process, id.sequence, stamp, command.session.rawValue, command.sequence, command.firstUnanswered,
-            ]
-        }
-    }
-
+    /// The header and the command, with one allocation and one copy.
     func payload(_ command: [UInt8]) -> [UInt8] {
-        guard purpose != .command || version > 0 else { return Self.plainPayload(id, command) }
-        var payload: [UInt8] = []
-        payload.reserveCapacity(Self.maximumSizeBytes + Self.versionSizeBytes + command.count)
-        payload.append(version > 0 ? code | Self.versionBit : code)
-        for number in numbers { withUnsafeBytes(of: number.littleEndian) { payload.append(contentsOf: $0) } }
-        if version > 0 { withUnsafeBytes(of: version.littleEndian) { payload.append(contentsOf: $0) } }
-        payload.append(contentsOf: command)
-        return payload
-    }
-
-    /// The fast path for plain commands, which are by far the most common: one allocation and one copy.
-    private static func plainPayload(_ id: ProposalID, _ command: [UInt8]) -> [UInt8] {
-        [UInt8](unsafeUninitializedCapacity: stampOffset + command.count) { buffer, count in
+        let isPlain = purpose == .command && version == 0
+        let capacity = (isPlain ? Self.stampOffset : Self.maximumSizeBytes + Self.versionSizeBytes) + command.count
+        // SAFETY: no header is longer than the capacity allows, and `count` covers exactly what is written.
+        return [UInt8](unsafeUninitializedCapacity: capacity) { buffer, count in
             let raw = UnsafeMutableRawBufferPointer(buffer)
-            raw[0] = 0
-            raw.storeBytes(of: id.process.littleEndian, toByteOffset: 1, as: UInt64.self)
-            raw.storeBytes(of: id.sequence.littleEndian, toByteOffset: 9, as: UInt64.self)
-            command.withUnsafeBytes {
-                UnsafeMutableRawBufferPointer(rebasing: raw[stampOffset...]).copyMemory(from: $0)
+            func put<Number: FixedWidthInteger & BitwiseCopyable>(_ number: Number) {
+                raw.storeBytes(of: number.littleEndian, toByteOffset: count, as: Number.self)
+                count += MemoryLayout<Number>.size
             }
-            count = stampOffset + command.count
+            put(version > 0 ? code | Self.versionBit : code)
+            put(id.process)
+            put(id.sequence)
+            if purpose != .command { put(stamp) }
+            switch purpose {
+            case .command, .registerSession: break
+            case .keepSessionAlive(let session), .endSession(let session): put(session.rawValue)
+            case .sessionCommand(let label):
+                put(label.session.rawValue)
+                put(label.sequence)
+                put(label.firstUnanswered)
+            }
+            if version > 0 { put(version) }
+            command.withUnsafeBytes { UnsafeMutableRawBufferPointer(rebasing: raw[count...]).copyMemory(from: $0) }
+            count += command.count
         }
     }
 
     /// Sets the leader's time in an entry. Plain commands have none.
     static func stamp(_ payload: inout [UInt8], _ time: UInt64) {
         guard payload.count >= stampOffset + 8, payload[0] & ~versionBit != 0 else { return }
-        withUnsafeBytes(of: time.littleEndian) { payload.replaceSubrange(stampOffset..<stampOffset + 8, with: $0) }
+        payload.withUnsafeMutableBytes {
+            $0.storeBytes(of: time.littleEndian, toByteOffset: stampOffset, as: UInt64.self)
+        }
     }
 
     /// Reads only the id, because this runs for every entry. Returns nil if the payload is too short for a command.

@@ -153,3 +153,9 @@ import Testing
         #expect(client.count == 0 && client.pauseOver() == [] && client.succeeded(1) == [])
     }
 }
+
+extension ClientRequests {
+    mutating func submit(_ id: ID, _ operation: Operation) -> [Step] { advance(submitted: [(id, operation)]) }
+
+    mutating func succeeded(_ id: ID) -> [Step] { advance(succeeded: [id]) }
+}

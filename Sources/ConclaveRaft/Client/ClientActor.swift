@@ -1,95 +1,108 @@
 import Conclave
 
-enum ClientMessage<Machine: StateMachine>: Sendable {
-    case command(ClientRequests.ID, [UInt8], version: UInt32, timeout: Duration, ClientCompletion<Machine.Response>)
-    case query(ClientRequests.ID, Machine.Query, timeout: Duration, ClientCompletion<Machine.Response>)
-    case answered(ClientRequests.Attempt, Result<Machine.Response, RaftError>)
-    case registered(Result<SessionID, RaftError>)
-    case pauseOver
-    case timerFired(ClientRequests.ID)
-    case cancelled(ClientRequests.ID)
-    case change(ClientRequests.ID, AdminCommand, timeout: Duration, ClientCompletion<Void>)
-    case changeEnded(ClientRequests.ID)
-}
-
-/// Completes a request exactly once. If this object is released before `end`, the request fails with `OutcomeUnknown`,
-/// or with `NotDone` if the client's actor never took the request.
-final class ClientCompletion<Value: Sendable>: @unchecked Sendable {
-    // SAFETY: only the one actor that currently holds the completion, or `deinit`, changes `finish`. Nil once finished.
-    private var finish: (@Sendable (Result<Value, any Error>) -> Void)?
-    // SAFETY: as `finish`.
-    private var isTaken = false
-
-    init(_ finish: @escaping @Sendable (Result<Value, any Error>) -> Void) { self.finish = finish }
-
-    deinit { finish?(.failure(isTaken ? OutcomeUnknown() : NotDone(.cancelled))) }
-
-    /// Records that the client's actor has taken the request. From now on, the outcome may be unknown.
-    func take() { isTaken = true }
-
-    func end(_ result: Result<Value, any Error>) { finish.take()?(result) }
-}
-
 /// Sends a client's requests and owns its session.
-struct ClientActor<Machine: StateMachine>: Behavior {
-    typealias Message = ClientMessage<Machine>
-
-    private struct Waiting {
-        let query: Machine.Query?
-        let completion: ClientCompletion<Machine.Response>
-        /// In nanoseconds of the actor's clock.
-        let deadline: UInt64
-        let attemptNanoseconds: UInt64
-        /// Fires at the deadline, or earlier if the current attempt has taken too long.
-        var timer: ActorTimer
-        /// The version of the state machine that a command needs.
-        var version: UInt32 = 0
+///
+/// The unit of work is a batch of messages: its requests share one timer, and one message to the server.
+struct ClientActor: Behavior {
+    enum Message: Sendable {
+        case call(ClientCall)
+        case answered(ClientRequests.Attempt, Result<any Sendable, RaftError>)
+        case registered(Result<SessionID, RaftError>)
+        case pauseOver
+        case alarm(UInt64)
+        case cancelled(ClientRequests.ID)
+        case change(ClientRequests.ID, AdminCommand, timeout: Duration, ClientCompletion)
+        case changeEnded(ClientRequests.ID)
     }
 
-    /// The per-attempt timeout, in case the node is disconnected. Longer than an election, and 1 s more for each MB: on
-    /// a thin link, another attempt would only queue behind the first one.
-    private static func attemptNanoseconds(sizeBytes: Int) -> UInt64 { 1_000_000_000 + 1000 * UInt64(sizeBytes) }
+    /// Times are in nanoseconds of the actor's clock.
+    private struct Waiting {
+        let call: ClientCall
+        let deadline: UInt64
+        /// The deadline, or the earlier time at which the current attempt has taken too long.
+        let alarmAt: UInt64
+    }
 
-    private let servers: [RaftServer<Machine>]
+    private struct Alarm {
+        let timer: ActorTimer
+        /// Some may have ended.
+        var requests: [ClientRequests.ID] = []
+        var openCount = 0
+    }
+
+    private let servers: [any ClientServer]
     private var requests: ClientRequests
     private var waiting: [ClientRequests.ID: Waiting] = [:]
-    private var changes: [ClientRequests.ID: ActorRef<MembershipChange<Machine>.Message>] = [:]
+    /// By their time.
+    private var alarms: [UInt64: Alarm] = [:]
+    private var changes: [ClientRequests.ID: ActorRef<MembershipChange.Message>] = [:]
+    /// What this batch has brought, and `requests` does not know yet.
+    private var arrived: [ClientCall] = []
+    private var succeeded: [ClientRequests.ID] = []
 
-    init(_ servers: [RaftServer<Machine>]) {
+    init(_ servers: [any ClientServer]) {
         self.servers = servers
         requests = ClientRequests(nodeCount: servers.count)
     }
 
-    mutating func receive(_ message: consuming ClientMessage<Machine>, _ context: borrowing Context<Message>) {
+    func started(_ context: borrowing Context<Message>) { context.runAfterReadyActors() }
+
+    mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
         switch consume message {
-        case .command(let id, let command, let version, let timeout, let completion):
-            wait(id, query: nil, sizeBytes: command.count, timeout, completion, context)
-            waiting[id]?.version = version
-            perform(requests.submit(id, .command(command)), context)
-        case .query(let id, let query, let timeout, let completion):
-            wait(id, query: query, timeout, completion, context)
-            perform(requests.submit(id, .query), context)
+        case .call(let call): arrived.append(call)
         case .answered(let attempt, .success(let response)):
             end(attempt.request, .success(response), context)
-            perform(requests.succeeded(attempt.request), context)
-        case .answered(let attempt, .failure(let error)): perform(requests.failed(attempt, error), context)
-        case .registered(let result): perform(requests.registered(result), context)
-        case .pauseOver: perform(requests.pauseOver(), context)
-        case .timerFired(let id): timerFired(id, context)
+            succeeded.append(attempt.request)
+        case .answered(let attempt, .failure(let error)): update(context) { $0.failed(attempt, error) }
+        case .registered(let result): update(context) { $0.registered(result) }
+        case .pauseOver: update(context) { $0.pauseOver() }
+        case .alarm(let time): ring(time, context)
         case .cancelled(let id):
             changes[id]?.send(.cancelled)
-            perform(requests.giveUp(id, isCancelled: true), context)
+            update(context) { $0.giveUp(id, isCancelled: true) }
         case .change(let id, let command, let timeout, let completion):
             change(id, command, timeout, completion, context)
         case .changeEnded(let id): changes[id] = nil
         }
     }
 
+    mutating func batchEnded(_ context: borrowing Context<Message>) {
+        guard !arrived.isEmpty || !succeeded.isEmpty else { return }
+        // Read after the last arrival, so that no request times out early.
+        let now = context.now.nanoseconds
+        for call in arrived {
+            call.completion.take()
+            let (sum, isBeyond) = now.addingReportingOverflow(call.timeout.nanoseconds)
+            wait(for: call, until: isBeyond ? .max : sum, now: now, context)
+        }
+        let steps = requests.advance(succeeded: succeeded, submitted: arrived.map { ($0.id, $0.operation) })
+        arrived.removeAll(keepingCapacity: true)
+        succeeded.removeAll(keepingCapacity: true)
+        perform(steps, context)
+    }
+
+    mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) {
+        arrived = []
+        let last = requests.stop()
+        perform(last, context)
+        if let session = requests.currentSession { servers[0].endSession(session, SessionCompletion { _ in }) }
+    }
+
+    /// Passes an event to `requests`, after those that came before it.
+    private mutating func update(
+        _ context: borrowing Context<Message>,
+        _ event: (inout ClientRequests) -> [ClientRequests.Step]
+    ) {
+        batchEnded(context)
+        let steps = event(&requests)
+        perform(steps, context)
+    }
+
     private mutating func change(
         _ id: ClientRequests.ID,
         _ command: AdminCommand,
         _ timeout: Duration,
-        _ completion: ClientCompletion<Void>,
+        _ completion: ClientCompletion,
         _ context: borrowing Context<Message>
     ) {
         let (servers, myself) = (servers, context.myself)
@@ -104,84 +117,87 @@ struct ClientActor<Machine: StateMachine>: Behavior {
         }
     }
 
-    mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) {
-        let last = requests.stop()
-        perform(last, context)
-        if let session = requests.currentSession { servers[0].endSession(session, SessionCompletion { _ in }) }
+    // MARK: Time
+
+    /// The timeout of an attempt, in case the node is disconnected. Longer than an election, and 1 ms more for each
+    /// whole kB: on a thin link, another attempt would only queue behind the first one.
+    private static func attemptNanoseconds(_ operation: ClientRequests.Operation) -> UInt64 {
+        let kilobytes = if case .command(let bytes) = operation { bytes.count / 1000 } else { 0 }
+        return 1_000_000 * UInt64(1000 + kilobytes)
     }
 
     private mutating func wait(
-        _ id: ClientRequests.ID,
-        query: Machine.Query?,
-        sizeBytes: Int = 0,
-        _ timeout: Duration,
-        _ completion: ClientCompletion<Machine.Response>,
+        for call: ClientCall,
+        until deadline: UInt64,
+        now: UInt64,
         _ context: borrowing Context<Message>
     ) {
-        completion.take()
-        let (sum, isBeyond) = context.now.nanoseconds.addingReportingOverflow(timeout.nanoseconds)
-        let deadline = isBeyond ? .max : sum
-        let attempt = Self.attemptNanoseconds(sizeBytes: sizeBytes)
-        let timer = startTimer(id, deadline, attempt, context)
-        waiting[id] = Waiting(
-            query: query,
-            completion: completion,
-            deadline: deadline,
-            attemptNanoseconds: attempt,
-            timer: timer
-        )
+        let time = min(deadline, now + Self.attemptNanoseconds(call.operation))
+        waiting[call.id] = Waiting(call: call, deadline: deadline, alarmAt: time)
+        var alarm =
+            alarms.removeValue(forKey: time)
+            ?? Alarm(timer: context.after(.nanoseconds(time - now), send: .alarm(time)))
+        alarm.requests.append(call.id)
+        alarm.openCount += 1
+        alarms[time] = alarm
     }
 
-    private func startTimer(
-        _ id: ClientRequests.ID,
-        _ deadline: UInt64,
-        _ attemptNanoseconds: UInt64,
-        _ context: borrowing Context<Message>
-    ) -> ActorTimer {
+    private mutating func ring(_ time: UInt64, _ context: borrowing Context<Message>) {
+        // Otherwise a new request could get an alarm with this time while the loop runs.
+        batchEnded(context)
         let now = context.now.nanoseconds
-        let nanoseconds = min(deadline > now ? deadline - now : 0, attemptNanoseconds)
-        return context.after(.nanoseconds(Int64(nanoseconds)), send: .timerFired(id))
+        for id in alarms.removeValue(forKey: time)?.requests ?? [] {
+            guard let request = waiting[id] else { continue }
+            if request.deadline <= now {
+                update(context) { $0.giveUp(id) }
+            } else {
+                wait(for: request.call, until: request.deadline, now: now, context)
+                update(context) { $0.attemptTimedOut(id) }
+            }
+        }
     }
 
-    private mutating func timerFired(_ id: ClientRequests.ID, _ context: borrowing Context<Message>) {
-        guard let deadline = waiting[id]?.deadline, let attempt = waiting[id]?.attemptNanoseconds else { return }
-        if deadline <= context.now.nanoseconds { return perform(requests.giveUp(id), context) }
-        let timer = startTimer(id, deadline, attempt, context)
-        waiting[id]?.timer = timer
-        perform(requests.attemptTimedOut(id), context)
-    }
+    // MARK: Steps
 
     private mutating func perform(_ steps: [ClientRequests.Step], _ context: borrowing Context<Message>) {
         let myself = context.myself
+        // The steps of one event all use the same node.
+        var (attempts, target) = ([ClientAttempt](), 0)
+        attempts.reserveCapacity(steps.count)
         for step in steps {
             switch step {
             case .register(let node):
                 servers[node].registerSession(SessionCompletion { myself.send(.registered($0)) })
             case .propose(let attempt, let label, let command, let node):
-                let completion = CommandCompletion<Machine> { myself.send(.answered(attempt, $0)) }
-                guard let version = waiting[attempt.request]?.version else {
-                    preconditionFailure("\(attempt) is of no command")
-                }
-                servers[node].propose(label, command, version: version, completion)
+                let call = call(of: attempt)
+                attempts.append(.command(label, command, version: call.version, call.attempt(attempt, myself)))
+                target = node
             case .read(let attempt, let node):
-                guard let query = waiting[attempt.request]?.query else {
-                    preconditionFailure("\(attempt) is of no query")
-                }
-                servers[node].read(QueryCompletion(query) { myself.send(.answered(attempt, $0)) })
+                attempts.append(.query(call(of: attempt).attempt(attempt, myself)))
+                target = node
             case .fail(let id, let failure): end(id, .failure(failure.error), context)
             case .pause(let milliseconds): context.after(.milliseconds(milliseconds), send: .pauseOver)
             }
         }
+        if !attempts.isEmpty { servers[target].submit(attempts) }
+    }
+
+    private func call(of attempt: ClientRequests.Attempt) -> ClientCall {
+        guard let call = waiting[attempt.request]?.call else { preconditionFailure("\(attempt) is of no request") }
+        return call
     }
 
     private mutating func end(
         _ id: ClientRequests.ID,
-        _ result: Result<Machine.Response, any Error>,
+        _ result: Result<any Sendable, any Error>,
         _ context: borrowing Context<Message>
     ) {
-        guard let waiting = waiting.removeValue(forKey: id) else { return }
-        context.cancel(waiting.timer)
-        waiting.completion.end(result)
+        guard let request = waiting.removeValue(forKey: id) else { return }
+        if let index = alarms.index(forKey: request.alarmAt) {
+            alarms.values[index].openCount -= 1
+            if alarms.values[index].openCount == 0 { context.cancel(alarms.remove(at: index).value.timer) }
+        }
+        request.call.completion.end(result)
     }
 }
 

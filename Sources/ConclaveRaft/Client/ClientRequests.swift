@@ -70,10 +70,15 @@ struct ClientRequests {
 
     var count: Int { requests.count }
 
-    mutating func submit(_ id: ID, _ operation: Operation) -> [Step] {
-        precondition(requests[id] == nil, "request \(id) twice")
-        requests[id] = Request(operation: operation)
-        waiting.append(id)
+    /// Ends the requests that have their response, and adds new ones.
+    mutating func advance(succeeded: [ID] = [], submitted: [(ID, Operation)] = []) -> [Step] {
+        if !succeeded.isEmpty { failures = 0 }
+        for id in succeeded { end(id) }
+        for (id, operation) in submitted {
+            let old = requests.updateValue(Request(operation: operation), forKey: id)
+            precondition(old == nil, "request \(id) twice")
+            waiting.append(id)
+        }
         return sendWaiting()
     }
 
@@ -87,12 +92,6 @@ struct ClientRequests {
             return sendWaiting()
         case .failure: return retryAfterPause()
         }
-    }
-
-    mutating func succeeded(_ id: ID) -> [Step] {
-        failures = 0
-        end(id)
-        return sendWaiting()
     }
 
     /// Sends the next attempt to another node.
@@ -173,8 +172,8 @@ struct ClientRequests {
     private mutating func end(_ id: ID) { release(requests.removeValue(forKey: id)?.label) }
 
     private mutating func release(_ label: SessionCommand?) {
-        guard let label, label.session == session else { return }
-        open.removeAll { $0 == label.sequence }
+        guard let label, label.session == session, let index = open.firstIndex(of: label.sequence) else { return }
+        open.remove(at: index)
     }
 
     private mutating func retryAfterPause() -> [Step] {
@@ -188,6 +187,7 @@ struct ClientRequests {
     private mutating func sendWaiting() -> [Step] {
         guard !isPausing else { return [] }
         var steps: [Step] = []
+        steps.reserveCapacity(min(waiting.count, Int(window)))
         var held: [ID] = []
         for id in waiting {
             guard var request = requests[id] else { continue }

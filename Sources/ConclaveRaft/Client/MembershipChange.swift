@@ -1,7 +1,7 @@
 import Conclave
 
 /// Makes one membership change, then stops. A child of the client's actor, so it also stops with the client.
-struct MembershipChange<Machine: StateMachine>: Behavior {
+struct MembershipChange: Behavior {
     enum Message: Sendable {
         case answered(AdminError?)
         case pauseOver
@@ -10,17 +10,17 @@ struct MembershipChange<Machine: StateMachine>: Behavior {
     }
 
     private let command: AdminCommand
-    private let servers: [RaftServer<Machine>]
+    private let servers: [any ClientServer]
     private let timeout: Duration
-    private let completion: ClientCompletion<Void>
+    private let completion: ClientCompletion
     private let onEnd: @Sendable () -> Void
     private var request: ChangeRequest
 
     init(
         _ command: AdminCommand,
-        _ servers: [RaftServer<Machine>],
+        _ servers: [any ClientServer],
         timeout: Duration,
-        _ completion: ClientCompletion<Void>,
+        _ completion: ClientCompletion,
         onEnd: @escaping @Sendable () -> Void
     ) {
         self.command = command
@@ -60,7 +60,7 @@ struct MembershipChange<Machine: StateMachine>: Behavior {
             )
         case .pause(let milliseconds): context.after(.milliseconds(milliseconds), send: .pauseOver)
         case .end(let outcome):
-            completion.end(outcome.result)
+            completion.end(outcome.result.map { $0 })
             onEnd()
             context.stop()
         }

@@ -137,6 +137,6 @@ extension RaftClient {
     }
 
     private func change(_ command: AdminCommand, _ timeout: Duration) async throws {
-        let _: Void = try await request { .change($0, command, timeout: timeout, $1) }
+        _ = try await requester.request { .change($0, command, timeout: timeout, $1) }
     }
 }

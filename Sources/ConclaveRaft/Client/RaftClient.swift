@@ -8,8 +8,10 @@ import Synchronization
 ///
 /// The client runs as an actor in `system` until you call `stop` or the system shuts down.
 public final class RaftClient<Machine: StateMachine>: Sendable {
-    private let actor: ActorRef<ClientMessage<Machine>>
-    private let lastRequest = Atomic<UInt64>(0)
+    let requester: ClientRequester
+    private let commandAttempt: ClientCall.Attempt = { attempt, client in
+        CommandCompletion<Machine> { client.send(.answered(attempt, $0.map { $0 })) }
+    }
     /// Whether nodes are added with their ports.
     let usesAddresses: Bool
 
@@ -19,14 +21,13 @@ public final class RaftClient<Machine: StateMachine>: Sendable {
     /// - Throws: the error of `spawn`.
     public init(_ nodes: [RaftNode<Machine>], in system: ActorSystem) throws {
         precondition(!nodes.isEmpty, "a client needs a node")
-        let servers = nodes.map(\.server)
-        usesAddresses = servers[0].usesAddresses
-        actor = try system.spawn { ClientActor(servers) }
+        usesAddresses = nodes[0].server.usesAddresses
+        requester = try ClientRequester(nodes.map(\.server), in: system)
     }
 
     package init(_ server: RaftServer<Machine>, in system: ActorSystem) throws {
         usesAddresses = server.usesAddresses
-        actor = try system.spawn { ClientActor([server]) }
+        requester = try ClientRequester([server], in: system)
     }
 
     /// Applies a command exactly once and returns its response.
@@ -48,7 +49,7 @@ public final class RaftClient<Machine: StateMachine>: Sendable {
     }
 
     func submit(checked command: [UInt8], version: UInt32, timeout: Duration) async throws -> Machine.Response {
-        try await request { .command($0, command, version: version, timeout: timeout, $1) }
+        try await call(.command(command), version: version, timeout, commandAttempt)
     }
 
     /// Runs a linearizable query, which sees every command that completed before the query started.
@@ -56,7 +57,9 @@ public final class RaftClient<Machine: StateMachine>: Sendable {
     /// - Throws: `NotDone` if there was no response in time or the task was cancelled.
     public func query(_ query: Machine.Query, timeout: Duration = .seconds(5)) async throws -> Machine.Response {
         do {
-            return try await request { .query($0, query, timeout: timeout, $1) }
+            return try await call(.query, timeout) { attempt, client in
+                QueryCompletion<Machine>(query) { client.send(.answered(attempt, $0.map { $0 })) }
+            }
         } catch is OutcomeUnknown {
             // Queries are read-only, so retrying is always safe.
             throw NotDone(.noLeader)
@@ -67,19 +70,48 @@ public final class RaftClient<Machine: StateMachine>: Sendable {
     ///
     /// Pending requests that may have been applied fail with `OutcomeUnknown`; other and later ones with `NotDone`.
     public func stop() async {
-        actor.stop()
-        _ = await actor.terminatedRegardless()
+        requester.actor.stop()
+        _ = await requester.actor.terminatedRegardless()
     }
 
-    /// Sends a request to the client's actor and waits for its result. Cancels it if the task is cancelled.
-    func request<Value: Sendable>(
-        _ message: (ClientRequests.ID, ClientCompletion<Value>) -> ClientMessage<Machine>
-    ) async throws -> Value {
+    private func call(
+        _ operation: ClientRequests.Operation,
+        version: UInt32 = 0,
+        _ timeout: Duration,
+        _ attempt: @escaping ClientCall.Attempt
+    ) async throws -> Machine.Response {
+        let response = try await requester.request { id, completion in
+            let call = ClientCall(
+                id: id,
+                operation: operation,
+                version: version,
+                timeout: timeout,
+                completion: completion,
+                attempt: attempt
+            )
+            return .call(call)
+        }
+        guard let response = response as? Machine.Response else { preconditionFailure("a response has another type") }
+        return response
+    }
+}
+
+/// Sends requests to a client's actor.
+final class ClientRequester: Sendable {
+    let actor: ActorRef<ClientActor.Message>
+    private let lastRequest = Atomic<UInt64>(0)
+
+    init(_ servers: [any ClientServer], in system: ActorSystem) throws {
+        actor = try system.spawn { ClientActor(servers) }
+    }
+
+    /// Sends a request and waits for its result. Cancels it if the task is cancelled.
+    func request(_ message: (ClientRequests.ID, ClientCompletion) -> ClientActor.Message) async throws -> any Sendable {
         // Relaxed: only the uniqueness of the number matters, not the order of other memory accesses.
         let id = lastRequest.add(1, ordering: .relaxed).newValue
         return try await withTaskCancellationHandler {
             try await withCheckedThrowingContinuation { continuation in
-                actor.send(message(id, ClientCompletion { continuation.resume(with: $0) }))
+                actor.send(message(id, ClientCompletion(continuation)))
                 // If the task was cancelled earlier, `onCancel` ran before the request was sent.
                 if Task.isCancelled { actor.send(.cancelled(id)) }
             }

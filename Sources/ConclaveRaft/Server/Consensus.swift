@@ -132,6 +132,7 @@ struct Consensus: Behavior {
         case .refused(let refused): wasRefused(refused)
         case .propose(let purpose, let command, let completion, let version):
             propose(purpose, command, version: version, completion)
+        case .attempts(let attempts): for attempt in attempts { begin(attempt) }
         case .versions(let message): receive(message)
         case .clock(let reading, let peer): receive(reading, from: peer)
         case .olderBuild(let peer): linkedToOlderBuild(peer)
@@ -322,6 +323,14 @@ struct Consensus: Behavior {
     }
 
     // MARK: Commands
+
+    private mutating func begin(_ attempt: ClientAttempt) {
+        switch attempt {
+        case .command(let label, let command, let version, let completion):
+            propose(.sessionCommand(label), command, version: version, completion)
+        case .query(let completion): read(completion)
+        }
+    }
 
     mutating func submitWaiting() {
         isHoldingBack = false

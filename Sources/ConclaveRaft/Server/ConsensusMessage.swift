@@ -8,6 +8,7 @@ enum ConsensusMessage: RoutineMessage, Sendable {
     case refused(RefusedProposal)
     /// A client of this server sends a command or a request for its session.
     case propose(ProposalPurpose, [UInt8], Completion, version: UInt32 = 0)
+    case attempts([ClientAttempt])
     case versions(VersionMessage)
     case clock(ClockReading, from: NodeID)
     /// Follows `linkUp` if the peer's protocol has neither clocks nor versions.

@@ -247,14 +247,11 @@ package final class RaftServer<Machine: StateMachine>: Sendable {
 
     /// Proposes a command of a session. It is applied once, even if it is repeated on any server.
     package func propose(_ label: SessionCommand, _ command: [UInt8], _ completion: CommandCompletion<Machine>) {
-        propose(label, command, version: Machine.storedVersion(of: command), completion)
+        submit([.command(label, command, version: Machine.storedVersion(of: command), completion)])
     }
 
-    /// For a caller that knows the version that the command needs.
-    func propose(_ label: SessionCommand, _ command: [UInt8], version: UInt32, _ completion: CommandCompletion<Machine>)
-    {
-        consensus.send(.propose(.sessionCommand(label), command, completion, version: version))
-    }
+    /// - Precondition: the completions are those of `Machine`.
+    func submit(_ attempts: [ClientAttempt]) { consensus.send(.attempts(attempts)) }
 
     package func registerSession(_ completion: SessionCompletion) {
         consensus.send(.propose(.registerSession, [], completion))

@@ -55,12 +55,28 @@ struct SessionTable: Hashable, Sendable {
         var answers: [Answer] = []
         var bytes = 0
 
-        mutating func forget(before sequence: UInt64) {
-            guard sequence > firstUnanswered else { return }
+        /// Returns what it has removed.
+        mutating func forget(before sequence: UInt64) -> (count: Int, bytes: Int) {
+            guard sequence > firstUnanswered else { return (0, 0) }
             firstUnanswered = sequence
             let count = answers.prefix { $0.sequence < sequence }.count
-            bytes -= answers[..<count].reduce(0) { $0 + ($1.bytes?.count ?? 0) }
+            let freed = answers[..<count].reduce(0) { $0 + ($1.bytes?.count ?? 0) }
+            bytes -= freed
             answers.removeFirst(count)
+            return (count, freed)
+        }
+
+        func admission(of sequence: UInt64, window: UInt64) -> Admission {
+            if sequence < firstUnanswered { return .refused(.answerForgotten) }
+            if sequence - firstUnanswered >= window { return .refused(.windowExceeded) }
+            let place = place(of: sequence)
+            guard place < answers.count, answers[place].sequence == sequence else { return .new }
+            return answers[place].bytes.map { .answered($0) } ?? .refused(.answerForgotten)
+        }
+
+        mutating func add(_ answer: Answer) {
+            answers.insert(answer, at: place(of: answer.sequence))
+            bytes += answer.bytes?.count ?? 0
         }
 
         /// The index of the response with `sequence`, or the index at which to insert it.
@@ -122,33 +138,21 @@ struct SessionTable: Hashable, Sendable {
 
     /// Decides what to do with a command, and marks its session as active.
     mutating func admit(_ command: SessionCommand) -> Admission {
-        guard var session = sessions.removeValue(forKey: command.session) else { return .refused(.unknownSession) }
-        defer { sessions[command.session] = session }
-        session.activeAt = time
-        bytes -= session.bytes
-        answerCount -= session.answers.count
-        session.forget(before: min(command.firstUnanswered, command.sequence))
-        bytes += session.bytes
-        answerCount += session.answers.count
-        if command.sequence < session.firstUnanswered { return .refused(.answerForgotten) }
-        if command.sequence - session.firstUnanswered >= limits.window { return .refused(.windowExceeded) }
-        let place = session.place(of: command.sequence)
-        guard place < session.answers.count, session.answers[place].sequence == command.sequence else { return .new }
-        return session.answers[place].bytes.map { .answered($0) } ?? .refused(.answerForgotten)
+        guard let index = sessions.index(forKey: command.session) else { return .refused(.unknownSession) }
+        sessions.values[index].activeAt = time
+        let forgotten = sessions.values[index].forget(before: min(command.firstUnanswered, command.sequence))
+        bytes -= forgotten.bytes
+        answerCount -= forgotten.count
+        return sessions.values[index].admission(of: command.sequence, window: limits.window)
     }
 
     /// Stores the response to a command that was admitted as new.
     mutating func record(_ answer: [UInt8], of command: SessionCommand) {
-        guard var session = sessions.removeValue(forKey: command.session) else { return }
+        guard let index = sessions.index(forKey: command.session) else { return }
         let kept = answer.count <= limits.answerBytes ? answer : nil
-        session.answers.insert(
-            Answer(sequence: command.sequence, bytes: kept),
-            at: session.place(of: command.sequence)
-        )
-        session.bytes += kept?.count ?? 0
+        sessions.values[index].add(Answer(sequence: command.sequence, bytes: kept))
         bytes += kept?.count ?? 0
         answerCount += 1
-        sessions[command.session] = session
         while bytes > limits.totalBytes, endMostSilent(but: command.session) {}
     }
 
