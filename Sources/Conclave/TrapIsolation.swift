@@ -26,6 +26,17 @@ public struct TrapIsolation: Sendable, Hashable {
     }
 }
 
+extension ActorSystem {
+    /// Whether the system runs on real threads without trap isolation, although the platform has it.
+    package var forgoesTrapIsolation: Bool {
+        #if os(Linux)
+            (scheduler as? DispatchScheduler)?.traps.areSurvived == false
+        #else
+            false
+        #endif
+    }
+}
+
 /// The error in `ExitReason.failed` of an actor that trapped.
 public enum ActorTrap: Error, Hashable {
     /// The handler was stopped by this signal.

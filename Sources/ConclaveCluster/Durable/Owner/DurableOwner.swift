@@ -217,7 +217,8 @@ struct DurableOwner: Behavior {
         }
         guard !plan.inputs.isEmpty else { return hold([], in: slot) }
         let state = gates[slot].state(over: loaded.state)
-        runners.start(TurnJob(gate: slot, actor: id.actor, state: state, inputs: plan.inputs, run: run), context)
+        let job = TurnJob(gate: slot, actor: id.actor, state: state, inputs: plan.inputs, run: run)
+        runners.start(job, needsIsolation: plan.needsIsolation, context)
     }
 
     private mutating func removeLoner(_ id: GateID) {

@@ -31,7 +31,7 @@ struct LoadedActor: Sendable {
 /// 3. After a third failure, that item is set aside.
 ///
 /// A substitute first waits for the failed server, which gets its shards back when it rejoins. So the failures hit one
-/// server, and the cluster keeps its majority.
+/// server, and the cluster keeps its majority. If that server stays away, trap isolation protects the substitute.
 struct TurnPlan {
     /// What the owner knows.
     struct Situation {
@@ -48,8 +48,11 @@ struct TurnPlan {
     private(set) var wakesAt: Microseconds?
     /// Whether the actor is in step 2, or waits to enter it.
     private(set) var needsToRunAlone = false
+    /// Whether these turns may repeat one that has ended a process. A caller may retry a letter, so those count too.
+    let needsIsolation: Bool
 
     init(_ gate: Gate, _ loaded: LoadedActor, _ situation: Situation) {
+        needsIsolation = loaded.shard.failedServer != nil || loaded.items.contains { $0.attempts > 0 }
         if loaded.items.isEmpty { wakesAt = loaded.nextDue }
         addItems(Self.unhandled(loaded.items, after: gate.held), loaded.shard, situation)
         var seen: Set<ClusterName> = []

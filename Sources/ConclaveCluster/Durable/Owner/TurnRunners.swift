@@ -15,9 +15,14 @@ struct TurnJob: Sendable {
 
 /// The job of one runner, and its results. They are readable even if the handler traps.
 final class TurnDesk: Sendable {
-    fileprivate let work = Mutex<(job: TurnJob?, turns: [HeldTurn], running: Int?)>((nil, [], nil))
+    fileprivate let work = Guarded<(job: TurnJob?, turns: [HeldTurn], running: Int?)>((nil, [], nil))
     /// Whether the owner has stopped the runner. Relaxed: only the owner uses it.
     fileprivate let isRetired = Atomic(false)
+
+    /// Whether the runner is in the second system.
+    fileprivate let isGuarded: Bool
+
+    fileprivate init(isGuarded: Bool) { self.isGuarded = isGuarded }
 
     func begin(_ input: Int) { work.withLock { $0.running = input } }
 
@@ -39,45 +44,79 @@ final class TurnDesk: Sendable {
 }
 
 /// The actors that call the handlers. Each job has one to itself, so keys run in parallel and a trap ends only one job.
+///
+/// A job that may have ended another process runs with trap isolation, in a second system if this one has none.
 struct TurnRunners {
     typealias Result = (gate: Gates.Slot, turns: [HeldTurn])
+    private typealias Runner = (actor: ActorRef<Void>, desk: TurnDesk)
 
-    private var idle: [(runner: ActorRef<Void>, desk: TurnDesk)] = []
-    /// The first `unusedCount` of `idle` have had no job since the last tick.
-    private var unusedCount = 0
+    private struct Pool {
+        var idle: [Runner] = []
+        /// The first `unusedCount` of `idle` have had no job since the last tick.
+        var unusedCount = 0
 
-    mutating func start(_ job: TurnJob, _ context: borrowing Context<DurableOwner.Message>) {
+        mutating func take() -> Runner? {
+            unusedCount = min(unusedCount, max(0, idle.count - 1))
+            return idle.popLast()
+        }
+
+        mutating func retireUnused() {
+            for unused in idle.prefix(unusedCount) {
+                unused.desk.isRetired.store(true, ordering: .relaxed)
+                unused.actor.stop()
+            }
+            idle.removeFirst(min(unusedCount, idle.count))
+            unusedCount = idle.count
+        }
+    }
+
+    private static let survivedTraps = 32
+
+    private var (own, guarded) = (Pool(), Pool())
+    /// Made for the first suspect job. It ends with the owner.
+    private var guardedSystem: ActorSystem?
+
+    mutating func start(_ job: TurnJob, needsIsolation: Bool, _ context: borrowing Context<DurableOwner.Message>) {
+        let isGuarded = needsIsolation && context.system.forgoesTrapIsolation
         // Spawning fails only while this server stops.
-        guard let (runner, desk) = idle.popLast() ?? (try? Self.spawn(context)) else { return }
-        unusedCount = min(unusedCount, idle.count)
-        desk.work.withLock { $0.job = job }
-        runner.send(())
+        guard let runner = (isGuarded ? guarded.take() : own.take()) ?? (try? spawn(isGuarded, context)) else { return }
+        runner.desk.work.withLock { $0.job = job }
+        runner.actor.send(())
     }
 
     mutating func finished(_ runner: ActorRef<Void>, _ desk: TurnDesk) -> Result? {
-        idle.append((runner, desk))
+        if desk.isGuarded { guarded.idle.append((runner, desk)) } else { own.idle.append((runner, desk)) }
         return desk.clear(after: nil)
     }
 
     mutating func ended(_ desk: TurnDesk, _ reason: ExitReason) -> Result? {
-        if !desk.isRetired.load(ordering: .relaxed) { idle.removeAll { $0.desk === desk } }
+        if !desk.isRetired.load(ordering: .relaxed) {
+            own.idle.removeAll { $0.desk === desk }
+            guarded.idle.removeAll { $0.desk === desk }
+        }
         return desk.clear(after: reason)
     }
 
     mutating func tick() {
-        for unused in idle.prefix(unusedCount) {
-            unused.desk.isRetired.store(true, ordering: .relaxed)
-            unused.runner.stop()
-        }
-        idle.removeFirst(min(unusedCount, idle.count))
-        unusedCount = idle.count
+        own.retireUnused()
+        guarded.retireUnused()
     }
 
-    private static func spawn(_ context: borrowing Context<DurableOwner.Message>) throws -> (
-        runner: ActorRef<Void>, desk: TurnDesk
-    ) {
-        let (desk, owner) = (TurnDesk(), context.myself)
-        let runner = try context.spawn(nil) { TurnRunner(desk: desk, owner: owner) }
+    private mutating func spawn(_ isGuarded: Bool, _ context: borrowing Context<DurableOwner.Message>) throws -> Runner
+    {
+        let (desk, owner) = (TurnDesk(isGuarded: isGuarded), context.myself)
+        let options = SpawnOptions(restart: .temporary)
+        if isGuarded, guardedSystem == nil {
+            let system = ActorSystem("suspects", trapIsolation: .upTo(Self.survivedTraps), failureOutput: .none)
+            ActorHandle(owner).watch { _ in Task { await system.shutdown() } }
+            guardedSystem = system
+        }
+        let runner =
+            if isGuarded, let guardedSystem {
+                try guardedSystem.spawn(options: options) { TurnRunner(desk: desk, owner: owner) }
+            } else {
+                try context.spawn(nil, options: options) { TurnRunner(desk: desk, owner: owner) }
+            }
         context.monitor(runner) { .runnerEnded(desk, $0) }
         return (runner, desk)
     }
