@@ -108,6 +108,9 @@ class Ours:
     def leader_address(self):
         return f"127.0.0.1:{self._cluster.ports[self._cluster.leader()]}"
 
+    def addresses(self) -> list[str]:
+        return [f"127.0.0.1:{port}" for port in self._cluster.ports.values()]
+
 
 def switches(pids):
     """How often each thread of these processes has waited for something (Linux only)."""

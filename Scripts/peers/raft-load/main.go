@@ -1,7 +1,7 @@
-// A closed loop of clients against one server, for Scripts/bench-raft: each client sends its next request when it has the
+// A closed loop of clients against one or more servers, for Scripts/bench-raft: each client sends its next request when it has the
 // answer to the last one.
 //
-// usage: raft-load -system redis|etcd -address HOST:PORT -operation write|read|transfer -clients N -seconds S -keys N -size BYTES
+// usage: raft-load -system redis|etcd -address HOST:PORT[,...] -operation write|read|transfer -clients N -seconds S -keys N -size BYTES
 // Prints one JSON object: operations per second, p50 and p99 in milliseconds, and the number of errors.
 package main
 
@@ -108,9 +108,10 @@ func (c *etcdClient) transfer(from, to string) error {
 // etcd's clients share connections, which is faster for them than one for each.
 const sharedConnections = 16
 
-func connect(system, address string, count int) ([]client, error) {
+func connect(system string, addresses []string, count int) ([]client, error) {
 	clients := make([]client, count)
 	for number := range clients {
+		address := addresses[number%len(addresses)]
 		switch {
 		case system == "redis":
 			connection, err := net.Dial("tcp", address)
@@ -138,7 +139,7 @@ type result struct {
 
 func main() {
 	system := flag.String("system", "redis", "redis or etcd")
-	address := flag.String("address", "", "the server")
+	address := flag.String("address", "", "the servers, with commas between them")
 	operation := flag.String("operation", "write", "write, read, or for etcd transfer")
 	count := flag.Int("clients", 64, "number of clients")
 	seconds := flag.Float64("seconds", 3, "measured time, after half a second that does not count")
@@ -146,7 +147,7 @@ func main() {
 	size := flag.Int("size", 256, "bytes of each value")
 	flag.Parse()
 
-	clients, err := connect(*system, *address, *count)
+	clients, err := connect(*system, strings.Split(*address, ","), *count)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "raft-load:", err)
 		os.Exit(1)
