@@ -25,10 +25,12 @@ extension DispatchScheduler {
         /// Whether a check is scheduled. Checks run only while a worker is busy, so that an idle system uses no CPU.
         private(set) var isOn = false
         var onBlocked: @Sendable (BlockedWorker) -> Void = { _ in }
-        /// Checks that were cancelled in the period that began at `since`.
-        private var cancelled = (count: 0, since: UInt64(0))
-        /// Limited because each cancellation costs a system call.
+        /// How many more checks may be cancelled before `renewedAt`.
+        private var cancellations = (left: 0, renewedAt: UInt64(0))
+        /// Limited because each cancellation costs two system calls.
         private static let cancellationsPerPeriod = 8
+        /// A system that reaches the limit is busy, and cancels no check for this many nanoseconds.
+        private static let busyTime: UInt64 = 1_000_000_000
 
         init(patience: Duration?) {
             precondition(
@@ -48,9 +50,10 @@ extension DispatchScheduler {
         /// Called when the last worker parks. Returns true if the caller must cancel the next check.
         mutating func endEarly(now: UInt64) -> Bool {
             guard isOn, let period else { return false }
-            if now - cancelled.since > period { cancelled = (0, now) }
-            guard cancelled.count < Self.cancellationsPerPeriod else { return false }
-            cancelled.count += 1
+            if now >= cancellations.renewedAt { cancellations = (Self.cancellationsPerPeriod, now + UInt64(period)) }
+            guard cancellations.left > 0 else { return false }
+            cancellations.left -= 1
+            if cancellations.left == 0 { cancellations.renewedAt = now + Self.busyTime }
             end()
             return true
         }
