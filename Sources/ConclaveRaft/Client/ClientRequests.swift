@@ -37,6 +37,8 @@ struct ClientRequests {
         /// An attempt went unanswered, so the command may have been applied.
         var mayBeDone = false
         var attempts = 0
+        /// Where the last attempt went.
+        var node = 0
         /// The last attempt has no result yet.
         var isUnderWay = false
         var reason = NotDone.Reason.noLeader
@@ -90,7 +92,7 @@ struct ClientRequests {
         case .success(let id):
             (session, nextSequence, open, failures) = (id, 1, [], 0)
             return sendWaiting()
-        case .failure: return retryAfterPause()
+        case .failure: return retryAfterPause(leaving: node)
         }
     }
 
@@ -136,7 +138,7 @@ struct ClientRequests {
         }
         requests[id] = request
         waiting.append(id)
-        return retryAfterPause()
+        return retryAfterPause(leaving: request.node)
     }
 
     mutating func pauseOver() -> [Step] {
@@ -176,8 +178,9 @@ struct ClientRequests {
         open.remove(at: index)
     }
 
-    private mutating func retryAfterPause() -> [Step] {
-        node = (node + 1) % nodeCount
+    /// Moves on only once for all attempts that a node has failed. Otherwise they could lead back to that node.
+    private mutating func retryAfterPause(leaving failed: Int) -> [Step] {
+        if failed == node { node = (node + 1) % nodeCount }
         failures += 1
         guard !isPausing else { return [] }
         isPausing = true
@@ -203,7 +206,7 @@ struct ClientRequests {
                 steps.append(.propose(attempt, label, command, node: node))
             }
             request.attempts += 1
-            request.isUnderWay = true
+            (request.isUnderWay, request.node) = (true, node)
             requests[id] = request
         }
         waiting = held
