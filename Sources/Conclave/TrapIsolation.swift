@@ -16,7 +16,7 @@ public struct TrapIsolation: Sendable, Hashable {
     /// How many traps the process survives.
     let limit: Int
 
-    /// Every trap ends the process.
+    /// Every trap ends the process. <doc:SurvivingTraps> names one exception, for durable actors.
     public static let off = TrapIsolation(limit: 0)
 
     /// The process survives the first `limit` traps (1 to 128) in the system's actors.
@@ -34,6 +34,17 @@ extension ActorSystem {
         #else
             false
         #endif
+    }
+
+    /// Makes a system on real threads with this one's settings, but with trap isolation. The caller shuts it down.
+    package func makeTwin(with isolation: TrapIsolation) -> ActorSystem {
+        ActorSystem(
+            name + " (isolated)",
+            workers: (scheduler as? DispatchScheduler)?.workerCount ?? 1,
+            trapIsolation: isolation,
+            instrument: instrument?.pointee,
+            failureOutput: failureOutput
+        )
     }
 }
 

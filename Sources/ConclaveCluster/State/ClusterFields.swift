@@ -50,6 +50,8 @@ struct FieldReader {
     private let bytes: ArraySlice<UInt8>
     /// The index of the next byte.
     private(set) var position: Int
+    /// If set, the reader only checks the data. What it returns may then lack parts that would take memory.
+    var onlyChecks = false
 
     init(_ bytes: ArraySlice<UInt8>) { (self.bytes, position) = (bytes, bytes.startIndex) }
 
@@ -74,15 +76,18 @@ struct FieldReader {
     }
 
     mutating func name() throws(UnreadableClusterData) -> ClusterName {
-        let count = Int(try byte())
-        guard let name = ClusterName(bytes: try take(count)) else { throw UnreadableClusterData() }
+        guard let name = try optionalName() else { throw UnreadableClusterData() }
         return name
+    }
+
+    mutating func optionalName() throws(UnreadableClusterData) -> ClusterName? {
+        try take(Int(byte())) { ClusterName(bytes: $0) }
     }
 
     mutating func address() throws(UnreadableClusterData) -> StoredAddress {
         let count = Int(try integer(UInt16.self))
         try require(count <= FieldWriter.addressLimitBytes)
-        return Array(try take(count))
+        return try take(count) { Array($0) }
     }
 
     mutating func tenure() throws(UnreadableClusterData) -> Tenure {
@@ -100,12 +105,16 @@ struct FieldReader {
     private mutating func integer<Number: FixedWidthInteger & BitwiseCopyable>(
         _: Number.Type
     ) throws(UnreadableClusterData) -> Number {
-        Number(littleEndian: try take(MemoryLayout<Number>.size).withUnsafeBytes { $0.loadUnaligned(as: Number.self) })
+        Number(littleEndian: try take(MemoryLayout<Number>.size) { $0.loadUnaligned(as: Number.self) })
     }
 
-    mutating func take(_ count: Int) throws(UnreadableClusterData) -> ArraySlice<UInt8> {
+    /// Passes the next bytes to `read`. They are valid only during the call.
+    mutating func take<Value>(_ count: Int, _ read: (UnsafeRawBufferPointer) -> Value) throws(UnreadableClusterData)
+        -> Value
+    {
         try require(count <= bytes.endIndex - position)
+        let start = position - bytes.startIndex
         position += count
-        return bytes[position - count..<position]
+        return bytes.withUnsafeBytes { read(UnsafeRawBufferPointer(rebasing: $0[start..<start + count])) }
     }
 }

@@ -78,7 +78,7 @@ package struct ClusterMachine: StateMachine, CommandStamper {
     package var memoryBytes: Int { state.nameBytes + durable.sizeBytes }
 
     package static func canApply(_ command: ArraySlice<UInt8>) -> Bool {
-        if DurableCommand.isOne(command) { return (try? DurableCommand.decode(command)) != nil }
+        if DurableCommand.isOne(command) { return DurableCommand.isReadable(command) }
         return (try? ClusterCommand(decoding: command)) != nil
     }
 

@@ -9,8 +9,8 @@ struct ClusterName: Hashable, Comparable, Sendable, CustomStringConvertible {
     private static let headBytes = 15
 
     /// The first bytes, from the highest bits down and padded with zeros. The lowest byte of `low` is `count`.
-    private var high: UInt64 = 0
-    private var low: UInt64 = 0
+    private let high: UInt64
+    private let low: UInt64
     /// The other bytes. Invariant: not empty.
     private var tail: [UInt8]?
 
@@ -18,11 +18,9 @@ struct ClusterName: Hashable, Comparable, Sendable, CustomStringConvertible {
     init?(bytes: some Collection<UInt8>) {
         let count = bytes.count
         guard (1...Self.limitBytes).contains(count) else { return nil }
-        for (place, byte) in zip(0..<Self.headBytes, bytes) {
-            let bits = UInt64(byte) &<< UInt64(56 - 8 * (place & 7))
-            if place < 8 { high |= bits } else { low |= bits }
-        }
-        low |= UInt64(count)
+        var head: (UInt64, UInt64) = (0, 0)
+        withUnsafeMutableBytes(of: &head) { $0.copyBytes(from: bytes.prefix(Self.headBytes)) }
+        (high, low) = (UInt64(bigEndian: head.0), UInt64(bigEndian: head.1) | UInt64(count))
         if count > Self.headBytes { tail = Array(bytes.dropFirst(Self.headBytes)) }
     }
 

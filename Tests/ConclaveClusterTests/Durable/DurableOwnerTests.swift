@@ -14,6 +14,34 @@ private struct Fragile: DurableBehavior {
         total += amount
         reply(total)
     }
+
+    /// For a test in its own process, which ends if the answers are wrong.
+    static func survivesOverflow(of key: String, in cluster: ActorCluster) async throws {
+        let actors = try cluster.host(Self.self)
+        var answers: [String] = []
+        for amount in [1, .max, 2] {
+            do {
+                answers.append("\(try await actors.ask(key, timeout: .seconds(120)) { .add(amount, $0) })")
+            } catch let error as RemoteError { answers.append(error.typeName) }
+        }
+        precondition(answers == ["1", "ActorTrap", "3"], "\(answers)")
+    }
+
+    static func startThreeServers() async throws -> [ActorCluster] {
+        let ports = Dictionary(uniqueKeysWithValues: try (1...3).map { (NodeID($0), try RaftPort()) })
+        var servers: [ActorCluster] = []
+        for (id, port) in ports {
+            var options = ActorClusterOptions(
+                id: id,
+                peers: ports.mapValues { "127.0.0.1:\($0.number)" },
+                directory: ""
+            )
+            (options.storage, options.port, options.lease) = (.memory(), port, .seconds(20))
+            servers.append(try await ActorCluster(options, in: ActorSystem("server", workers: 2)))
+        }
+        for server in servers { _ = try server.host(Self.self) }
+        return servers
+    }
 }
 
 private struct Deck: DurableBehavior {
@@ -61,6 +89,29 @@ private struct Deck: DurableBehavior {
         #expect(waited < .seconds(4))
     }
 
+    @Test("turns that may repeat a crash run with trap isolation, and others do not")
+    func needsIsolation() throws {
+        let (actor, failed) = (try ActorKey(kind: "k", key: "a"), NodeID(3))
+        func isIsolated(epoch: UInt64 = 9, attempts: UInt64 = 0, failedServer: NodeID? = nil, _ members: Attendance)
+            -> Bool
+        {
+            var (table, item) = (DurableTable(), InboxItem(id: 1, message: []))
+            table.map.kinds[actor.kind, default: ShardMap.Kind()].shards[actor.shard.index] =
+                ShardMap.Shard(owner: 1, epoch: 9, suspectThrough: 5, failedServer: failedServer)
+            item.attempts = attempts
+            table.changeInbox(of: actor) { $0.add(item) }
+            let loaded = LoadedActor(actor, for: Gate.NextLetters(count: 0, requestIDs: []), at: 0, from: table)
+            return loaded.mayRepeatCrash(inEpoch: epoch, members)
+        }
+        let present = Attendance(all: [NodeID(1), failed])
+        #expect(!isIsolated(present))
+        #expect(isIsolated(attempts: 1, present), "a message is delivered again")
+        #expect(isIsolated(failedServer: failed, present), "the failed server does not host the kind yet")
+        #expect(isIsolated(Attendance(all: present.all, isAnyAbsent: true)), "an earlier owner is still down")
+        #expect(isIsolated(epoch: 8, present), "the shard has just moved back")
+        #expect(!isIsolated(failedServer: failed, Attendance(all: [NodeID(1)])), "the failed server was removed")
+    }
+
     #if os(Linux)
         // Real threads and sockets. The lease is long, so that a busy machine changes nothing.
         @Test("with trap isolation, a handler that traps fails only its own turn")
@@ -69,14 +120,29 @@ private struct Deck: DurableBehavior {
                 var options = ActorClusterOptions(directory: "", isNewCluster: true)
                 (options.storage, options.lease) = (.memory(), .seconds(20))
                 let system = ActorSystem("traps", workers: 2, trapIsolation: .upTo(2))
-                let actors = try await ActorCluster(options, in: system).host(Fragile.self)
-                var answers: [String] = []
-                for amount in [1, .max, 2] {
-                    do {
-                        answers.append("\(try await actors.ask("a", timeout: .seconds(120)) { .add(amount, $0) })")
-                    } catch let error as RemoteError { answers.append(error.typeName) }
+                try await Fragile.survivesOverflow(of: "a", in: ActorCluster(options, in: system))
+            }
+        }
+
+        @Test("without trap isolation, a failed server's substitute still survives a trap")
+        func substitute() async {
+            await #expect(processExitsWith: .success) {
+                let (servers, long) = (try await Fragile.startThreeServers(), Duration.seconds(120))
+                let directory = servers[0].durableActors
+                // Each query takes a round of Raft.
+                while try await directory.kinds(timeout: long).first?.shards.count != 3 {}
+                let victim = servers[servers[0].status.leader == servers[1].id ? 2 : 1]
+                var key = 0
+                while try await directory.actor("\(key)", of: Fragile.kind, timeout: long).owner != victim.id {
+                    key += 1
                 }
-                precondition(answers == ["1", "ActorTrap", "3"], "\(answers)")
+                let epoch = servers[0].parts.board.content.ownership.tenure(of: victim.id)?.epoch ?? 0
+                victim.parts.server.node.kill()
+                // The leader would do the same after a lease.
+                _ = try await servers[0].client.submit(ClusterCommand.suspend(epoch: epoch).encoded, timeout: long)
+                let owner = try await directory.actor("\(key)", of: Fragile.kind, timeout: long).owner
+                precondition(owner != victim.id, "the actor has not moved")
+                try await Fragile.survivesOverflow(of: "\(key)", in: servers[0])
             }
         }
     #endif

@@ -84,6 +84,11 @@ struct DurableOwner: Behavior {
             for (slot, loaded) in actors { run(slot, loaded, at: now, context) }
         case .ran(let runner, let desk): if let (slot, turns) = runners.finished(runner, desk) { hold(turns, in: slot) }
         case .runnerEnded(let desk, let reason):
+            if desk.isGuarded, case .failed = reason {
+                let limit =
+                    "This process survives \(TurnRunners.survivedTraps) such traps. Fix the handler, and restart"
+                parts.log(.error, "a durable actor has trapped after a server failed. \(limit)")
+            }
             if let (slot, turns) = runners.ended(desk, reason) { hold(turns, in: slot) }
         case .proposed(let lane, let result):
             for (slot, end) in flights.proposed(lane, result, myself) { land(slot, end) }
@@ -93,6 +98,7 @@ struct DurableOwner: Behavior {
             follow(myself)
             flights.tick(myself)
             runners.tick()
+            outboxes.removeAll { $0.queue.isEmpty && $0.verdicts.isEmpty }
         case .alarm: alarmAt = nil
         case .farewell(let reply):
             let others = owned.content.ownership.tenures.filter { $0.server != parts.id && $0.phase != .suspended }
@@ -107,7 +113,7 @@ struct DurableOwner: Behavior {
         advanceGates(at: now, myself)
         startFlights(myself)
         setAlarm(at: now, context)
-        for index in outboxes.indices {
+        for index in outboxes.indices where !outboxes[index].verdicts.isEmpty || !outboxes[index].queue.isEmpty {
             let verdicts = exchange(&outboxes[index].verdicts, with: [])
             guard outboxes[index].queue.receiver != parts.own else {
                 router?.send(.verdicts(verdicts, from: parts.own))
@@ -117,7 +123,6 @@ struct DurableOwner: Behavior {
             let post = parts.post(at: outboxes[index].queue.receiver.server)
             outboxes[index].queue.flush(to: post)
         }
-        outboxes.removeAll { $0.queue.isEmpty }
         if farewell?.routers.contains(where: { parts.reaches($0.server, process: $0.process) }) == false {
             farewell.take()?.reply()
         }
@@ -153,7 +158,9 @@ struct DurableOwner: Behavior {
 
     private mutating func finish(_ letter: Letter, _ verdict: Verdict) {
         weight -= letter.weight
-        outboxes[outbox(for: letter.origin)].verdicts.append((letter.number, verdict))
+        let index = outbox(for: letter.origin)
+        outboxes[index].verdicts.reserveCapacity(FieldReader.usualCount)
+        outboxes[index].verdicts.append((letter.number, verdict))
     }
 
     private mutating func outbox(for router: ServerProcess) -> Int {
@@ -172,14 +179,17 @@ struct DurableOwner: Behavior {
         while gates.count < limit, let actor = owned.agenda.takeDue(at: now) {
             if let shard = owned.shards[actor.shard] { wake(GateID(actor: actor, epoch: shard.epoch)) }
         }
-        var loads: [(Gates.Slot, ActorKey, [ClusterName?])] = []
-        for slot in gates.takeChanged() {
-            if let requestIDs = gates[slot].beginLoad() { loads.append((slot, gates.id(of: slot).actor, requestIDs)) }
+        var loads: [(Gates.Slot, ActorKey, Gate.NextLetters)] = []
+        let changed = gates.takeChanged()
+        for slot in changed {
+            guard let letters = gates[slot].beginLoad() else { continue }
+            loads.reserveCapacity(changed.count)
+            loads.append((slot, gates.id(of: slot).actor, letters))
         }
         guard !loads.isEmpty else { return }
         parts.readReplica(
             DurableQuery { [loads] table in
-                myself.send(.loaded(loads.map { ($0, LoadedActor($1, requestIDs: $2, at: now, from: table)) }))
+                myself.send(.loaded(loads.map { ($0, LoadedActor($1, for: $2, at: now, from: table)) }))
             }
         )
     }
@@ -218,7 +228,8 @@ struct DurableOwner: Behavior {
         guard !plan.inputs.isEmpty else { return hold([], in: slot) }
         let state = gates[slot].state(over: loaded.state)
         let job = TurnJob(gate: slot, actor: id.actor, state: state, inputs: plan.inputs, run: run)
-        runners.start(job, needsIsolation: plan.needsIsolation, context)
+        let needsIsolation = loaded.mayRepeatCrash(inEpoch: id.epoch, owned.members)
+        runners.start(job, needsIsolation: needsIsolation, context)
     }
 
     private mutating func removeLoner(_ id: GateID) {
@@ -261,6 +272,8 @@ struct DurableOwner: Behavior {
         }
         while !toCommit.isEmpty, flights.canCommit {
             var (commits, slots, bytes) = ([Commit](), [Gates.Slot](), 0)
+            commits.reserveCapacity(toCommit.count)
+            slots.reserveCapacity(toCommit.count)
             while bytes < Gate.flightBytes, let slot = toCommit.popFirst() {
                 let id = gates.id(of: slot)
                 var commit = Commit(actor: id.actor, epoch: id.epoch, steps: gates[slot].beginFlight())
@@ -279,7 +292,7 @@ struct DurableOwner: Behavior {
     private mutating func deferringSends(_ steps: [CommitStep], of slot: Gates.Slot) -> [CommitStep] {
         func isSend(_ step: CommitStep) -> Bool { if case .send = step { true } else { false } }
         guard steps.contains(where: isSend), steps.contains(where: \.changesState) else { return steps }
-        gates[slot].append(HeldTurn(steps: steps.filter(isSend)))
+        gates[slot].append([HeldTurn(steps: steps.filter(isSend))])
         return steps.filter { !isSend($0) }
     }
 
@@ -288,9 +301,13 @@ struct DurableOwner: Behavior {
         switch result {
         case .applied:
             let turns = gates[slot].release()
-            for turn in turns { release(turn, of: id.actor) }
             // If the batch was repeated, the replica's own wake came while these turns still hid their items.
-            if loners.first == id || turns.contains(where: { $0.steps.contains(where: \.changesOwnInbox) }) { wake(id) }
+            var mayHaveMail = loners.first == id
+            for turn in turns {
+                release(turn, of: id.actor)
+                if turn.steps.contains(where: \.changesOwnInbox) { mayHaveMail = true }
+            }
+            if mayHaveMail { wake(id) }
             if hasMoved(slot) { return land(slot, .stale) }
         case .inboxFull:
             let text = "an inbox holds at most \(DurableLimit.inboxItems) messages and timers, and the turn needs more"

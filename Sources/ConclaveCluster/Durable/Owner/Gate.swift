@@ -50,9 +50,9 @@ struct Gate: Sendable {
 
     var isIdle: Bool { waiting.isEmpty && held.isEmpty && !isBusy && !hasMail }
 
-    /// Prepares an idle gate for another actor. Small arrays keep their memory.
+    /// Prepares an idle gate for another actor. A small array keeps its memory.
     mutating func reset() {
-        if waiting.capacity > 4 || held.capacity > 4 { (waiting, held) = ([], []) }
+        if waiting.capacity > 4 { waiting = [] }
         singles = 0
     }
 
@@ -60,13 +60,20 @@ struct Gate: Sendable {
 
     // MARK: Running
 
-    /// If the actor has work and room, returns the request ids of the letters to run next.
-    mutating func beginLoad() -> [ClusterName?]? {
+    /// The first waiting letters, which run next.
+    struct NextLetters {
+        let count: Int
+        let requestIDs: [ClusterName]
+    }
+
+    /// Returns nil unless the actor has work and room.
+    mutating func beginLoad() -> NextLetters? {
         guard !isBusy, hasMail || !waiting.isEmpty, held.count < Self.heldLimit, heldBytes < Self.heldLimitBytes,
             singles == 0 || held.isEmpty
         else { return nil }
         (isBusy, hasMail) = (true, false)
-        return waiting.prefix(singles > 0 ? 1 : Self.heldLimit - held.count).map(\.requestID)
+        let count = min(waiting.count, singles > 0 ? 1 : Self.heldLimit - held.count)
+        return NextLetters(count: count, requestIDs: (0..<count).compactMap { waiting[$0].requestID })
     }
 
     /// Returns false if the loaded data cannot be used.
@@ -81,14 +88,14 @@ struct Gate: Sendable {
     mutating func hold(_ turns: [HeldTurn]) -> Bool {
         isBusy = false
         guard !exchange(&isOutdated, with: false) else { return false }
-        waiting.removeFirst(turns.count { $0.letter != nil })
-        for turn in turns { append(turn) }
+        waiting.removeFirst(turns.indices.count { turns[$0].letter != nil })
+        append(turns)
         return true
     }
 
-    mutating func append(_ turn: HeldTurn) {
-        held.append(turn)
-        heldBytes += turn.memoryBytes
+    mutating func append(_ turns: [HeldTurn]) {
+        if held.isEmpty { held = turns } else { held += turns }
+        for index in turns.indices { heldBytes += turns[index].memoryBytes }
     }
 
     /// The state after the held turns, which `stored` may or may not include.
@@ -132,10 +139,15 @@ struct Gate: Sendable {
 
     /// The flight was accepted. Returns its turns.
     mutating func release() -> [HeldTurn] {
-        let turns = Array(held.prefix(flying))
-        held.removeFirst(exchange(&flying, with: 0))
+        let count = exchange(&flying, with: 0)
+        singles = max(0, singles - count)
+        guard count < held.count else {
+            heldBytes = 0
+            return exchange(&held, with: [])
+        }
+        let turns = Array(held.prefix(count))
+        held.removeFirst(count)
         for turn in turns { heldBytes -= turn.memoryBytes }
-        singles = max(0, singles - turns.count)
         return turns
     }
 
@@ -144,7 +156,7 @@ struct Gate: Sendable {
     mutating func refuse(failing: (HeldTurn) -> HeldTurn) {
         let (count, failed) = (flying, flying == 1 ? held.removeFirst() : nil)
         rollBack()
-        if let failed { append(failing(failed)) } else { singles = count }
+        if let failed { append([failing(failed)]) } else { singles = count }
     }
 
     /// The shard has moved. Returns all letters; the first `inFlight` were in the flight.

@@ -45,19 +45,28 @@ struct Gates {
 
     /// Removes the changed gates that are idle.
     mutating func removeIdle() {
-        for slot in changed where entries[slot].gate.isIdle {
+        var kept = 0
+        for index in changed.indices {
+            let slot = changed[index]
+            guard entries[slot].gate.isIdle else {
+                changed[kept] = slot
+                kept += 1
+                continue
+            }
             slots[entries[slot].id] = nil
             entries[slot].gate.reset()
             entries[slot].isChanged = false
             free.append(slot)
         }
-        changed.removeAll { [entries] in !entries[$0].isChanged }
+        changed.removeLast(changed.count - kept)
         if slots.isEmpty, entries.count > 256 { self = Gates() }
     }
 
     mutating func takeChanged() -> [Slot] {
         for slot in changed { entries[slot].isChanged = false }
-        return exchange(&changed, with: [])
+        // The copy leaves `changed` its memory.
+        defer { changed.removeAll(keepingCapacity: true) }
+        return changed.map(\.self)
     }
 
     private mutating func add(_ id: GateID) -> Slot {

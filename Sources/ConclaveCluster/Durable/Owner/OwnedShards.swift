@@ -1,5 +1,6 @@
 import Conclave
 import ConclaveRaft
+import RaftCore
 
 /// The shards that this process owns according to its replica, and when their actors have mail.
 struct OwnedShards {
@@ -11,6 +12,7 @@ struct OwnedShards {
     private let parts: ClusterParts
     private(set) var content = ClusterBoard.Content()
     private(set) var shards: [ShardID: Shard] = [:]
+    private(set) var members = Attendance()
     var agenda = Agenda()
     /// The kinds that this server hosts, sorted.
     private var kinds: [ClusterName] = []
@@ -28,6 +30,10 @@ struct OwnedShards {
     /// Returns whether shards may have moved.
     mutating func follow(_ owner: ActorRef<DurableOwner.Message>) -> Bool {
         let old = exchange(&content, with: parts.board.content)
+        members.all = parts.server.status.current.configuration.members
+        members.isAnyAbsent = members.all.contains {
+            content.ownership.tenure(of: $0)?.phase ?? .suspended == .suspended
+        }
         for kind in kinds { offer(kind) }
         // A snapshot brings inbox items that no wake has announced.
         let isRestored = old.restores != content.restores

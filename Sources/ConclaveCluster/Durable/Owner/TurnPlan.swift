@@ -1,3 +1,5 @@
+import RaftCore
+
 /// What the replica has for an actor's next turns.
 struct LoadedActor: Sendable {
     private static let itemLimit = 256
@@ -7,18 +9,34 @@ struct LoadedActor: Sendable {
     /// The items that are due: timers, then sends.
     private(set) var items: [InboxItem] = []
     let nextDue: Microseconds?
-    /// For each letter, the stored answer of its request id.
-    let answers: [[UInt8]?]
+    /// How many of the waiting letters may run.
+    let letterCount: Int
+    /// The stored answers of their request ids.
+    private(set) var answers: [ClusterName: [UInt8]] = [:]
 
-    init(_ actor: ActorKey, requestIDs: [ClusterName?], at now: Microseconds, from table: DurableTable) {
-        (state, shard) = (table.state(of: actor), table.map[actor.shard])
-        answers = requestIDs.map { $0.flatMap { table.requests(of: actor)?.answer(to: $0) } }
+    init(_ actor: ActorKey, for letters: Gate.NextLetters, at now: Microseconds, from table: DurableTable) {
+        (state, shard, letterCount) = (table.state(of: actor), table.map[actor.shard], letters.count)
+        for id in letters.requestIDs { answers[id] = table.requests(of: actor)?.answer(to: id) }
         let inbox = table.inbox(of: actor)
         nextDue = inbox?.nextDue
         guard let inbox else { return }
         items += inbox.timers.prefix(Self.itemLimit).prefix { $0.due <= now }
         items += inbox.mail.prefix(Self.itemLimit).prefix { $0.due <= now }
     }
+
+    /// Whether a turn in this epoch may repeat one that has ended a process, such as a caller's retry.
+    func mayRepeatCrash(inEpoch epoch: UInt64, _ members: Attendance) -> Bool {
+        guard shard.suspectThrough > 0 else { return false }
+        // After a move, the shard no longer tells why this server had it. And `failedServer` names only the last one.
+        return shard.epoch != epoch || members.isAnyAbsent || shard.failedServer.map(members.all.contains) == true
+            || items.contains { $0.attempts > 0 }
+    }
+}
+
+/// The members of the cluster, and whether one of them is suspended or has no tenure.
+struct Attendance {
+    var all: [NodeID] = []
+    var isAnyAbsent = false
 }
 
 /// Chooses an actor's next turns. A pure value.
@@ -48,22 +66,19 @@ struct TurnPlan {
     private(set) var wakesAt: Microseconds?
     /// Whether the actor is in step 2, or waits to enter it.
     private(set) var needsToRunAlone = false
-    /// Whether these turns may repeat one that has ended a process. A caller may retry a letter, so those count too.
-    let needsIsolation: Bool
 
     init(_ gate: Gate, _ loaded: LoadedActor, _ situation: Situation) {
-        needsIsolation = loaded.shard.failedServer != nil || loaded.items.contains { $0.attempts > 0 }
         if loaded.items.isEmpty { wakesAt = loaded.nextDue }
         addItems(Self.unhandled(loaded.items, after: gate.held), loaded.shard, situation)
         var seen: Set<ClusterName> = []
-        for (letter, stored) in zip(gate.waiting, loaded.answers) {
+        for letter in gate.waiting.prefix(loaded.letterCount) {
             guard let id = letter.requestID else {
                 inputs.append(.letter(letter))
                 continue
             }
             // A repetition waits until the first one is held.
             guard seen.insert(id).inserted else { break }
-            let answer = stored ?? Self.answer(to: id, among: gate.held)
+            let answer = loaded.answers[id] ?? Self.answer(to: id, among: gate.held)
             inputs.append(
                 answer.map { .decided(HeldTurn(letter: letter, verdict: Verdict(stored: $0))) } ?? .letter(letter)
             )
@@ -97,8 +112,9 @@ struct TurnPlan {
     private mutating func addItems(_ items: [InboxItem], _ shard: ShardMap.Shard, _ situation: Situation) {
         func isSuspect(_ item: InboxItem) -> Bool { item.since <= shard.suspectThrough }
         func attempt(_ item: InboxItem) -> TurnInput { .decided(HeldTurn(item: item, steps: [.attempt(item.id)])) }
+        guard let first = items.first else { return }
         inputs = items.prefix { !isSuspect($0) && $0.attempts < 2 }.map { .item($0) }
-        guard inputs.isEmpty, let first = items.first else { return }
+        guard inputs.isEmpty else { return }
         let patience = situation.lease * (first.attempts == 0 ? 2 : 15)
         if isSuspect(first), first.attempts >= 2 {
             let error = ClusterError(.stopped, "its server failed three times while it was delivered")

@@ -20,7 +20,7 @@ final class TurnDesk: Sendable {
     fileprivate let isRetired = Atomic(false)
 
     /// Whether the runner is in the second system.
-    fileprivate let isGuarded: Bool
+    let isGuarded: Bool
 
     fileprivate init(isGuarded: Bool) { self.isGuarded = isGuarded }
 
@@ -70,7 +70,7 @@ struct TurnRunners {
         }
     }
 
-    private static let survivedTraps = 32
+    static let survivedTraps = 32
 
     private var (own, guarded) = (Pool(), Pool())
     /// Made for the first suspect job. It ends with the owner.
@@ -107,9 +107,7 @@ struct TurnRunners {
         let (desk, owner) = (TurnDesk(isGuarded: isGuarded), context.myself)
         let options = SpawnOptions(restart: .temporary)
         if isGuarded, guardedSystem == nil {
-            let system = ActorSystem("suspects", trapIsolation: .upTo(Self.survivedTraps), failureOutput: .none)
-            ActorHandle(owner).watch { _ in Task { await system.shutdown() } }
-            guardedSystem = system
+            guardedSystem = try SystemKeeper.start(context.system.makeTwin(with: .upTo(Self.survivedTraps)), context)
         }
         let runner =
             if isGuarded, let guardedSystem {
@@ -120,6 +118,22 @@ struct TurnRunners {
         context.monitor(runner) { .runnerEnded(desk, $0) }
         return (runner, desk)
     }
+}
+
+/// Makes its parent wait until a second system has stopped.
+private struct SystemKeeper: AsyncBehavior {
+    let system: ActorSystem
+
+    static func start<Parent>(_ system: ActorSystem, _ context: borrowing Context<Parent>) throws -> ActorSystem {
+        // A killed keeper runs no `stopping`, and neither does one that fails to start.
+        _ = ActorHandle(context.myself).watch { _ in Task { await system.shutdown() } }
+        try context.spawn(nil) { SystemKeeper(system: system) }
+        return system
+    }
+
+    func receive(_ message: consuming Never, _ context: borrowing Context<Never>) async {}
+
+    func stopping(_ reason: ExitReason, _ context: borrowing Context<Never>) async throws { await system.shutdown() }
 }
 
 private struct TurnRunner: Behavior {

@@ -36,7 +36,7 @@ struct DurableRouter: Behavior {
     private var calls: [UInt64: Call] = [:]
     private var lastNumber: UInt64 = 0
     private var weight = 0
-    /// An empty route stays until the next tick.
+    /// An empty route stays, so that its arrays keep their memory.
     private var routes: [ShardID: ShardRoute] = [:]
     private var changed: [ShardID] = []
     private var links: [Link] = []
@@ -71,11 +71,10 @@ struct DurableRouter: Behavior {
             }
         case .lost(let server):
             links.removeAll { $0.queue.receiver == server }
-            for id in routes.keys.sorted() where routes[id]?.target?.owner.holder == server { giveUp(id) }
-        case .check: changed = routes.keys.sorted()
+            for id in busyShards where routes[id]?.target?.owner.holder == server { giveUp(id) }
+        case .check: changed = busyShards
         case .tick:
-            routes = routes.filter { !$0.value.isEmpty }
-            changed = routes.keys.sorted()
+            changed = busyShards
             for id in changed { removeAbandoned(id) }
         case .drain(let reply):
             drained = reply
@@ -86,7 +85,8 @@ struct DurableRouter: Behavior {
     mutating func batchEnded(_ context: borrowing Context<Message>) {
         if !changed.isEmpty {
             let (content, now) = (parts.board.content, context.now.nanoseconds)
-            for id in exchange(&changed, with: []) { advance(id, content, at: now, context) }
+            for id in changed { advance(id, content, at: now, context) }
+            changed.removeAll(keepingCapacity: true)
         }
         for index in links.indices { flush(index) }
         if weight < Letter.routerWeight {
@@ -99,9 +99,11 @@ struct DurableRouter: Behavior {
 
     mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) {
         for front in fronts { front.stop(.afterMail) }
-        for id in routes.keys.sorted() { giveUp(id) }
+        for id in busyShards { giveUp(id) }
         for number in calls.keys.sorted() { finish(number, .failed(.stopped)) }
     }
+
+    private var busyShards: [ShardID] { routes.compactMap { $1.isEmpty ? nil : $0 }.sorted() }
 
     private mutating func adopt(_ front: ActorHandle, _ context: borrowing Context<Message>) {
         let myself = context.myself
@@ -128,6 +130,7 @@ struct DurableRouter: Behavior {
             let index = link(to: owner.holder, context), !links[index].isClosed
         else { return }
         var letters = exchange(&links[index].letters, with: [])
+        if letters.isEmpty { letters.reserveCapacity(min(changed.count, 256)) }
         routes.values[route].depart(epoch: shard.epoch, owner: owner) { [calls] number in
             guard var letter = calls[number]?.letter else { return }
             letter.epoch = shard.epoch

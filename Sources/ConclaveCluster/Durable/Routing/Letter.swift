@@ -105,6 +105,7 @@ enum Packet: Sendable {
         switch code {
         case 1:
             var letters: [Letter] = []
+            letters.reserveCapacity(FieldReader.usualCount)
             while !from.isAtEnd {
                 var letter = try Letter(actor: from.actor(), requestID: from.optionalName(), message: from.blob())
                 (letter.origin, letter.number, letter.epoch) = try (sender, from.short(), from.short())
@@ -113,6 +114,7 @@ enum Packet: Sendable {
             return (.letters(letters), sender)
         case 2:
             var verdicts: [(number: UInt64, verdict: Verdict)] = []
+            verdicts.reserveCapacity(FieldReader.usualCount)
             while !from.isAtEnd { verdicts.append(try (from.short(), from.verdict())) }
             return (.verdicts(verdicts), sender)
         case 3: return (.farewell, sender)

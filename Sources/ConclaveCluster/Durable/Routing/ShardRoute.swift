@@ -4,6 +4,9 @@
 /// refused letters then go first. So a move loses nothing and reorders nothing. Giving up is safe for the order too:
 /// whatever the old owner has committed came before the move.
 struct ShardRoute {
+    /// Empty arrays up to this size keep their memory.
+    private static let keptCapacity = 16
+
     /// Where the letters in flight went.
     private(set) var target: (epoch: UInt64, owner: Tenure)?
     private var waiting: [UInt64] = []
@@ -22,6 +25,7 @@ struct ShardRoute {
     mutating func land(_ number: UInt64, wasRefused: Bool) -> Bool {
         guard let index = flying.firstIndex(of: number) else { return false }
         flying.remove(at: index)
+        if flying.isEmpty, flying.capacity > Self.keptCapacity { flying = [] }
         if wasRefused {
             refusedEpoch = target?.epoch ?? 0
             waiting.append(number)
@@ -55,6 +59,6 @@ struct ShardRoute {
             flying.append(number)
             send(number)
         }
-        waiting.removeAll(keepingCapacity: true)
+        waiting.removeAll(keepingCapacity: waiting.capacity <= Self.keptCapacity)
     }
 }

@@ -111,9 +111,18 @@ extension DurableCommand {
         return writer.bytes
     }
 
+    static func isReadable(_ bytes: ArraySlice<UInt8>) -> Bool { (try? read(bytes, onlyChecks: true)) != nil }
+
     static func decode(_ bytes: ArraySlice<UInt8>) throws(UnreadableClusterData) -> (Self, time: Microseconds) {
+        try read(bytes, onlyChecks: false)
+    }
+
+    private static func read(_ bytes: ArraySlice<UInt8>, onlyChecks: Bool) throws(UnreadableClusterData)
+        -> (Self, time: Microseconds)
+    {
         guard let code = code(of: bytes) else { throw UnreadableClusterData() }
         var from = FieldReader(bytes.dropFirst(2))
+        from.onlyChecks = onlyChecks
         let time = try from.number()
         let command: Self =
             switch code {
@@ -211,6 +220,9 @@ extension FieldWriter {
 }
 
 extension FieldReader {
+    /// Room for a list whose length is not stored. It saves the first three reallocations.
+    static let usualCount = 8
+
     mutating func short(atMost limit: UInt64 = DurableLimit.number) throws(UnreadableClusterData) -> UInt64 {
         var (number, shift): (UInt64, UInt64) = (0, 0)
         while shift < 63 {
@@ -229,11 +241,7 @@ extension FieldReader {
     }
 
     mutating func blob(atMost limit: Int = DurableLimit.messageBytes) throws(UnreadableClusterData) -> [UInt8] {
-        Array(try take(count(atMost: limit)))
-    }
-
-    mutating func optionalName() throws(UnreadableClusterData) -> ClusterName? {
-        ClusterName(bytes: try take(Int(byte())))
+        try take(count(atMost: limit)) { [onlyChecks] in onlyChecks ? [] : Array($0) }
     }
 
     mutating func actor() throws(UnreadableClusterData) -> ActorKey { try ActorKey(kind: name(), key: name()) }
@@ -245,10 +253,14 @@ extension FieldReader {
     fileprivate mutating func batch(mustNotGrow: Bool) throws(UnreadableClusterData) -> CommitBatch {
         let (tenure, lane, sequence) = try (short(), count(atMost: DurableLimit.lanes - 1), short())
         var batch = CommitBatch(tenure: tenure, lane: lane, sequence: sequence, mustNotGrow: mustNotGrow, commits: [])
+        if !onlyChecks { batch.commits.reserveCapacity(Self.usualCount) }
         while !isAtEnd {
             var commit = try Commit(actor: actor(), epoch: short(), steps: [])
-            for _ in 0..<(try short()) { commit.steps.append(try step()) }
-            batch.commits.append(commit)
+            for _ in 0..<(try short()) {
+                let step = try step()
+                if !onlyChecks { commit.steps.append(step) }
+            }
+            if !onlyChecks { batch.commits.append(commit) }
         }
         return batch
     }
