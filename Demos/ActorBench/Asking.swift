@@ -59,11 +59,12 @@ private func askInTurn(_ count: Int, _ loop: @escaping @Sendable () async throws
 
 // MARK: Conclave
 
-private struct Server: Behavior {
-    enum Message { case increment(Int, Reply<Int>) }
+enum Question { case increment(Int, Reply<Int>) }
+
+struct Incrementer: Behavior {
     var served = 0
 
-    mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
+    mutating func receive(_ message: consuming Question, _ context: borrowing Context<Question>) {
         switch consume message {
         case .increment(let value, let reply):
             served += 1
@@ -73,10 +74,10 @@ private struct Server: Behavior {
 }
 
 /// - Parameter borrows: whether the server may run on the thread of the asking task.
-private func spawnServer(in system: ActorSystem, borrows: Bool) throws -> ActorRef<Server.Message> {
+private func spawnServer(in system: ActorSystem, borrows: Bool) throws -> ActorRef<Question> {
     var options = SpawnOptions()
     options.borrowsTaskThreads = borrows
-    return try system.spawn(options: options) { Server() }
+    return try system.spawn(options: options) { Incrementer() }
 }
 
 private func conclaveAsk(_ count: Int, borrows: Bool) async throws -> Double {
@@ -86,7 +87,7 @@ private func conclaveAsk(_ count: Int, borrows: Bool) async throws -> Double {
     }
 }
 
-private func ask(_ server: ActorRef<Server.Message>, _ count: Int) async throws -> Int {
+private func ask(_ server: ActorRef<Question>, _ count: Int) async throws -> Int {
     var value = 0
     while value < count {
         let question = value
@@ -106,7 +107,7 @@ private func conclaveAskFromExecutor(_ count: Int, borrows: Bool) async throws -
 
 private struct Asker: Behavior {
     typealias Message = Result<Int, any Error>
-    let server: ActorRef<Server.Message>
+    let server: ActorRef<Question>
     let count: Int
     let done: Latch
 
@@ -119,7 +120,7 @@ private struct Asker: Behavior {
 
 private func conclaveAskFromActor(_ count: Int) async throws -> Double {
     try await withSystem { system in
-        let (server, done) = (try system.spawn { Server() }, Latch(1))
+        let (server, done) = (try system.spawn { Incrementer() }, Latch(1))
         let asker = try system.spawn { Asker(server: server, count: count, done: done) }
         return await rate(count) {
             asker.send(.success(0))
@@ -130,7 +131,7 @@ private func conclaveAskFromActor(_ count: Int) async throws -> Double {
 
 private func conclaveAskFromThread(_ count: Int) async throws -> Double {
     try await withSystem { system in
-        let (server, done) = (try system.spawn { Server() }, Latch(1))
+        let (server, done) = (try system.spawn { Incrementer() }, Latch(1))
         return await rate(count) {
             DispatchQueue(label: "asker").async {
                 for question in 0..<count {

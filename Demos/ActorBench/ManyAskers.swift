@@ -76,20 +76,6 @@ private func keyCount(for count: Int) -> Int { min(count, 10_000) }
 
 // MARK: Conclave
 
-private enum Question { case increment(Int, Reply<Int>) }
-
-private struct Incrementer: Behavior {
-    var served = 0
-
-    mutating func receive(_ message: consuming Question, _ context: borrowing Context<Question>) {
-        switch consume message {
-        case .increment(let value, let reply):
-            served += 1
-            reply(value + 1)
-        }
-    }
-}
-
 private struct AsyncIncrementer: AsyncBehavior {
     var served = 0
 
