@@ -81,7 +81,7 @@ extension ActorCell {
                     return .goesOn
                 }
                 if !wasGone {
-                    if mayHaveDroppedMail { reportDroppedMail() }
+                    reportDroppedMail()
                     if let parentReference {
                         parentReference._withUnsafeGuaranteedRef { $0.childIsGone(self, byItself: byItself) }
                     } else {

@@ -74,7 +74,7 @@ extension ActorCell {
             if incarnation.pointee.hasBehavior {
                 incarnation.pointee.hasBehavior = false
                 let reasonForHook = skipsStopping ? .killed : reason
-                if codeDeadline.isSet || header.hasSystemMail { limitStoppingHook(after: reasonForHook) }
+                limitStoppingHook(after: reasonForHook)
                 incarnation.enterHook(thread)
                 thread.enterCode()
                 header.pointee.runtime.endBehavior(RunnableCell(incarnation), reasonForHook)

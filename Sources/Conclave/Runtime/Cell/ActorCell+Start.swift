@@ -107,7 +107,7 @@ extension ActorCell {
     /// `started` has succeeded.
     func finishStart() {
         startIsOver()
-        if relations != nil { showReservedNames() }
+        showReservedNames()
         if header.pointee.isInstrumented {
             instrument?.pointee.actorStarted(ActorInfo(self), incarnation: Int(life.incarnation))
         }

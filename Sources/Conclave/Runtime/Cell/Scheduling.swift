@@ -133,6 +133,15 @@ extension UnsafeMutablePointer where Pointee == CellHeader {
         }
     }
 
+    /// Makes the actor idle if no message waits. Returns false if the caller keeps the scheduling right.
+    func becomeIdleIfEmpty(_ thread: ThreadPointer) -> Bool {
+        let last = pointee.head.unsafelyUnwrapped
+        guard last.pointee.kind == .hollow, pointee.systemLane.load(ordering: .relaxed) == 0, becomeIdle(after: last)
+        else { return false }
+        NodePool.free(last, thread)
+        return true
+    }
+
     /// Makes the actor wait for system mail only. Returns false if mail is already waiting. The caller then keeps the
     /// scheduling right.
     func park() -> Bool {

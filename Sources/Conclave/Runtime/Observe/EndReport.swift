@@ -87,15 +87,15 @@ extension ActorCell {
 
     /// Logs the messages that this actor and its children have dropped, or passes them to a parent that is ending.
     func reportDroppedMail() {
-        guard mayHaveDroppedMail, let mail = system.endReport.takeDropped(by: self) else { return }
+        guard owningSystem._withUnsafeGuaranteedRef({ $0.endReport.hasDropped }),
+            let mail = system.endReport.takeDropped(by: self)
+        else { return }
         if let parent, parent.childTable?.takeUnretainedValue().isClosing == true {
             system.endReport.noteDropped(mail.count, for: mail.firstRecipient, by: parent.parent == nil ? nil : parent)
         } else {
             system.logLines.publish(mail.line(when: "when actors ended"))
         }
     }
-
-    var mayHaveDroppedMail: Bool { owningSystem._withUnsafeGuaranteedRef { $0.endReport.hasDropped } }
 }
 
 extension ActorSystem {
