@@ -6,6 +6,8 @@ import Testing
 @Suite struct ChannelStateTests {
     private typealias State = ChannelState<Int, String, String>
 
+    private var front = Ring<Int>()
+
     /// Sends, or waits under `name` if there is no room. Returns what happened.
     private func send(_ value: Int, _ name: String, _ state: inout State) -> String {
         switch state.send(value) {
@@ -18,8 +20,8 @@ import Testing
         }
     }
 
-    private func receive(_ name: String, _ state: inout State) -> String {
-        switch state.receive() {
+    private mutating func receive(_ name: String, _ state: inout State) -> String {
+        switch state.receive(through: &front) {
         case .take(let value, let sender): return sender.map { "\(value), resume \($0)" } ?? "\(value)"
         case .finished: return "finished"
         case .empty:
@@ -29,7 +31,7 @@ import Testing
     }
 
     @Test("values are received in order, and the longest waiting sender gets free space")
-    func order() {
+    mutating func order() {
         var state = State(capacity: 2)
         #expect(send(1, "a", &state) == "stored")
         #expect(send(2, "a", &state) == "stored")
@@ -47,7 +49,7 @@ import Testing
     }
 
     @Test("a value goes to the receiver that has waited longest")
-    func receivers() {
+    mutating func receivers() {
         var state = State(capacity: 1)
         #expect(receive("r", &state) == "waits")
         #expect(receive("s", &state) == "waits")
@@ -57,7 +59,7 @@ import Testing
     }
 
     @Test("with capacity 0 a sender hands its value to a receiver")
-    func rendezvous() {
+    mutating func rendezvous() {
         var state = State(capacity: 0)
         #expect(send(1, "a", &state) == "waits")
         #expect(receive("r", &state) == "1, resume a")
@@ -66,7 +68,7 @@ import Testing
     }
 
     @Test("after close waiting senders fail, and stored values can still be received")
-    func close() {
+    mutating func close() {
         var state = State(capacity: 1)
         _ = send(1, "a", &state)
         _ = send(2, "b", &state)
@@ -79,7 +81,7 @@ import Testing
     }
 
     @Test("a waiter that leaves is removed once and is not served")
-    func cancellation() {
+    mutating func cancellation() {
         var state = State(capacity: 0)
         let tickets = ["r", "s", "t"].map { name in state.wait(name) }
         #expect(state.cancelReceive(tickets[1]) == "s")

@@ -1,5 +1,6 @@
-import Conclave
 import Testing
+
+@testable import Conclave
 
 @Suite(.timeLimit(.minutes(1))) struct ChannelTests {
     @Test("each value is received once, and values of one sender in the order sent")
@@ -48,6 +49,32 @@ import Testing
         #expect(try await channel.receive() == 3)
         #expect(channel.tryReceive() == nil)
         try await sender.value
+    }
+
+    @Test("a channel has room for exactly its capacity, wherever its values are")
+    func exactCapacity() async throws {
+        let channel = Channel<Int>(capacity: 8)
+        var (sent, received) = (0, 0)
+        for taken in [1, 3, 8, 2, 7, 5] {
+            while channel.trySend(sent) { sent += 1 }
+            #expect(sent - received == 8 && channel.count == 8)
+            #expect((0..<taken).map { _ in channel.tryReceive() } == Array(received..<received + taken))
+            received += taken
+            #expect(channel.count == 8 - taken)
+        }
+    }
+
+    @Test("a waiting sender gets the room of a value that a receiver takes from the front")
+    func roomInFront() async throws {
+        let channel = Channel<Int>(capacity: 4)
+        for number in 0..<4 { try await channel.send(number) }
+        #expect(channel.tryReceive() == 0 && channel.trySend(4))
+        let sender = Task { try await channel.send(5) }
+        try await waitUntil { channel.lock.withLock { channel.state.waitingSenders } == 1 }
+        #expect(channel.tryReceive() == 1)
+        try #require(!channel.trySend(6))
+        try await sender.value
+        #expect((0..<5).map { _ in channel.tryReceive() } == [2, 3, 4, 5, nil])
     }
 
     @Test("a closed channel fails its senders; its receivers end after the last value")

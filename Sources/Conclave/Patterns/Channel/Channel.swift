@@ -1,10 +1,24 @@
+public import Synchronization
+
 /// A bounded, typed channel between tasks, with any number of senders and receivers.
 ///
 /// A sender waits while the channel is full, a receiver while it is empty. Both are served in order of arrival. Each
 /// value is received once, and values of one sender in the order sent. After `close` the remaining values can still be
 /// received. A channel needs no actor system.
 public final class Channel<Element: Sendable>: @unchecked Sendable {
-    // SAFETY: `state` is only accessed under `lock`, so it needs no exclusivity checks.
+    // SAFETY: `state` is only accessed under `lock`, and `front` and `maySendersWait` under `frontLock`. So they need
+    // no exclusivity checks. A thread that needs both locks takes `frontLock` first.
+    //
+    // While values flow, a sender needs only `lock`, and a receiver mostly only `frontLock`.
+    @usableFromInline let frontLock = SpinLock()
+    /// The oldest values: see `ChannelState`.
+    @exclusivity(unchecked) @usableFromInline var front = Ring<Element>()
+    /// A receiver needs both locks, because it may have to pass its room to a sender.
+    @exclusivity(unchecked) @usableFromInline var maySendersWait = false
+    /// A copy of `front.count`, which rises only under both locks. Relaxed: no other data depends on it.
+    @usableFromInline let frontCount = Atomic<Int>(0)
+    /// Keeps the two ends in different cache lines.
+    private let gap = (0, 0, 0, 0, 0, 0, 0, 0)
     @usableFromInline let lock = SpinLock()
     @exclusivity(unchecked) @usableFromInline var state: State
 
@@ -17,10 +31,10 @@ public final class Channel<Element: Sendable>: @unchecked Sendable {
     }
 
     /// Avoids recursive release, because the values may own other channels.
-    deinit { ThreadState.current.release(state) { state = State(capacity: 0) } }
+    deinit { ThreadState.current.release((front, state)) { (front, state) = (Ring(), State(capacity: 0)) } }
 
     /// The number of buffered values, which other threads may change at any time.
-    public var count: Int { lock.withLock { state.count } }
+    public var count: Int { lock.withLock { frontCount.load(ordering: .relaxed) + state.buffer.count } }
 
     /// Whether `close` was called, even if values are still buffered.
     public var isClosed: Bool { lock.withLock { state.isClosed } }
@@ -33,6 +47,20 @@ public final class Channel<Element: Sendable>: @unchecked Sendable {
         lock.unlock()
         for (_, sender) in waiting.senders { sender.resume(throwing: ChannelError.closed) }
         for receiver in waiting.receivers { receiver.resume(returning: nil) }
+    }
+
+    @inlinable
+    func lockBoth() {
+        frontLock.lock()
+        lock.lock()
+    }
+
+    @inlinable
+    func unlockBoth() {
+        maySendersWait = !state.senders.isEmpty
+        frontCount.store(front.count, ordering: .relaxed)
+        lock.unlock()
+        frontLock.unlock()
     }
 
     @inlinable var favorsRetry: Bool {
@@ -105,6 +133,7 @@ extension Channel {
     /// Sends under the lock. Skips receivers that another channel has served.
     @inlinable
     func offer(_ value: Element) -> State.SendAction {
+        if state.count >= state.capacity { state.frontCount = frontCount.load(ordering: .relaxed) }
         var action = state.send(value)
         while case .hand(let value, let receiver) = action, !receiver.claim() { action = state.send(value) }
         return action
@@ -116,9 +145,9 @@ extension Channel {
         _ waiter: ChannelWaiter<Void>,
         with value: Element
     ) {
-        lock.lock()
+        lockBoth()
         if waiter.isCancelled {
-            lock.unlock()
+            unlockBoth()
             continuation.resume(throwing: CancellationError())
             return
         }
@@ -127,7 +156,7 @@ extension Channel {
             waiter.continuation = continuation
             waiter.ticket = state.wait(waiter, with: value)
         }
-        lock.unlock()
+        unlockBoth()
         switch action {
         case .full: break
         case .stored: continuation.resume()
@@ -184,27 +213,33 @@ extension Channel {
     @inlinable @inline(never)
     func receiveAtOnce() -> State.ReceiveAction {
         if ThreadState.current.isDiscarding { return .finished }
+        frontLock.lockPatiently()
+        if !maySendersWait, let value = front.popFirst() {
+            frontCount.store(front.count, ordering: .relaxed)
+            frontLock.unlock()
+            return .take(value, resume: nil)
+        }
         lock.lockPatiently()
-        let action = state.receive()
-        lock.unlock()
+        let action = state.receive(through: &front)
+        unlockBoth()
         if case .take(_, let sender) = action { sender?.resume(returning: ()) }
         return action
     }
 
     @inlinable
     func wait(_ continuation: UnsafeContinuation<Element?, any Error>, _ waiter: ChannelWaiter<Element?>) {
-        lock.lock()
+        lockBoth()
         if waiter.isCancelled {
-            lock.unlock()
+            unlockBoth()
             continuation.resume(throwing: CancellationError())
             return
         }
-        let action = state.receive()
+        let action = state.receive(through: &front)
         if case .empty = action {
             waiter.continuation = continuation
             waiter.ticket = state.wait(waiter)
         }
-        lock.unlock()
+        unlockBoth()
         switch action {
         case .empty: break
         case .finished: continuation.resume(returning: nil)
@@ -239,12 +274,12 @@ extension Channel {
 
     /// Serves `receiver` if there is a value, or else queues it.
     func join(_ receiver: ChannelWaiter<Element?>) {
-        lock.lock()
-        let hasValue = state.count > 0 || state.waitingSenders > 0
+        lockBoth()
+        let hasValue = !front.isEmpty || !state.buffer.isEmpty || state.waitingSenders > 0
         // If another channel has served the receiver, the value stays.
-        let action = !hasValue || receiver.claim() ? state.receive() : nil
+        let action = !hasValue || receiver.claim() ? state.receive(through: &front) : nil
         if case .empty = action { receiver.ticket = state.wait(receiver) }
-        lock.unlock()
+        unlockBoth()
         switch action {
         case .empty, nil: break
         case .finished: receiver.resume(returning: nil)

@@ -2,12 +2,16 @@
 ///
 /// The caller holds the channel's lock. If an action returns waiting tasks, the caller unlocks before resuming them.
 ///
+/// The oldest values are in the *front*, a ring that the caller keeps. Receivers can take them there without this state.
+///
 /// Invariant: receivers wait only if no value or sender is waiting. Senders wait only if the buffer is full.
 @usableFromInline
 struct ChannelState<Element, Sender, Receiver> {
     /// The maximum number of waiting values. With 0, a sender hands its value to a receiver.
     @usableFromInline let capacity: Int
     @usableFromInline var buffer: Ring<Element> = Ring()
+    /// The number of values in the front, or more.
+    @usableFromInline var frontCount = 0
     @usableFromInline var senders: WaitingLine<(value: Element, sender: Sender)> = WaitingLine()
     @usableFromInline var receivers: WaitingLine<Receiver> = WaitingLine()
     @usableFromInline var isClosed = false
@@ -18,8 +22,8 @@ struct ChannelState<Element, Sender, Receiver> {
 
     init(capacity: Int) { self.capacity = capacity }
 
-    /// Buffered values, excluding those of waiting senders.
-    var count: Int { buffer.count }
+    /// Buffered values, excluding those of waiting senders. Exact if `frontCount` is.
+    @inlinable var count: Int { frontCount + buffer.count }
     var waitingSenders: Int { senders.count }
     var waitingReceivers: Int { receivers.count }
 
@@ -44,7 +48,7 @@ struct ChannelState<Element, Sender, Receiver> {
     mutating func send(_ value: Element) -> SendAction {
         if isClosed { return .closed(value) }
         if let receiver = receivers.popFirst() { return .hand(value, to: receiver) }
-        if buffer.count < capacity {
+        if count < capacity {
             buffer.append(value)
             return .stored
         }
@@ -69,8 +73,10 @@ struct ChannelState<Element, Sender, Receiver> {
     }
 
     @inlinable
-    mutating func receive() -> ReceiveAction {
-        if let value = buffer.popFirst() {
+    mutating func receive(through front: inout Ring<Element>) -> ReceiveAction {
+        if front.isEmpty { swap(&front, &buffer) }
+        defer { frontCount = front.count }
+        if let value = front.popFirst() {
             guard let waiting = senders.popFirst() else { return .take(value, resume: nil) }
             buffer.append(waiting.value)
             return .take(value, resume: waiting.sender)
