@@ -62,6 +62,8 @@ import Testing
                 let count = testSize(quick: 200_000, full: 400_000)
                 var actors: [ActorRef<Idler.Message>] = []
                 actors.reserveCapacity(count)
+                // The first ask starts threads and loads code, which is no cost of an actor.
+                _ = try await system.spawn { Idler() }.ask { .add(1, $0) }
                 let before = try Self.residentBytes()
                 while actors.count < count {
                     let actor = try system.spawn { Idler() }
