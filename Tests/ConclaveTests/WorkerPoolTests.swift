@@ -239,9 +239,15 @@ private func text(_ result: Result<Int, any Error>) -> String {
     @Test("a job whose caller has stopped waiting is never started")
     func cancelled() async throws {
         let system = ActorSystem("pool")
-        let pool = try WorkerPool(workers: 1, in: system, options: PoolOptions(runsOn: .ownThread)) { Hand() }
+        let started = Counter()
+        let pool = try WorkerPool(workers: 1, in: system, options: PoolOptions(runsOn: .ownThread)) { (work: Work) in
+            started.up()
+            var hand = Hand()
+            return try hand.perform(work)
+        }
         let gate = DispatchSemaphore(value: 0)
         let first = Task { try await pool.submit(.wait(gate), timeout: .seconds(60)) }
+        try await waitUntil { started.value == 1 }
         let counter = Counter()
         counter.up()
         let given = Task { try await pool.submit(.failOnce(counter)) }
