@@ -2,7 +2,7 @@
 ///
 /// The caller holds the channel's lock. If an action returns waiting tasks, the caller unlocks before resuming them.
 ///
-/// The oldest values are in the *front*, a ring that the caller keeps. Receivers can take them there without this state.
+/// The oldest values are in the *front*, a ring that the caller keeps. Receivers take them without this state.
 ///
 /// Invariant: receivers wait only if no value or sender is waiting. Senders wait only if the buffer is full.
 @usableFromInline
