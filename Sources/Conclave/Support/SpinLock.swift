@@ -99,13 +99,13 @@ struct Pause {
     @usableFromInline
     static func standBack() { for _ in 0..<64 { conclave_cpu_relax() } }
 
+    /// Lets other threads that wait for this processor run first.
+    static func offerProcessor() { sched_yield() }
+
     mutating func wait() {
         rounds += 1
         if rounds <= Self.spins { return conclave_cpu_relax() }
-        if rounds <= Self.spins + Self.yields {
-            sched_yield()
-            return
-        }
+        if rounds <= Self.spins + Self.yields { return Self.offerProcessor() }
         var time = timespec(tv_sec: 0, tv_nsec: Int(Self.sleep) / 10)
         nanosleep(&time, nil)
     }

@@ -59,9 +59,14 @@ class AskPromise: TimerEntry, @unchecked Sendable {
         return true
     }
 
-    final func startTimer(_ timeout: Duration) {
+    /// Returns false if the system has shut down.
+    ///
+    /// - Parameter start: when the ask began, if that was not just now.
+    @discardableResult
+    final func startTimer(_ timeout: Duration, since start: UInt64? = nil) -> Bool {
         asked.owningSystem._withUnsafeGuaranteedRef { system in
-            _ = system.timers.addTimeout(self, deadline: system.timers.deadline(after: timeout))
+            let deadline = (start ?? system.timers.now).addingWithoutOverflow(timeout.nanoseconds)
+            return system.timers.addTimeout(self, deadline: deadline)
         }
     }
 

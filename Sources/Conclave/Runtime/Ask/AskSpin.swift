@@ -29,16 +29,18 @@ struct AskSpin {
 // Never inlined: the task may resume on another thread, and the compiler must not reuse this thread's state.
 extension AwaitedAsk {
     /// Whether the reply may come within `AskSpin.limit`, and the calling task may keep its thread until then.
+    /// Only for tasks on the global executor.
     @inline(never)
     func maySpin(at now: UInt64) -> Bool {
         let thread = ThreadState.current
         // The task has lent its thread for the time of a batch, and must now be suspended.
         if thread.pointee.loanSeries.isOver { return false }
         // Relaxed: hints. A sleeping worker takes longer to wake up than the limit.
-        guard thread.pointee.worker == nil, !isFromActor, asked.isPlain.load(ordering: .relaxed),
-            asked.owningSystem._withUnsafeGuaranteedRef({ $0.hasAwakeWorker }), ActorSystem.processorCount > 1,
-            conclave_task_is_on_global_executor() != 0
+        guard thread.pointee.worker == nil, asked.isPlain.load(ordering: .relaxed),
+            asked.owningSystem._withUnsafeGuaranteedRef({ $0.hasAwakeWorker }), ActorSystem.processorCount > 1
         else { return false }
+        // Answered tasks can use this thread meanwhile.
+        if couriers?._withUnsafeGuaranteedRef({ $0.hasWaitingTasks }) == true { return false }
         var spin = thread.pointee.askSpin
         defer { thread.pointee.askSpin = spin }
         return spin.allowsSpin(at: now)

@@ -1,14 +1,16 @@
+internal import ConclavePlatform
 internal import Synchronization
 
 /// A task's ask. If the task lends its thread or spins, the ask can be settled without suspending it.
 @usableFromInline
 final class AwaitedAsk: AskPromise, @unchecked Sendable {
-    // SAFETY: `continuation` is written before `beginAwaiting` and read by the thread that settles the ask. That thread
-    // writes `value` and `error` before it concludes, and the asking task reads them after that. `request` belongs to
-    // the asking task until it is suspended, then to the thread that settles. Only the asking task uses
-    // `isFromActor` and `handlerWait`. It writes `timeoutBeforeTimer` before it sends the request. No two accesses
+    // SAFETY: `continuation` and `couriers` are written before `beginAwaiting` and read by the thread that settles the
+    // ask. That thread writes `value` and `error` before it concludes, and the asking task reads them after that.
+    // `request` belongs to the asking task until it is suspended, then to the thread that settles. Only the asking task
+    // uses `isFromActor` and `handlerWait`. It writes `timeoutBeforeTimer` before it sends the request. No two accesses
     // overlap, so none needs an exclusivity check.
     @exclusivity(unchecked) private var continuation: UnsafeContinuation<Void, Never>?
+    @exclusivity(unchecked) private(set) var couriers: Unmanaged<Couriers>?
     @exclusivity(unchecked) private var value: NodePointer?
     @exclusivity(unchecked) private var error: (any Error)?
     /// The request, if it may have to wait for room in a bounded mailbox.
@@ -36,17 +38,13 @@ final class AwaitedAsk: AskPromise, @unchecked Sendable {
         case .value(let node): value = node
         case .failure(let error): self.error = error
         }
-        // A task that is not suspended yet calls `clear` itself.
+        // A task that is not suspended yet withdraws its request itself.
         guard isAwaited, let continuation else { return noteConclusion() }
-        clear()
+        request?.withdraw()
         // `resume` also makes the outcome visible to the task, but the thread sanitizer cannot see that ordering.
         noteConclusion()
-        continuation.resume()
-    }
-
-    private func clear() {
-        cancelTimer()
-        request?.withdraw()
+        guard let couriers, ThreadState.current.pointee.worker != nil else { return continuation.resume() }
+        couriers._withUnsafeGuaranteedRef { $0.resume(continuation) }
     }
 
     /// Returns when the ask is settled.
@@ -55,34 +53,38 @@ final class AwaitedAsk: AskPromise, @unchecked Sendable {
     ///   - isSent: the request was sent during a loan.
     ///   - send: sends the request, unless the ask is already settled. The cancellation handler is in place by then.
     ///     So are the timer and `request`, unless the task spins.
-    @usableFromInline
+    @usableFromInline @inline(never)
     nonisolated(nonsending) func wait(isSent: Bool, _ send: (AwaitedAsk) -> Void) async {
-        await withTaskCancellationHandler {
-            let start = asked.owningSystem._withUnsafeGuaranteedRef { $0.timers.now }
-            let spins = !isSent && isPending && maySpin(at: start)
-            if spins {
-                send(self)
-                if spin(since: start) { return }
-            }
-            prepareSuspension(since: start, hasSpun: spins)
-            await withUnsafeContinuation { continuation in
-                self.continuation = continuation
-                if beginAwaiting() { return spins ? () : send(self) }
-                var pause = Pause()
-                while !isConcluded { pause.wait() }
-                clear()
-                continuation.resume()
-            }
-        } onCancel: {
-            end(throwing: CancellationError())
+        // SAFETY: the caller keeps this object alive, and the removal waits for a handler that is running.
+        let handler = conclave_add_cancellation_handler(Unmanaged.passUnretained(self).toOpaque()) {
+            Unmanaged<AwaitedAsk>.fromOpaque($0).takeUnretainedValue().end(throwing: CancellationError())
         }
+        defer { conclave_remove_cancellation_handler(handler) }
+        let start = asked.owningSystem._withUnsafeGuaranteedRef { $0.timers.now }
+        let priority = isFromActor ? -1 : conclave_priority_on_global_executor()
+        couriers = Couriers.of(priority: priority)
+        let spins = !isSent && priority >= 0 && isPending && maySpin(at: start)
+        if spins {
+            send(self)
+            if spin(since: start) { return }
+        }
+        prepareSuspension(since: start, hasSpun: spins)
+        await withUnsafeContinuation { continuation in
+            self.continuation = continuation
+            if beginAwaiting() { return spins ? () : send(self) }
+            var pause = Pause()
+            while !isConcluded { pause.wait() }
+            request?.withdraw()
+            continuation.resume()
+        }
+        // Not where the ask is settled: the timers' memory then stays with the processors of the askers.
+        cancelTimer()
     }
 
     private func prepareSuspension(since start: UInt64, hasSpun: Bool) {
         ThreadState.endLoanSeries()
         request = asked.makeWaitingRequest()
-        let deadline = start.addingWithoutOverflow(timeoutBeforeTimer.nanoseconds)
-        let isRunning = asked.owningSystem._withUnsafeGuaranteedRef { $0.timers.addTimeout(self, deadline: deadline) }
+        let isRunning = startTimer(timeoutBeforeTimer, since: start)
         // A shutdown ends the asks that were sent before it, but this one had no timer then.
         if hasSpun, !isRunning { fire() }
     }

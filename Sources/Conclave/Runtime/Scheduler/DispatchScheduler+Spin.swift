@@ -3,12 +3,6 @@
 internal import ConclavePlatform
 internal import Synchronization
 
-#if canImport(Glibc)
-    internal import Glibc
-#elseif canImport(Darwin)
-    internal import Darwin
-#endif
-
 extension DispatchScheduler {
     /// Nanoseconds. Long enough for a sleeping thread to wake up and send its next request.
     private static var spinLimit: UInt64 { 50_000 }
@@ -18,18 +12,19 @@ extension DispatchScheduler {
     /// Returns true if there may be work. The worker counts as searching, so new work wakes no thread meanwhile.
     func spin(_ worker: WorkerPointer, _ backoff: inout SpinBackoff) -> Bool {
         guard isOnlyOneAwake, ActorSystem.processorCount > 1, backoff.allowsSpin() else { return false }
-        let end = MonotonicClock.now + Self.spinLimit
+        let start = MonotonicClock.now
         while true {
             let hasFound = watchQueues(worker)
-            // Work that is found late is a failure too: this thread has lost its processor, and a sleeping thread would
-            // have got it back sooner.
-            let isLate = MonotonicClock.now > end
-            if hasFound || isLate {
-                backoff.note(hasPaid: !isLate)
+            let time = MonotonicClock.now - start
+            if hasFound || time > Self.spinLimit {
+                // Work that is found late is a failure too: this thread has lost its processor, and a sleeping thread
+                // would have got it back sooner. But a courier uses that time to make many requests.
+                let isLate = time > Self.spinLimit && (time > BatchLimit.nanoseconds || !Couriers.areRunning)
+                backoff.note(hasPaid: hasFound && !isLate)
                 return hasFound
             }
             guard isOnlyOneAwake else { return false }
-            sched_yield()
+            Pause.offerProcessor()
         }
     }
 

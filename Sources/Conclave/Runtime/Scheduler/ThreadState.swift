@@ -48,6 +48,8 @@ struct ThreadState: ~Copyable {
     /// Recent loans of this thread by tasks on Swift's global executor.
     var loanSeries = LoanSeries.none
     var askSpin = AskSpin()
+    /// See `Couriers`.
+    var courierSpin = SpinBackoff()
     /// When the current asynchronous handler first took a message since it began or resumed. 0 before that.
     @usableFromInline var jobStart: UInt64 = 0
     /// Whether this thread is delivering an event to its subscribers.
