@@ -70,6 +70,35 @@ import Testing
         await world.shutdown()
     }
 
+    @Test("after a long batch, one item of the shared queue overtakes the run queue")
+    func sharedWorkFirst() async throws {
+        let system = ActorSystem("turns", workers: 1, watchdog: nil)
+        let journal = Journal<String>()
+        let actors = try (0..<5).map { _ in try system.spawn { Puppet(journal) } }
+        let (slow, local, next, outside, later) = (actors[0], actors[1], actors[2], actors[3], actors[4])
+        let sendFromOutside: @Sendable (@escaping @Sendable () -> Void) -> Void = { send in
+            let isSent = DispatchSemaphore(value: 0)
+            DispatchQueue(label: "outside").async {
+                send()
+                isSent.signal()
+            }
+            isSent.wait()
+        }
+        for actor in actors { try await actor.settle() }
+        try await waitUntil { system.awakeCount == 0 }
+        slow.act { _ in
+            local.send(.note("local"))
+            next.act { _ in }  // takes the next slot
+            for _ in 0..<8 { slow.act { _ in computeForAMillisecond() } }
+            sendFromOutside {
+                outside.send(.note("outside"))
+                later.send(.note("later"))
+            }
+        }
+        #expect(await journal.first(3) == ["outside", "local", "later"])
+        await system.shutdown()
+    }
+
     @Test("an actor whose mailbox is never empty lets others run on the same worker")
     func endless() async throws {
         struct Endless: Behavior {

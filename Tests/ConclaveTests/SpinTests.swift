@@ -28,6 +28,25 @@ import Testing
         #expect(suspended == [5, 11])
     }
 
+    /// How often a worker offers its processor within ten seconds, if it loses `lost` nanoseconds each time.
+    private func offers(losing lost: UInt64) -> Int {
+        var (breather, now, offers) = (Breather(), UInt64(0), 0)
+        while now < 10_000_000_000 {
+            now += 10_000
+            guard breather.isDue(at: now) else { continue }
+            now += lost
+            breather.note(returnAt: now)
+            offers += 1
+        }
+        return offers
+    }
+
+    @Test("a worker offers its processor often, but loses little time to a thread that keeps it")
+    func breather() {
+        #expect(offers(losing: 40_000) == 100_000)
+        #expect((100...110).contains(offers(losing: 3_000_000)))
+    }
+
     @Test("the slot takes one item, and only while a worker waits")
     func slot() {
         let slot = SpinSlot()

@@ -146,7 +146,8 @@ extension AsyncBehavior {
         }
         // `received` can exceed `nextClockCheck`, because the check is skipped after a suspension.
         guard received >= nextClockCheck else { return false }
-        if MonotonicClock.now &- thread.pointee.jobStart > BatchLimit.nanoseconds || thread.mustYield { return true }
+        let (start, now) = (thread.pointee.jobStart, MonotonicClock.now)
+        if now &- start > BatchLimit.nanoseconds || thread.mustYield(since: start, at: now) { return true }
         nextClockCheck = received + BatchLimit.messagesToNextClockCheck(after: received)
         return false
     }

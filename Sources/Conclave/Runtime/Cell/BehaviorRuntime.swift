@@ -103,7 +103,7 @@ struct Batch {
         if start == 0 { start = now }
         let isSlow = now &- start > BatchLimit.nanoseconds
         header.pointee.isSlow = isSlow
-        return isSlow || received >= BatchLimit.messages || thread.mustYield
+        return isSlow || received >= BatchLimit.messages || thread.mustYield(since: start, at: now)
     }
 }
 

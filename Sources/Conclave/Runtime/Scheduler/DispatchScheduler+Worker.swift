@@ -30,11 +30,15 @@ extension DispatchScheduler {
         var nextSlotRuns = 0
         var lastSteal: UInt64?
         var spinBackoff = SpinBackoff()
+        // Shared work that has waited for a long batch. It overtakes the run queue, but never twice in a row.
+        var urgent: WorkItem?
         while true {
             batches &+= 1
             // Relaxed: the watchdog only checks whether the count changes.
             worker.pointee.batches.store(batches, ordering: .relaxed)
-            guard let item = take(worker, batches, &nextSlotRuns) ?? search(worker, &isSearching, &lastSteal) else {
+            let isUrgent = urgent != nil
+            let next = urgent.take() ?? take(worker, batches, &nextSlotRuns)
+            guard let item = next ?? search(worker, &isSearching, &lastSteal) else {
                 isSearching = true
                 if spin(worker, &spinBackoff) || park(seat) { continue } else { return }
             }
@@ -48,6 +52,7 @@ extension DispatchScheduler {
             if let header = item.header {
                 if RunnableCell(header).runBatch() {
                     // Admit waiting work now: with long batches, the periodic check comes too late.
+                    if !isUrgent { urgent = takeShared() }
                     admitWaiting(worker)
                     worker.queue(bits: item.bits)
                 }
@@ -55,7 +60,9 @@ extension DispatchScheduler {
                 run(item.job, thread)
             }
             // Relaxed: the thread that sets the flag does not wait for a response.
-            if worker.pointee.needsCheckIn.load(ordering: .relaxed), !checkIn(seat) {
+            guard worker.pointee.needsCheckIn.load(ordering: .relaxed) else { continue }
+            if let item = urgent.take() { worker.queue(bits: item.bits) }
+            if !checkIn(seat) {
                 isSearching = true
                 if waitParked(seat) { continue } else { return }
             }

@@ -50,6 +50,7 @@ struct ThreadState: ~Copyable {
     var askSpin = AskSpin()
     /// See `Couriers`.
     var courierSpin = SpinBackoff()
+    var breather = Breather()
     /// When the current asynchronous handler first took a message since it began or resumed. 0 before that.
     @usableFromInline var jobStart: UInt64 = 0
     /// Whether this thread is delivering an event to its subscribers.
@@ -163,9 +164,12 @@ extension UnsafeMutablePointer where Pointee == ThreadState {
         pointee.running.store(UInt(bitPattern: incarnation), ordering: .releasing)
     }
 
-    /// Whether a batch must end even though its time is not up. Read whenever the clock is checked.
+    /// Whether a batch must end even though its time is not up. Called whenever the clock is checked.
     @usableFromInline @inline(never)
-    var mustYield: Bool { pointee.yieldsAtCheck || pointee.worker?.hasWokenMany == true }
+    func mustYield(since start: UInt64, at now: UInt64) -> Bool {
+        if pointee.yieldsAtCheck || pointee.worker?.hasWokenMany == true { return true }
+        return now &- start > Breather.interval && breathe(at: now)
+    }
 
     /// Marks the start of running a job of a task. Releasing: see `enter`.
     func enterJob() { pointee.running.store(ThreadState.job, ordering: .releasing) }

@@ -1,0 +1,51 @@
+// Keeps a system responsive while long batches occupy all processors.
+
+internal import Synchronization
+
+/// Decides when a worker in a long batch offers its processor to other threads. A plain value.
+///
+/// The kernel lets a woken thread wait for milliseconds behind a running one, and an ask of a task wakes two threads.
+struct Breather {
+    /// Nanoseconds.
+    static var interval: UInt64 { 50_000 }
+
+    /// Threads that keep the processor for longer than a batch get at most one part in this many of the worker's time.
+    private static var parts: UInt64 { 32 }
+    /// Nanoseconds. The limit applies to periods of this length, so that a single delay does not end the offers.
+    private static var period: UInt64 { 250_000_000 }
+
+    private var last: UInt64 = 0
+    /// From this time on, the worker has made up for the time that it has lost.
+    private var evenAt: UInt64 = 0
+
+    /// If it returns true, the caller offers its processor and then calls `note`.
+    mutating func isDue(at now: UInt64) -> Bool {
+        guard now &- last > Self.interval, evenAt < now + Self.period else { return false }
+        last = now
+        return true
+    }
+
+    mutating func note(returnAt now: UInt64) {
+        // A stopped process loses any amount of time.
+        let lost = min(now - last, Self.period / Self.parts)
+        if lost >= BatchLimit.nanoseconds { evenAt = max(evenAt, now) + lost * Self.parts }
+        last = now
+    }
+}
+
+extension UnsafeMutablePointer where Pointee == ThreadState {
+    /// Called during a long batch. Returns true if the batch must end, because work from other threads waits.
+    func breathe(at now: UInt64) -> Bool {
+        pointee.worker?.pointee.withScheduler { scheduler in
+            // Relaxed: a hint.
+            guard scheduler.awake.load(ordering: .relaxed) >= ActorSystem.processorCount else { return false }
+            var breather = pointee.breather
+            if breather.isDue(at: now) {
+                Pause.offerProcessor()
+                breather.note(returnAt: MonotonicClock.now)
+            }
+            pointee.breather = breather
+            return scheduler.hasSharedWork
+        } ?? false
+    }
+}
