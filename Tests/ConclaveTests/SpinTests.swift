@@ -41,7 +41,7 @@ import Testing
         return offers
     }
 
-    @Test("a worker offers its processor often, but loses little time to a thread that keeps it")
+    @Test("a worker offers its processor often, but loses little time to busy threads")
     func breather() {
         #expect(offers(losing: 40_000) == 100_000)
         #expect((100...110).contains(offers(losing: 3_000_000)))
