@@ -48,7 +48,9 @@ void *conclave_add_cancellation_handler(void *context, void (*handler)(void *con
     return swift_task_addCancellationHandler(call_handler, context);
 }
 
-void conclave_remove_cancellation_handler(void *record) { swift_task_removeCancellationHandler(record); }
+void conclave_remove_cancellation_handler(void *record) {
+    if (record) swift_task_removeCancellationHandler(record);
+}
 
 // The Swift runtime calls this hook for each job that it gives to the global threads (see its ConcurrencyHooks).
 typedef SWIFT_CALL void (*enqueue_function)(void *job);

@@ -29,7 +29,11 @@ import Testing
     }
 
     /// Suspends `count` tasks, and then gives them to couriers in one go. Each continues with `body`.
-    private static func resumeTogether(_ count: Int, _ body: @escaping @Sendable (Int) async -> Void) async {
+    private static func resumeTogether(
+        _ count: Int,
+        prepare: () -> Void = {},
+        _ body: @escaping @Sendable (Int) async -> Void
+    ) async {
         let (couriers, suspended) = (Couriers(.medium), Journal<Couriers.Continuation>())
         _ = conclave_can_resume_here()
         await withTaskGroup(of: Void.self) { group in
@@ -40,6 +44,7 @@ import Testing
                 }
                 _ = await suspended.first(number + 1)
             }
+            prepare()
             for task in suspended.entries { couriers.add(task) }
         }
     }
@@ -76,6 +81,36 @@ import Testing
             }
         }
 
+        private static func compute(microseconds: UInt64) {
+            let end = MonotonicClock.now + microseconds * 1000
+            while MonotonicClock.now < end {}
+        }
+
+        // In a process of its own, because it occupies the global executor.
+        @Test("on a busy executor, answered tasks do not share the turns of one courier")
+        func busyExecutor() async {
+            await #expect(processExitsWith: .success) {
+                let (rivals, turns, starts) = (8 * ActorSystem.allowedProcessors, Counter(), Journal<Int>())
+                await CourierTests.resumeTogether(100) {
+                    for _ in 0..<rivals {
+                        Task.detached(priority: .medium) {
+                            while starts.entries.count < 100 {
+                                turns.up()
+                                CourierTests.compute(microseconds: 2000)
+                                await Task.yield()
+                            }
+                        }
+                    }
+                } _: { _ in
+                    starts.note(turns.value)
+                    CourierTests.compute(microseconds: 600)
+                }
+                // With one task for each turn of a courier, it would be 50.
+                let rounds = starts.entries[50] / rivals
+                precondition(rounds < 15, "half of the tasks waited for \(rounds) rounds of the executor")
+            }
+        }
+
         @Test("couriers lose no task if the program replaces the hook of the global executor")
         func hook() async {
             await #expect(processExitsWith: .success) {
@@ -90,7 +125,7 @@ import Testing
 
     @TaskLocal private static var asker = -1
 
-    @Test("tasks that ask together keep their answers, task-local values and cancellation")
+    @Test("tasks that ask together keep their answers and task-local values")
     func manyAskers() async throws {
         let system = ActorSystem("couriers")
         let actor = try system.spawn { Puppet() }

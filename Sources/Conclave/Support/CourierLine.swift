@@ -28,4 +28,10 @@ struct CourierLine<Item> {
         searching -= 1
         return items.popFirst()
     }
+
+    /// For a searching courier that ends without running an item.
+    mutating func endSearchWithAll() -> Ring<Item> {
+        searching -= 1
+        return exchange(&items, with: Ring())
+    }
 }

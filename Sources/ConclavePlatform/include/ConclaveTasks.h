@@ -8,9 +8,9 @@ int conclave_priority_on_global_executor(void);
 
 // The two halves of `withTaskCancellationHandler`, which also switches executors twice. Call both in one asynchronous
 // function that is neither generic nor inlined, because the record lies on the task's stack. All callers must pass the
-// same `handler`.
-void *_Nonnull conclave_add_cancellation_handler(void *_Nonnull context, void (*_Nonnull handler)(void *_Nonnull));
-void conclave_remove_cancellation_handler(void *_Nonnull record);
+// same `handler`. If the task is already cancelled, the handler runs at once, and the record is null.
+void *_Nullable conclave_add_cancellation_handler(void *_Nonnull context, void (*_Nonnull handler)(void *_Nonnull));
+void conclave_remove_cancellation_handler(void *_Nullable record);
 
 // Makes `conclave_global_jobs` count. The first call installs a hook in the Swift runtime, which calls any earlier one.
 void conclave_count_global_jobs(void);

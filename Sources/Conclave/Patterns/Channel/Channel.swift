@@ -13,7 +13,7 @@ public final class Channel<Element: Sendable>: @unchecked Sendable {
     @usableFromInline let frontLock = SpinLock()
     /// The oldest values: see `ChannelState`.
     @exclusivity(unchecked) @usableFromInline var front = Ring<Element>()
-    /// A receiver needs both locks, because it may have to pass its room to a sender.
+    /// If true, a receiver needs both locks, because it may have to pass its room to a sender.
     @exclusivity(unchecked) @usableFromInline var maySendersWait = false
     /// A copy of `front.count`, which rises only under both locks. Relaxed: no other data depends on it.
     @usableFromInline let frontCount = Atomic<Int>(0)

@@ -41,6 +41,7 @@ final class AwaitedAsk: AskPromise, @unchecked Sendable {
         // A task that is not suspended yet withdraws its request itself.
         guard isAwaited, let continuation else { return noteConclusion() }
         request?.withdraw()
+        let couriers = couriers
         // `resume` also makes the outcome visible to the task, but the thread sanitizer cannot see that ordering.
         noteConclusion()
         guard let couriers, ThreadState.current.pointee.worker != nil else { return continuation.resume() }

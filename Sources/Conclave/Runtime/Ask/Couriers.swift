@@ -12,6 +12,8 @@ final class Couriers: @unchecked Sendable {
 
     /// Nanoseconds. A reply that follows the last one after a longer pause is not worth a courier.
     private static var longestPause: UInt64 { 50_000 }
+    /// Nanoseconds. A courier that starts later shows that the executor is busy.
+    private static var longestStart: UInt64 { 4 * BatchLimit.nanoseconds }
     /// Nanoseconds that a courier looks for the next task.
     private static var spinLimit: UInt64 { 20_000 }
     /// How often it looks before it offers its processor to other threads.
@@ -42,7 +44,7 @@ final class Couriers: @unchecked Sendable {
         return priority == TaskPriority.medium.rawValue ? .passUnretained(medium) : nil
     }
 
-    /// Whether tasks are asking in quick succession.
+    /// Usually because tasks ask in quick succession. But a courier also stays with a task that runs long.
     static var areRunning: Bool { running.load(ordering: .relaxed) > 0 }
 
     var hasWaitingTasks: Bool { isFilled.load(ordering: .relaxed) }
@@ -75,7 +77,18 @@ final class Couriers: @unchecked Sendable {
     }
 
     @inline(never)
-    private func startCourier() { Task.detached(priority: priority) { self.runCourier() } }
+    private func startCourier() {
+        let dueAt = MonotonicClock.now + Self.longestStart
+        Task.detached(priority: priority) {
+            if MonotonicClock.now > dueAt { self.resumeAll() } else { self.runCourier() }
+        }
+    }
+
+    /// On a busy executor, all waiting tasks together would get only the courier's turns. So each gets its own.
+    private func resumeAll() {
+        var tasks = update { $0.endSearchWithAll() }
+        while let task = tasks.popFirst() { task.resume() }
+    }
 
     /// Ends after the time of a batch, so that the executor's other tasks get the thread.
     private func runCourier() {

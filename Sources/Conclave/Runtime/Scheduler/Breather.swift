@@ -9,7 +9,7 @@ struct Breather {
     /// Nanoseconds.
     static var interval: UInt64 { 50_000 }
 
-    /// Threads that keep the processor for longer than a batch get at most one part in this many of the worker's time.
+    /// Threads that keep the processor for longer than a batch get about one part in this many of the worker's time.
     private static var parts: UInt64 { 32 }
     /// Nanoseconds. The limit applies to periods of this length, so that a single delay does not end the offers.
     private static var period: UInt64 { 250_000_000 }
