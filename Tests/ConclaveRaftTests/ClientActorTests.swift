@@ -89,7 +89,7 @@ private struct Depths: StateMachine {
         client.advance()
         for number in 0..<10 { client.submit("\(number)", number % 2 == 0 ? .query : .command([1])) }
         client.advance()
-        #expect(client.servers[0].sizes == [1, 10])
+        try #require(client.servers[0].sizes == [1, 10])
         client.servers[0].answer(batch: 1, 7, with: 70)
         client.servers[0].answer(batch: 1, 2, with: 20)
         client.advance()
@@ -120,7 +120,7 @@ private struct Depths: StateMachine {
         client.servers[0].answer(batch: 0, 0, with: 1)
         client.advance(milliseconds: 1000)
         client.advance(milliseconds: 100)
-        #expect(client.servers.map(\.sizes) == [[3], [2]])
+        try #require(client.servers.map(\.sizes) == [[3], [2]])
         client.servers[1].answer(batch: 0, 0, with: 2)
         client.advance()
         #expect(client.outcomes == ["a: 1", "b: 2"])
