@@ -60,6 +60,10 @@ def total_rate(answers: Sequence[Figures]) -> float:
     return sum(answer["count"] for answer in answers) / max(answer["seconds"] for answer in answers)
 
 
+def find_leader(servers: Sequence[Server]) -> Server:
+    return servers[int(servers[0].ask("status")["leader"]) - 1]
+
+
 def await_ready(servers: Sequence[Server], seconds: float = 60) -> None:
     eventually(lambda: all(server.ask("status")["ready"] == len(servers) for server in servers), seconds,
                "all servers are active and connected", pause=0.1)
