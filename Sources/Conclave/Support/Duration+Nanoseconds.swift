@@ -10,7 +10,7 @@ extension Duration {
 }
 
 extension UInt64 {
-    func addingWithoutOverflow(_ other: UInt64) -> UInt64 {
+    package func addingWithoutOverflow(_ other: UInt64) -> UInt64 {
         let (sum, overflow) = addingReportingOverflow(other)
         return overflow ? .max : sum
     }

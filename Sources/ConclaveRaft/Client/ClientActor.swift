@@ -72,8 +72,7 @@ struct ClientActor: Behavior {
         let now = context.now.nanoseconds
         for call in arrived {
             call.completion.take()
-            let (sum, isBeyond) = now.addingReportingOverflow(call.timeout.nanoseconds)
-            wait(for: call, until: isBeyond ? .max : sum, now: now, context)
+            wait(for: call, until: now.addingWithoutOverflow(call.timeout.nanoseconds), now: now, context)
         }
         let steps = requests.advance(succeeded: succeeded, submitted: arrived.map { ($0.id, $0.operation) })
         arrived.removeAll(keepingCapacity: true)

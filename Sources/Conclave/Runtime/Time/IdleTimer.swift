@@ -63,10 +63,7 @@ class AnyIdleTimer: @unchecked Sendable {
         return false
     }
 
-    private var deadline: UInt64 {
-        let (deadline, overflow) = lastActivity.addingReportingOverflow(delay)
-        return overflow ? .max : deadline
-    }
+    private var deadline: UInt64 { lastActivity.addingWithoutOverflow(delay) }
 
     private func arm() {
         isArmed = true

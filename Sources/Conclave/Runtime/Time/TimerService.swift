@@ -43,10 +43,7 @@ final class TimerService: Sendable {
     var count: Int { state.withLock { $0.heap.count + $0.recent.count } }
 
     /// The time after `delay`. A negative delay counts as 0.
-    func deadline(after delay: Duration) -> UInt64 {
-        let (deadline, overflow) = now.addingReportingOverflow(delay.nanoseconds)
-        return overflow ? .max : deadline
-    }
+    func deadline(after delay: Duration) -> UInt64 { now.addingWithoutOverflow(delay.nanoseconds) }
 
     /// Nil if the timer was never added.
     func deadline(of entry: TimerEntry) -> UInt64? {
