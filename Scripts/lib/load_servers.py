@@ -84,6 +84,11 @@ def loopback_addresses(count: int) -> list[str]:
     return [f"127.0.0.1:{base + number}" for number in range(count)]
 
 
+def share_processors(server_count: int) -> None:
+    """Gives each server that starts from now on its share of the processors, like those of the store."""
+    os.environ["LOAD_WORKERS"] = str(max(1, (os.cpu_count() or 1) // server_count))
+
+
 def start_cluster(program: str, addresses: Sequence[str], folder: Path, stack: contextlib.ExitStack) -> list[Server]:
     folder.mkdir(exist_ok=True)
     servers = [start_server(program, number + 1, addresses, folder, stack) for number in range(len(addresses))]
