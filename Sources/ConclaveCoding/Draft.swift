@@ -66,7 +66,7 @@ final class Draft {
     /// Calls `body` with an empty draft.
     @inline(__always)
     static func with(limit: Int, context: AnyObject?, _ body: (Draft) throws -> Void) throws {
-        try withUnsafeTemporaryAllocation(of: UInt8.self, capacity: 256) { bytes in
+        try withUnsafeTemporaryAllocation(of: UInt8.self, capacity: 1024) { bytes in
             try withUnsafeTemporaryAllocation(of: Part.self, capacity: 16) { parts in
                 var draft = Draft(limit, context, Scratch(borrowing: bytes), Scratch(borrowing: parts))
                 defer {

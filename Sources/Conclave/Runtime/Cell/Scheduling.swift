@@ -172,6 +172,18 @@ extension Context {
         // Relaxed: see `wake`, which now takes its slow path.
         call { $0.header.pointee.workersID.store(0, ordering: .relaxed) }
     }
+
+    /// If other actors are ready on this worker, lets them run before the next message, and returns true.
+    ///
+    /// Always false in a simulation.
+    package func yieldToReadyActors() -> Bool {
+        // Relaxed: a hint.
+        guard let worker = ThreadState.current.pointee.worker,
+            !worker.pointee.runQueue.isEmpty || worker.pointee.nextSlot.load(ordering: .relaxed) != 0
+        else { return false }
+        // The runtime finds nothing to attend to, and queues the actor again.
+        return call { $0.incarnation.pointee.needsAttention = true } != nil
+    }
 }
 
 extension RunnableCell {

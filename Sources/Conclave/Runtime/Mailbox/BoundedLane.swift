@@ -12,6 +12,7 @@ final class BoundedLane: @unchecked Sendable {
     private let lock = SpinLock()
     private var queue: BoundedQueue
     private var wasMessageTaken = false
+    private var isPaused = false
     let overflow: Mailbox.Overflow
     /// The number of this actor's asks whose results are outstanding. Relaxed: only the actor's code accesses the
     /// count.
@@ -95,6 +96,17 @@ final class BoundedLane: @unchecked Sendable {
         return isAdded
     }
 
+    /// See `ActorHandle.setPaused`.
+    func setPaused(_ pauses: Bool, for cell: ActorCell) {
+        conclave_enter_section()
+        defer { conclave_leave_section() }
+        lock.lock()
+        isPaused = pauses
+        let rings = !pauses && queue.takeRing()
+        lock.unlock()
+        if rings { ring(cell) }
+    }
+
     private func ring(_ cell: ActorCell) {
         let thread = ThreadState.current
         let doorbell = NodePool.allocate(0, thread)
@@ -106,14 +118,19 @@ final class BoundedLane: @unchecked Sendable {
 
     /// Takes the oldest message or signal. Requires the scheduling right. The doorbell stays while `more` is true.
     ///
-    /// - Parameter header: nothing is taken if this actor has system mail. An exit in this queue may refer to that
-    ///   mail, which must be handled first.
+    /// - Parameter header: nothing is taken if this actor is paused or has system mail. An exit in this queue may refer
+    ///   to that mail, which must be handled first.
     func take(unlessMailFor header: CellPointer? = nil) -> (node: NodePointer?, more: Bool) {
         lock.lock()
         // Relaxed: the lock makes visible what was posted before any message in the queue was added.
         if let header, header.pointee.systemLane.load(ordering: .relaxed) != 0 {
             lock.unlock()
             return (nil, true)
+        }
+        if header != nil, isPaused {
+            queue.dropDoorbell()
+            lock.unlock()
+            return (nil, false)
         }
         let (node, served) = queue.take()
         if header != nil, node?.pointee.kind == .message { wasMessageTaken = true }

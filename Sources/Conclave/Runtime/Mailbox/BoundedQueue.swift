@@ -94,6 +94,9 @@ struct BoundedQueue {
         return true
     }
 
+    /// The receiver removes its doorbell although the queue is not empty.
+    mutating func dropDoorbell() { hasDoorbell = false }
+
     mutating func remove(_ waiter: RoomWaiter) -> Bool {
         let previous = waiter.previous
         guard waiters.remove(waiter) else { return false }

@@ -51,6 +51,10 @@ package struct ActorHandle: Hashable, Sendable {
     /// Like `ActorRef.stop` without the option `stopsAfterMail`.
     package func stopAtOnce() { cell.header.post(.stop) }
 
+    /// While an actor with a bounded mailbox is paused, it receives no further message or signal, so the mailbox fills.
+    /// It can still be stopped at once.
+    package func setPaused(_ pauses: Bool) { cell.lane?.setPaused(pauses, for: cell) }
+
     /// Keeps `marker` until a local actor has received the messages that are waiting now, or has ended.
     package func keepBehindMail(_ marker: MailMarker) { cell.deliver(MarkerSignal(marker)) }
 
