@@ -24,8 +24,8 @@ extension ActorCluster {
         }
         var options = SpawnOptions(restart: .transient, mailbox: .bounded(10_000, overflow: .suspendSender))
         options.stopsAfterMail = true
-        let new = try system.spawn(options: options) { [parts, directory = durableActors] in
-            DurableFront<Actor>(kind: kind, parts: parts, router: router, directory: directory)
+        let new = try system.spawn(options: options) { [parts, room = actors.durable.room, directory = durableActors] in
+            DurableFront<Actor.Message>(kind: kind, parts: parts, router: router, room: room, directory: directory)
         }
         let first = hosted.withLock { hosted in
             if hosted[kind] == nil, hosted.count < DurableLimit.kinds { hosted[kind] = (Actor.self, ActorHandle(new)) }
@@ -40,7 +40,7 @@ extension ActorCluster {
             return front
         }
         router.send(.adopt(ActorHandle(new)))
-        actors.durable.owner.send(.host(kind) { TurnLoop<Actor>.run($0, at: $1, in: self) })
+        actors.durable.owner.send(.host(kind) { TurnLoop<Actor>($0, stored: $1, in: self) })
         return new
     }
 

@@ -18,6 +18,8 @@ package struct DurableOptions: Sendable {
     package var plantedBug: PlantedBug?
     /// Called with the actor's name if a handler sends a message without its `Turn`. Works only in a simulation.
     package var onDirectSend: (@Sendable (String) -> Void)?
+    /// An actor stays decoded for one to two times this many ticks after its last turn.
+    package var idleTicks = 300
     /// Of a caller's message, and of its answers.
     var messageLimitBytes = DurableLimit.messageBytes
 
@@ -32,6 +34,7 @@ package struct DurableOptions: Sendable {
 struct DurableActors: Sendable {
     let owner: ActorRef<DurableOwner.Message>
     let router: ActorRef<DurableRouter.Message>
+    let room: RouterRoom
 
     /// Call this before the steward's handover is spawned: after that has moved the shards, the owner answers the
     /// letters that are still on their way.
@@ -39,16 +42,23 @@ struct DurableActors: Sendable {
         var buffer = options
         buffer.mailbox = .bounded(10_000, overflow: .rejectNewest)
         let courier = try context.spawn("durable-notices", options: buffer) { Courier(parts: parts) }
-        let owner = try context.spawn("durable", options: options) { DurableOwner(parts, courier: courier) }
-        let router = try context.spawn("durable-router", options: options) { DurableRouter(parts, owner: owner) }
+        let (pacer, room) = (try context.spawn("durable-pacer", options: options) { Pacer() }, RouterRoom())
+        let owner = try context.spawn("durable", options: options) {
+            DurableOwner(parts, courier: courier, Pace(pacer))
+        }
+        let router = try context.spawn("durable-router", options: options) {
+            DurableRouter(parts, owner: owner, room, Pace(pacer))
+        }
+        ActorHandle(router).watch { _ in room.close() }
         let post = try context.spawn("durable-post", options: options) {
             PacketPost(parts: parts, owner: owner, router: router)
         }
+        context.link(pacer)
         context.link(owner)
         context.link(router)
         parts.remote.serve(post, as: Packet.service)
         try Self.beforeStop("durable-farewell", parts, context) { try await owner.ask(timeout: $0) { .farewell($0) } }
-        (self.owner, self.router) = (owner, router)
+        (self.owner, self.router, self.room) = (owner, router, room)
     }
 
     /// Call this last, so that a stop first delivers the messages of this server's callers.
@@ -66,8 +76,8 @@ struct DurableActors: Sendable {
     }
 }
 
-/// Delays the end of its earlier siblings by at most one lease.
-private struct StopStep: AsyncBehavior {
+/// Delays the end of its parent and its earlier siblings by a step, whose timeout is one lease.
+struct StopStep: AsyncBehavior {
     let parts: ClusterParts
     let step: @Sendable (_ timeout: Duration) async throws -> Void
 

@@ -18,7 +18,7 @@ struct FieldWriter {
 
     mutating func put(byte: UInt8) { bytes.append(byte) }
 
-    mutating func put(raw: [UInt8]) { bytes += raw }
+    mutating func put(raw: some Collection<UInt8>) { bytes.append(contentsOf: raw) }
 
     mutating func put(_ numbers: UInt64...) {
         for number in numbers { withUnsafeBytes(of: number.littleEndian) { bytes.append(contentsOf: $0) } }
@@ -50,8 +50,8 @@ struct FieldReader {
     private let bytes: ArraySlice<UInt8>
     /// The index of the next byte.
     private(set) var position: Int
-    /// If set, the reader only checks the data. What it returns may then lack parts that would take memory.
-    var onlyChecks = false
+    /// If set, `blob` only checks the data, and returns no bytes.
+    var skipsBlobs = false
 
     init(_ bytes: ArraySlice<UInt8>) { (self.bytes, position) = (bytes, bytes.startIndex) }
 
@@ -107,6 +107,8 @@ struct FieldReader {
     ) throws(UnreadableClusterData) -> Number {
         Number(littleEndian: try take(MemoryLayout<Number>.size) { $0.loadUnaligned(as: Number.self) })
     }
+
+    mutating func rest() -> ArraySlice<UInt8> { bytes[exchange(&position, with: bytes.endIndex)...] }
 
     /// Passes the next bytes to `read`. They are valid only during the call.
     mutating func take<Value>(_ count: Int, _ read: (UnsafeRawBufferPointer) -> Value) throws(UnreadableClusterData)

@@ -32,7 +32,7 @@ package struct ClusterMachine: StateMachine, CommandStamper {
         if DurableCommand.isOne(command) {
             let (command, time) = try DurableCommand.decode(command)
             isOnlyNames = if case .host = command { false } else { isOnlyNames ?? true }
-            return durable.apply(command, at: time, state.ownership)
+            return try durable.apply(command, at: time, state.ownership)
         }
         let command = try ClusterCommand(decoding: command)
         switch command {

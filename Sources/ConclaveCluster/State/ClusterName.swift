@@ -48,7 +48,10 @@ struct ClusterName: Hashable, Comparable, Sendable, CustomStringConvertible {
         tail?.withUnsafeBytes(body)
     }
 
-    var text: String { String(decoding: bytes, as: UTF8.self) }
+    var text: String {
+        guard tail == nil else { return String(decoding: bytes, as: UTF8.self) }
+        return withUnsafeBytes(of: (high.bigEndian, low.bigEndian)) { String(decoding: $0[..<count], as: UTF8.self) }
+    }
 
     /// Quoted and escaped, for logs and errors.
     var description: String { text.jsonQuoted }

@@ -27,6 +27,8 @@ struct ActorWorld<Program: Sendable>: Sendable {
         site = ClusterSite(simulation, linkPatience: consensus.linkPatience)
         network = SimulatedNetwork(simulation, linkPatience: options.remote.patience) { _ in false }
         var options = options
+        // Half of the seeds decode states often, which shows the faults of a type that loses something on the way.
+        if !simulation.seed.isMultiple(of: 2) { options.durable.idleTicks = 1 }
         options.durable.onDirectSend = { [weak simulation] actor in
             simulation?.fail("the durable actor \(actor) sent a message directly. Send it through its turn")
         }

@@ -4,9 +4,12 @@ import Testing
 
 @testable import ConclaveCluster
 
-private struct Fragile: DurableBehavior {
-    static let kind = "fragile"
-    enum Message: Codable { case add(Int, Reply<Int>) }
+struct DurableSum: DurableBehavior {
+    static let kind = "sum"
+    enum Message: Codable {
+        case add(Int, Reply<Int>)
+        case ignore([UInt8])
+    }
     var total = 0
 
     mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
@@ -54,7 +57,7 @@ private struct Deck: DurableBehavior {
 @Suite struct DurableOwnerTests {
     @Test("a default that differs only in its order is stored")
     func shuffledDefault() throws {
-        var state = try OpenedState<Deck>(nil, of: ActorKey(kind: Deck.kind, key: "a"))
+        let state = try OpenedState<Deck>(nil, of: ActorKey(kind: Deck.kind, key: "a"))
         let stored = try state.save()
         #expect(stored != nil)
     }
@@ -100,8 +103,8 @@ private struct Deck: DurableBehavior {
                 ShardMap.Shard(owner: 1, epoch: 9, suspectThrough: 5, failedServer: failedServer)
             item.attempts = attempts
             table.changeInbox(of: actor) { $0.add(item) }
-            let loaded = LoadedActor(actor, for: Gate.NextLetters(count: 0, requestIDs: []), at: 0, from: table)
-            return loaded.mayRepeatCrash(inEpoch: epoch, members)
+            let letters = Gate.NextLetters(count: 0, requestIDs: [], mayFollowMail: true)
+            return LoadedActor(actor, for: letters, at: 0, from: table).mayRepeatCrash(inEpoch: epoch, members)
         }
         let present = Attendance(all: [NodeID(1), failed])
         #expect(!isIsolated(present))
@@ -112,6 +115,21 @@ private struct Deck: DurableBehavior {
         #expect(!isIsolated(failedServer: failed, Attendance(all: [NodeID(1)])), "the failed server was removed")
     }
 
+    @Test("a worker that never becomes idle still commits", .timeLimit(.minutes(2)))
+    func busyWorker() async throws {
+        struct Flood: Behavior {
+            func receive(_ message: consuming Void, _ context: borrowing Context<Void>) { context.myself.send(()) }
+        }
+        var options = ActorClusterOptions(directory: "", isNewCluster: true)
+        (options.storage, options.lease) = (.memory(), .seconds(20))
+        let system = ActorSystem("busy", workers: 1)
+        let actors = try await ActorCluster(options, in: system).host(DurableSum.self)
+        try system.spawn { Flood() }.send(())
+        let total = try await actors.ask("a", timeout: .seconds(100)) { .add(1, $0) }
+        await system.shutdown()
+        #expect(total == 1)
+    }
+
     #if os(Linux)
         // Real threads and sockets. The lease is long, so that a busy machine changes nothing.
         @Test("with trap isolation, a handler that traps fails only its own turn")
@@ -120,29 +138,29 @@ private struct Deck: DurableBehavior {
                 var options = ActorClusterOptions(directory: "", isNewCluster: true)
                 (options.storage, options.lease) = (.memory(), .seconds(20))
                 let system = ActorSystem("traps", workers: 2, trapIsolation: .upTo(2))
-                try await Fragile.survivesOverflow(of: "a", in: ActorCluster(options, in: system))
+                try await DurableSum.survivesOverflow(of: "a", in: ActorCluster(options, in: system))
             }
         }
 
         @Test("without trap isolation, a failed server's substitute still survives a trap")
         func substitute() async {
             await #expect(processExitsWith: .success) {
-                let (servers, long) = (try await Fragile.startThreeServers(), Duration.seconds(120))
+                let (servers, long) = (try await DurableSum.startThreeServers(), Duration.seconds(120))
                 let directory = servers[0].durableActors
                 // Each query takes a round of Raft.
                 while try await directory.kinds(timeout: long).first?.shards.count != 3 {}
                 let victim = servers[servers[0].status.leader == servers[1].id ? 2 : 1]
                 var key = 0
-                while try await directory.actor("\(key)", of: Fragile.kind, timeout: long).owner != victim.id {
+                while try await directory.actor("\(key)", of: DurableSum.kind, timeout: long).owner != victim.id {
                     key += 1
                 }
                 let epoch = servers[0].parts.board.content.ownership.tenure(of: victim.id)?.epoch ?? 0
                 victim.parts.server.node.kill()
                 // The leader would do the same after a lease.
                 _ = try await servers[0].client.submit(ClusterCommand.suspend(epoch: epoch).encoded, timeout: long)
-                let owner = try await directory.actor("\(key)", of: Fragile.kind, timeout: long).owner
+                let owner = try await directory.actor("\(key)", of: DurableSum.kind, timeout: long).owner
                 precondition(owner != victim.id, "the actor has not moved")
-                try await Fragile.survivesOverflow(of: "\(key)", in: servers[0])
+                try await DurableSum.survivesOverflow(of: "\(key)", in: servers[0])
             }
         }
     #endif

@@ -107,13 +107,18 @@ import Testing
 
     private func commit(_ steps: [(String, CommitStep)], to table: inout DurableTable, at now: Microseconds = 0) throws
     {
-        let commits = try steps.map { key, step in
+        var commits = FieldWriter()
+        for (key, step) in steps {
             let actor = try ActorKey(kind: "k", key: key)
-            return Commit(actor: actor, epoch: table.map[actor.shard].epoch, steps: [step])
+            commits.put(Commit(actor: actor, epoch: table.map[actor.shard].epoch, steps: [step]))
         }
         let sequence = (table.lanes[1]?[0].sequence ?? 0) + 1
-        let batch = CommitBatch(tenure: 1, lane: 0, sequence: sequence, commits: commits)
-        _ = table.apply(.commit(batch), at: now, Ownership())
+        let batch = CommitBatch(tenure: 1, lane: 0, sequence: sequence, commits: commits.bytes[...])
+        _ = try table.apply(.commit(batch), at: now, Ownership())
+    }
+
+    private func letter(_ message: [UInt8], from sender: ServerProcess) throws -> RoutedLetter {
+        (Letter(for: try ActorKey(kind: "k", key: "d"), requestID: nil, message: message, from: sender, number: 1), 1)
     }
 
     @Test("the durable commands and the snapshot of format 2 open, and are written alike")
@@ -123,6 +128,10 @@ import Testing
             var encoded = decoded.encoded
             encoded.withUnsafeMutableBytes { DurableCommand.stamp($0) { time } }
             #expect(encoded == command)
+            guard case .commit(let batch) = decoded else { continue }
+            var commits = FieldWriter()
+            try batch.forEachCommit { commits.put($0) }
+            #expect(commits.bytes[...] == batch.commits)
         }
         let machine = try machine(after: Self.storedCommands)
         let stored = try Self.storedTable + snapshot(self.machine(after: []))
@@ -151,7 +160,7 @@ import Testing
         }
         let start = try machine(after: Array(Self.storedCommands.prefix(2)))
         let (stored, sender) = (try snapshot(start), ServerProcess(server: NodeID(1), process: 1))
-        let letter = Letter(actor: try ActorKey(kind: "k", key: "d"), requestID: nil, message: [1, 2])
+        let letter = try letter([1, 2], from: sender)
         let verdicts: [(number: UInt64, verdict: Verdict)] = [
             (1, .done([.value([1]), .none])), (2, .failed(.stopped)),
         ]
@@ -224,12 +233,12 @@ import Testing
 
     @Test("letters that exceed one packet are split, and keep their order")
     func largePackets() throws {
-        let (actor, sender) = (try ActorKey(kind: "k", key: "d"), ServerProcess(server: NodeID(1), process: 1))
+        let sender = ServerProcess(server: NodeID(1), process: 1)
         let sizes = [40_000, 10, 20_000, 20_001, 30]
-        let letters = sizes.map { Letter(actor: actor, requestID: nil, message: Array(repeating: 1, count: $0)) }
+        let letters = try sizes.map { try letter(Array(repeating: 1, count: $0), from: sender) }
         let found = try Packet.letters(letters).encoded(from: sender, to: 1).map { bytes -> [Int] in
             guard case .letters(let letters)? = try Packet.decode(bytes, for: 1)?.0 else { return [] }
-            return letters.map(\.message.count)
+            return letters.map(\.letter.message.count)
         }
         #expect(found == [[40_000], [10, 20_000], [20_001, 30]])
     }

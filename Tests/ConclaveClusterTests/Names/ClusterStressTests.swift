@@ -15,15 +15,7 @@ import Testing
         .timeLimit(.minutes(10))
     )
     func namesAmidCuts() async throws {
-        var clusters: [ActorCluster] = []
-        for number: UInt64 in 1...3 {
-            var options = ActorClusterOptions(joiningAs: NodeID(number), directory: "")
-            if number == 1 { options = ActorClusterOptions(directory: "", isNewCluster: true) }
-            (options.storage, options.lease) = (.memory(), .seconds(10))
-            let cluster = try await ActorCluster(options, in: ActorSystem("\(number)", workers: 2))
-            try await clusters.first?.add(cluster.id, at: cluster.address, timeout: Self.patience)
-            clusters.append(cluster)
-        }
+        let clusters = try await Self.start()
         let end = ContinuousClock.now + stressDuration(0)
         try await withThrowingTaskGroup(of: Void.self) { group in
             for home in clusters {
@@ -40,6 +32,59 @@ import Testing
             try await group.waitForAll()
         }
         for cluster in clusters { await cluster.system.shutdown() }
+    }
+
+    @Test(
+        "durable actors count each request once amid lost connections and full routers",
+        .enabled(if: stressDuration(0) > .zero, "needs real time; set CONCLAVE_STRESS_SECONDS"),
+        .timeLimit(.minutes(10))
+    )
+    func durableAmidCuts() async throws {
+        let clusters = try await Self.start()
+        let end = ContinuousClock.now + stressDuration(0)
+        try await withThrowingTaskGroup(of: Void.self) { group in
+            for cluster in clusters {
+                _ = try cluster.host(DurableSum.self)
+                for caller in 0..<4 {
+                    group.addTask { try await Self.count("\(cluster.id)/\(caller)", through: cluster, until: end) }
+                }
+            }
+            try await group.waitForAll()
+        }
+        for cluster in clusters { await cluster.system.shutdown() }
+    }
+
+    private static func start() async throws -> [ActorCluster] {
+        var clusters: [ActorCluster] = []
+        for number: UInt64 in 1...3 {
+            var options = ActorClusterOptions(joiningAs: NodeID(number), directory: "")
+            if number == 1 { options = ActorClusterOptions(directory: "", isNewCluster: true) }
+            (options.storage, options.lease, options.durable.idleTicks) = (.memory(), .seconds(10), 1)
+            let cluster = try await ActorCluster(options, in: ActorSystem("\(number)", workers: 2))
+            try await clusters.first?.add(cluster.id, at: cluster.address, timeout: patience)
+            clusters.append(cluster)
+        }
+        return clusters
+    }
+
+    private static func count(_ key: String, through cluster: ActorCluster, until end: ContinuousClock.Instant)
+        async throws
+    {
+        let (sums, ballast) = (try cluster.host(DurableSum.self), [UInt8](repeating: 0, count: 1_000_000))
+        var total = 0
+        repeat {
+            total += 1
+            if total % 100 == 0 { for _ in 0..<50 { sums.send(.ignore(ballast), to: key) } }
+            if total % 16 == 0 { cluster.remote.directory.peer(NodeID(1))?.tell(.end(.linkLost("cut"))) }
+            var answer: Int?
+            while answer == nil {
+                do {
+                    _ = try await sums.ask(key, requestID: "\(total)", timeout: patience) { .add(1, $0) }
+                    answer = try await sums.ask(key, timeout: patience) { .add(0, $0) }
+                } catch let error as ClusterError where error.reason == .outcomeUnknown {}
+            }
+            try #require(answer == total)
+        } while ContinuousClock.now < end
     }
 
     private static func use(_ round: Int, _ home: ActorCluster, from other: ActorCluster, _ router: ActorRef<Message>)

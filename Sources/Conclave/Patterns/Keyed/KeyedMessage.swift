@@ -27,23 +27,23 @@ public struct KeyedMessage<Key: Hashable & Sendable, ChildMessage> {
 }
 
 extension KeyedMessage {
-    /// What a caller has sent, for the durable actors that take the same messages.
-    package enum Content {
-        case message(Key, ChildMessage, requestID: String?)
-        case keys(Reply<[Key]>)
-        case other
-    }
+    /// A message without effect.
+    package static var nothing: Self { Self(request: .checkIdle) }
 
     package static func to(_ key: Key, _ message: ChildMessage, requestID: String) -> Self {
         Self(request: .deliverOnce(key, message, requestID: requestID))
     }
 
-    package consuming func takeContent() -> Content {
+    /// Passes on what a caller has sent, for the durable actors that take the same messages.
+    package consuming func open(
+        message: (Key, ChildMessage, _ requestID: String?) -> Void,
+        keys: (Reply<[Key]>) -> Void
+    ) {
         switch take() {
-        case .deliver(let key, let message, _, _): .message(key, message, requestID: nil)
-        case .deliverOnce(let key, let message, let id): .message(key, message, requestID: id)
-        case .keys(let reply): .keys(reply)
-        case .news, .checkIdle, .reconsider: .other
+        case .deliver(let key, let child, _, _): message(key, child, nil)
+        case .deliverOnce(let key, let child, let id): message(key, child, id)
+        case .keys(let reply): keys(reply)
+        case .news, .checkIdle, .reconsider: break
         }
     }
 }

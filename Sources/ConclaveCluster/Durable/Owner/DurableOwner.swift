@@ -3,16 +3,16 @@ import ConclaveRaft
 import ConclaveText
 import RaftCore
 
-/// Runs the durable actors that this server owns: loads each from the replica, has `TurnRunners` call its handler, and
-/// releases the output when `Gate` allows it. It runs no code of the user.
+/// Runs the durable actors that this server owns: loads what they need from the replica, has `TurnRunners` call their
+/// handlers, and releases the output when `Gate` allows it. It never calls a handler or a coder.
 ///
 /// It needs no lease. If a shard has moved, the next flight of each of its actors is refused.
 struct DurableOwner: Behavior {
     enum Message: Sendable {
         /// This server's router, before its first letter.
         case router(ActorRef<DurableRouter.Message>)
-        case host(ClusterName, TurnJob.Run)
-        case letters([Letter])
+        case host(ClusterName, Activation.Factory)
+        case letters([RoutedLetter])
         case wakes([DurableTable.Wake])
         case loaded([(Gates.Slot, LoadedActor)])
         case ran(ActorRef<Void>, TurnDesk)
@@ -23,6 +23,8 @@ struct DurableOwner: Behavior {
         case check
         case tick
         case alarm
+        /// From the pacer.
+        case flush
         /// Replies when the other servers' routers have nothing in flight to this one.
         case farewell(Reply<Void>)
         case settled(ServerProcess)
@@ -33,44 +35,46 @@ struct DurableOwner: Behavior {
 
     private let parts: ClusterParts
     private let courier: ActorRef<Notice>
-    private var router: ActorRef<DurableRouter.Message>?
-    private var kinds: [ClusterName: TurnJob.Run] = [:]
+    private var pace: Pace
+    private var kinds: [ClusterName: Activation.Factory] = [:]
     private var owned: OwnedShards
     private var flights: Flights
-    private var runners = TurnRunners()
+    private var runners: TurnRunners
     private var gates = Gates()
     /// Gates that wait for a flight. Each is listed once, and keeps its slot because it holds turns.
     private var toCommit: ArraySlice<Gates.Slot> = []
     private var toCheck: [Gates.Slot] = []
     /// Letters for an epoch that the replica has not reached.
-    private var early: [Letter] = []
+    private var early: [RoutedLetter] = []
     private var weight = 0
-    private var outboxes: [(queue: PacketQueue, verdicts: [(number: UInt64, verdict: Verdict)])] = []
+    private var outboxes: Outboxes
     /// The first may deliver a suspect alone: see `TurnPlan`.
     private var loners: [GateID] = []
+    private var ticks = 0
     private var alarmAt: Microseconds?
     private var farewell: (reply: Reply<Void>, routers: [ServerProcess])?
 
-    init(_ parts: ClusterParts, courier: ActorRef<Notice>) {
+    init(_ parts: ClusterParts, courier: ActorRef<Notice>, _ pace: Pace) {
         (self.parts, self.courier, owned, flights) = (parts, courier, OwnedShards(parts), Flights(parts))
+        (self.pace, runners, outboxes) = (pace, TurnRunners(parts), Outboxes(parts))
     }
 
     func started(_ context: borrowing Context<Message>) { context.runAfterReadyActors() }
 
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
-        let myself = context.myself
         switch consume message {
-        case .router(let router): self.router = router
-        case .host(let kind, let run):
+        case .router(let router): outboxes.router = router
+        case .host(let kind, let factory):
+            let myself = context.myself
             if kinds.isEmpty {
                 parts.board.changes.subscribe(myself) { .check }
                 parts.board.wakes.subscribe(myself) { .wakes($0) }
                 context.every(.nanoseconds(parts.times.tick)) { .tick }
             }
-            kinds[kind] = run
+            kinds[kind] = factory
             owned.add(kind)
             follow(myself)
-        case .letters(let letters): for letter in letters { admit(letter) }
+        case .letters(let letters): for (letter, epoch) in letters { admit(letter, epoch) }
         case .wakes(let wakes):
             for (actor, due) in wakes {
                 if due == .max {
@@ -82,57 +86,65 @@ struct DurableOwner: Behavior {
         case .loaded(let actors):
             let now = parts.board.timeOfDay
             for (slot, loaded) in actors { run(slot, loaded, at: now, context) }
-        case .ran(let runner, let desk): if let (slot, turns) = runners.finished(runner, desk) { hold(turns, in: slot) }
+        case .ran(let runner, let desk): if let result = runners.finished(runner, desk) { hold(result) }
         case .runnerEnded(let desk, let reason):
             if desk.isGuarded, case .failed = reason {
                 let limit =
                     "This process survives \(TurnRunners.survivedTraps) such traps. Fix the handler, and restart"
                 parts.log(.error, "a durable actor has trapped after a server failed. \(limit)")
             }
-            if let (slot, turns) = runners.ended(desk, reason) { hold(turns, in: slot) }
+            if let result = runners.ended(desk, reason) { hold(result) }
         case .proposed(let lane, let result):
-            for (slot, end) in flights.proposed(lane, result, myself) { land(slot, end) }
+            for (slot, end) in flights.proposed(lane, result, context.myself) { land(slot, end) }
         case .checked(let number, let map): for (slot, end) in flights.checked(number, map) { land(slot, end) }
-        case .check: follow(myself)
+        case .check: follow(context.myself)
         case .tick:
-            follow(myself)
-            flights.tick(myself)
+            follow(context.myself)
+            flights.tick(context.myself)
             runners.tick()
-            outboxes.removeAll { $0.queue.isEmpty && $0.verdicts.isEmpty }
+            ticks += 1
+            if ticks.isMultiple(of: parts.durable.idleTicks) { gates.sweep() }
+            outboxes.removeEmpty()
         case .alarm: alarmAt = nil
+        case .flush:
+            pace.noteSignal()
+            startFlights(context.myself)
+            outboxes.pack()
         case .farewell(let reply):
             let others = owned.content.ownership.tenures.filter { $0.server != parts.id && $0.phase != .suspended }
             farewell = (reply, others.map(\.holder))
-            for other in others { outboxes[outbox(for: other.holder)].queue.add(.farewell, parts) }
+            for other in others { outboxes.addFarewell(to: other.holder) }
         case .settled(let router): farewell?.routers.removeAll { $0 == router }
         }
     }
 
     mutating func batchEnded(_ context: borrowing Context<Message>) {
-        let (myself, now) = (context.myself, parts.board.timeOfDay)
-        advanceGates(at: now, myself)
-        startFlights(myself)
+        let now = parts.board.timeOfDay
+        advanceGates(at: now, context)
+        if !gates.passivated.isEmpty {
+            let passivator = try? context.spawn(nil, options: SpawnOptions(restart: .temporary)) { Passivator() }
+            passivator?.send(exchange(&gates.passivated, with: []))
+        }
         setAlarm(at: now, context)
-        for index in outboxes.indices where !outboxes[index].verdicts.isEmpty || !outboxes[index].queue.isEmpty {
-            let verdicts = exchange(&outboxes[index].verdicts, with: [])
-            guard outboxes[index].queue.receiver != parts.own else {
-                router?.send(.verdicts(verdicts, from: parts.own))
-                continue
-            }
-            if !verdicts.isEmpty { outboxes[index].queue.add(.verdicts(verdicts), parts) }
-            let post = parts.post(at: outboxes[index].queue.receiver.server)
-            outboxes[index].queue.flush(to: post)
+        outboxes.send()
+        if outboxes.hasVerdicts || !toCommit.isEmpty && flights.canCommit || !toCheck.isEmpty && flights.canCheck {
+            pace.request({ [myself = context.myself] in myself.send(.flush) })
         }
         if farewell?.routers.contains(where: { parts.reaches($0.server, process: $0.process) }) == false {
             farewell.take()?.reply()
         }
     }
 
+    mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) {
+        outboxes.pack()
+        outboxes.send()
+    }
+
     // MARK: Letters
 
     private mutating func follow(_ myself: ActorRef<Message>) {
-        if owned.follow(myself) { for slot in gates.used where hasMoved(slot) { land(slot, .stale) } }
-        for letter in exchange(&early, with: []) { place(letter) }
+        if owned.follow(myself) { for slot in gates.busy where hasMoved(slot) { land(slot, .stale) } }
+        for (letter, epoch) in exchange(&early, with: []) { place(letter, epoch) }
     }
 
     /// Whether the shard has moved, and no flight will report that. A long job would outlast the routers' patience.
@@ -142,53 +154,52 @@ struct DurableOwner: Behavior {
         return owned.shards[id.actor.shard]?.epoch != id.epoch
     }
 
-    private mutating func admit(_ letter: Letter) {
+    private mutating func admit(_ letter: Letter, _ epoch: UInt64) {
         weight += letter.weight
-        guard weight > 2 * ClusterState.serverLimit * Letter.routerWeight else { return place(letter) }
+        guard weight > 2 * ClusterState.serverLimit * RouterRoom.weightLimit else { return place(letter, epoch) }
         finish(letter, .failed(ClusterError(.limit, "too many messages wait on \(parts.id). Try again later")))
     }
 
-    private mutating func place(_ letter: Letter) {
+    private mutating func place(_ letter: Letter, _ epoch: UInt64) {
         let shard = letter.actor.shard
-        guard owned.shards[shard]?.epoch == letter.epoch else {
-            return letter.epoch > owned.content.shards[shard].epoch ? early.append(letter) : finish(letter, .moved)
+        guard owned.shards[shard]?.epoch == epoch else {
+            return epoch > owned.content.shards[shard].epoch ? early.append((letter, epoch)) : finish(letter, .moved)
         }
-        gates[gates.open(GateID(actor: letter.actor, epoch: letter.epoch))].add(letter)
+        gates[gates.open(GateID(actor: letter.actor, epoch: epoch))].add(letter)
     }
 
     private mutating func finish(_ letter: Letter, _ verdict: Verdict) {
         weight -= letter.weight
-        let index = outbox(for: letter.origin)
-        outboxes[index].verdicts.reserveCapacity(FieldReader.usualCount)
-        outboxes[index].verdicts.append((letter.number, verdict))
-    }
-
-    private mutating func outbox(for router: ServerProcess) -> Int {
-        if let index = outboxes.firstIndex(where: { $0.queue.receiver == router }) { return index }
-        outboxes.append((PacketQueue(to: router), []))
-        return outboxes.count - 1
+        outboxes.add(verdict, on: letter)
     }
 
     // MARK: Turns
 
     private mutating func wake(_ id: GateID) { gates[gates.open(id)].hasMail = true }
 
-    private mutating func advanceGates(at now: Microseconds, _ myself: ActorRef<Message>) {
-        gates.removeIdle()
-        let limit = max(Self.gateLimit, gates.count + 1)
-        while gates.count < limit, let actor = owned.agenda.takeDue(at: now) {
+    private mutating func advanceGates(at now: Microseconds, _ context: borrowing Context<Message>) {
+        gates.settleIdle()
+        let limit = max(Self.gateLimit, gates.busyCount + 1)
+        while gates.busyCount < limit, let actor = owned.agenda.takeDue(at: now) {
             if let shard = owned.shards[actor.shard] { wake(GateID(actor: actor, epoch: shard.epoch)) }
         }
+        // Then any actor may have mail that it was not woken for, and only a load finds that.
+        let isAgendaBehind = owned.agenda.next ?? .max <= now
         var loads: [(Gates.Slot, ActorKey, Gate.NextLetters)] = []
         let changed = gates.takeChanged()
         for slot in changed {
-            guard let letters = gates[slot].beginLoad() else { continue }
+            guard let letters = gates[slot].beginJob() else { continue }
+            let needsLoad = letters.mayFollowMail || isAgendaBehind || !letters.requestIDs.isEmpty
+            if !needsLoad, let activation = gates[activation: slot].take() {
+                runWithoutLoad(slot, activation, letterCount: letters.count, context)
+                continue
+            }
             loads.reserveCapacity(changed.count)
             loads.append((slot, gates.id(of: slot).actor, letters))
         }
         guard !loads.isEmpty else { return }
         parts.readReplica(
-            DurableQuery { [loads] table in
+            DurableQuery { [loads, myself = context.myself] table in
                 myself.send(.loaded(loads.map { ($0, LoadedActor($1, for: $2, at: now, from: table)) }))
             }
         )
@@ -203,6 +214,18 @@ struct DurableOwner: Behavior {
         context.after(.microseconds(due - now), send: .alarm)
     }
 
+    private mutating func runWithoutLoad(
+        _ slot: Gates.Slot,
+        _ activation: Activation,
+        letterCount: Int,
+        _ context: borrowing Context<Message>
+    ) {
+        let (id, inputs) = (gates.id(of: slot), (0..<letterCount).map { TurnInput.letter(gates[slot].waiting[$0]) })
+        let needsIsolation = owned.content.shards[id.actor.shard].mayRepeatCrash(inEpoch: id.epoch, owned.members)
+        let job = TurnJob(gate: slot, activation: activation, inputs: inputs)
+        runners.start(job, needsIsolation: needsIsolation, context)
+    }
+
     private mutating func run(
         _ slot: Gates.Slot,
         _ loaded: LoadedActor,
@@ -211,7 +234,7 @@ struct DurableOwner: Behavior {
     ) {
         let id = gates.id(of: slot)
         gates.markChanged(slot)
-        guard gates[slot].endLoad(), let run = kinds[id.actor.kind] else { return }
+        guard gates[slot].endLoad(), let activate = kinds[id.actor.kind] else { return }
         let situation = TurnPlan.Situation(
             now: now,
             ownedSince: owned.shards[id.actor.shard]?.since ?? 0,
@@ -226,8 +249,8 @@ struct DurableOwner: Behavior {
             removeLoner(id)
         }
         guard !plan.inputs.isEmpty else { return hold([], in: slot) }
-        let state = gates[slot].state(over: loaded.state)
-        let job = TurnJob(gate: slot, actor: id.actor, state: state, inputs: plan.inputs, run: run)
+        let activation = gates[activation: slot].take() ?? activate(id.actor, gates[slot].state(over: loaded.state))
+        let job = TurnJob(gate: slot, activation: activation, inputs: plan.inputs)
         let needsIsolation = loaded.mayRepeatCrash(inEpoch: id.epoch, owned.members)
         runners.start(job, needsIsolation: needsIsolation, context)
     }
@@ -238,11 +261,17 @@ struct DurableOwner: Behavior {
         if index == 0, let next = loners.first { wake(next) }
     }
 
+    private mutating func hold(_ result: TurnRunners.Result) {
+        gates[activation: result.gate] = result.activation
+        hold(result.turns, in: result.gate)
+    }
+
     private mutating func hold(_ turns: [HeldTurn], in slot: Gates.Slot) {
         let isHeld = gates[slot].hold(turns)
+        if !isHeld { gates.passivate(slot) }
         if isHeld, parts.durable.plantedBug == .earlyReply {
             for case (let letter?, let verdict?) in turns.map({ ($0.letter, $0.verdict) }) {
-                outboxes[outbox(for: letter.origin)].verdicts.append((letter.number, verdict))
+                outboxes.add(verdict, on: letter)
             }
         }
         enqueue(slot)
@@ -271,20 +300,17 @@ struct DurableOwner: Behavior {
             if !ready.isEmpty { flights.check(ready, myself) }
         }
         while !toCommit.isEmpty, flights.canCommit {
-            var (commits, slots, bytes) = ([Commit](), [Gates.Slot](), 0)
-            commits.reserveCapacity(toCommit.count)
+            var (commits, slots) = (FieldWriter(), [Gates.Slot]())
+            commits.reserve(bytes: min(toCommit.count * FieldWriter.usualRecordBytes, Gate.flightBytes))
             slots.reserveCapacity(toCommit.count)
-            while bytes < Gate.flightBytes, let slot = toCommit.popFirst() {
+            while commits.bytes.count < Gate.flightBytes, let slot = toCommit.popFirst() {
+                var steps = gates[slot].beginFlight()
+                if parts.durable.plantedBug == .sendOutsideCommit { steps = deferringSends(steps, of: slot) }
                 let id = gates.id(of: slot)
-                var commit = Commit(actor: id.actor, epoch: id.epoch, steps: gates[slot].beginFlight())
-                if parts.durable.plantedBug == .sendOutsideCommit {
-                    commit.steps = deferringSends(commit.steps, of: slot)
-                }
-                bytes += commit.sizeBytes
-                commits.append(commit)
+                commits.put(Commit(actor: id.actor, epoch: id.epoch, steps: steps))
                 slots.append(slot)
             }
-            flights.commit(commits, of: slots, tenure: owned.tenure?.epoch ?? 0, myself)
+            flights.commit(commits.bytes, of: slots, tenure: owned.tenure?.epoch ?? 0, myself)
         }
     }
 
@@ -297,17 +323,16 @@ struct DurableOwner: Behavior {
     }
 
     private mutating func land(_ slot: Gates.Slot, _ result: CommitResult?) {
-        let id = gates.id(of: slot)
         switch result {
         case .applied:
             let turns = gates[slot].release()
             // If the batch was repeated, the replica's own wake came while these turns still hid their items.
-            var mayHaveMail = loners.first == id
+            var mayHaveMail = !loners.isEmpty && loners[0] == gates.id(of: slot)
             for turn in turns {
-                release(turn, of: id.actor)
+                release(turn, in: slot)
                 if turn.steps.contains(where: \.changesOwnInbox) { mayHaveMail = true }
             }
-            if mayHaveMail { wake(id) }
+            if mayHaveMail { gates[slot].hasMail = true }
             if hasMoved(slot) { return land(slot, .stale) }
         case .inboxFull:
             let text = "an inbox holds at most \(DurableLimit.inboxItems) messages and timers, and the turn needs more"
@@ -317,25 +342,28 @@ struct DurableOwner: Behavior {
             refuse(slot, ClusterError(.limit, text + ". Delete actors, or give the servers more room"), .obstacle)
         case .stale, nil:
             let (letters, inFlight) = gates[slot].close()
+            gates.passivate(slot)
             for (index, letter) in letters.enumerated() {
                 finish(letter, result == nil && index < inFlight ? .failed(.outcomeUnknown) : .moved)
             }
-            removeLoner(id)
+            removeLoner(gates.id(of: slot))
         }
         enqueue(slot)
     }
 
     private mutating func refuse(_ slot: Gates.Slot, _ error: ClusterError, _ failure: HeldTurn.Failure) {
         gates[slot].refuse { HeldTurn(letter: $0.letter, item: $0.item, failed: .failed(error), failure) }
+        gates.passivate(slot)
     }
 
-    private mutating func release(_ turn: HeldTurn, of actor: ActorKey) {
+    private mutating func release(_ turn: HeldTurn, in slot: Gates.Slot) {
         if let letter = turn.letter, let verdict = turn.verdict { finish(letter, verdict) }
         for var notice in turn.notices {
             notice.releasedAt = parts.now
             courier.send(notice)
         }
         guard let warning = turn.warning else { return }
+        let actor = gates.id(of: slot).actor
         let isSetAside = if case .setAside? = turn.steps.first { true } else { false }
         let text = String(decoding: warning.shortened, as: UTF8.self).jsonQuoted.dropFirst().dropLast()
         let fields = ["kind": actor.kind.text, "key": actor.key.text]

@@ -1,15 +1,23 @@
 /// What a turn handles.
 enum TurnInput: Sendable {
     case letter(Letter)
-    case item(InboxItem)
+    indirect case item(InboxItem)
     /// A turn whose result is known without the handler.
     indirect case decided(HeldTurn)
 }
 
 /// A turn that has run. Its verdict and notices wait for its commit.
 struct HeldTurn: Sendable {
+    /// What a failure needs to know about an inbox item.
+    struct Item {
+        let id: UInt64
+        let failures: UInt64
+
+        init(_ item: InboxItem) { (id, failures) = (item.id, item.failures) }
+    }
+
     var letter: Letter?
-    var item: InboxItem?
+    var item: Item?
     var verdict: Verdict?
     var steps: [CommitStep] = []
     var notices: [Notice] = []
@@ -19,12 +27,12 @@ struct HeldTurn: Sendable {
 
 /// The turns of one actor in one epoch, from their letters to their release. A pure value.
 ///
-///     waiting → (load, run) → held → in flight → released
-///        ↑                             │ refused
-///        └─────────────────────────────┘
+///     waiting → (load if necessary, run) → held → in flight → released
+///        ↑                                          │ refused
+///        └──────────────────────────────────────────┘
 ///
 /// The actor continues while one flight is on its way, and the later turns share the next. A flight is a commit, or a
-/// linearizable check of the epoch if its turns change nothing. A gate exists only while it has work.
+/// linearizable check of the epoch if its turns change nothing.
 struct Gate: Sendable {
     static let heldLimit = 256
     /// No further turns run while the held ones take this much memory, or while those of one job do.
@@ -50,12 +58,6 @@ struct Gate: Sendable {
 
     var isIdle: Bool { waiting.isEmpty && held.isEmpty && !isBusy && !hasMail }
 
-    /// Prepares an idle gate for another actor. A small array keeps its memory.
-    mutating func reset() {
-        if waiting.capacity > 4 { waiting = [] }
-        singles = 0
-    }
-
     mutating func add(_ letter: Letter) { waiting.append(letter) }
 
     // MARK: Running
@@ -64,16 +66,19 @@ struct Gate: Sendable {
     struct NextLetters {
         let count: Int
         let requestIDs: [ClusterName]
+        /// Whether inbox items may come before them.
+        let mayFollowMail: Bool
     }
 
     /// Returns nil unless the actor has work and room.
-    mutating func beginLoad() -> NextLetters? {
+    mutating func beginJob() -> NextLetters? {
         guard !isBusy, hasMail || !waiting.isEmpty, held.count < Self.heldLimit, heldBytes < Self.heldLimitBytes,
             singles == 0 || held.isEmpty
         else { return nil }
-        (isBusy, hasMail) = (true, false)
+        isBusy = true
         let count = min(waiting.count, singles > 0 ? 1 : Self.heldLimit - held.count)
-        return NextLetters(count: count, requestIDs: (0..<count).compactMap { waiting[$0].requestID })
+        let ids = (0..<count).compactMap { waiting[$0].requestID }
+        return NextLetters(count: count, requestIDs: ids, mayFollowMail: exchange(&hasMail, with: false))
     }
 
     /// Returns false if the loaded data cannot be used.
@@ -83,7 +88,7 @@ struct Gate: Sendable {
         return false
     }
 
-    /// Ends the work that `beginLoad` began. Returns false if the turns are discarded.
+    /// Ends the work that `beginJob` began. Returns false if the turns are discarded.
     @discardableResult
     mutating func hold(_ turns: [HeldTurn]) -> Bool {
         isBusy = false
@@ -179,7 +184,9 @@ extension HeldTurn {
 
     /// With the state, the answers and the notices.
     var memoryBytes: Int {
-        var bytes = steps.reduce(0) { $0 + $1.sizeBytes } + notices.reduce(0) { $0 + $1.sizeBytes }
+        var bytes = 0
+        for index in steps.indices { bytes += steps[index].sizeBytes }
+        for index in notices.indices { bytes += notices[index].sizeBytes }
         if case .done(let answers)? = verdict { for case .value(let value) in answers { bytes += value.count } }
         return bytes
     }
@@ -197,7 +204,7 @@ extension HeldTurn {
     }
 
     /// A turn that changes nothing but the count of failures.
-    init(letter: Letter?, item: InboxItem?, failed verdict: Verdict, _ failure: Failure) {
+    init(letter: Letter?, item: Item?, failed verdict: Verdict, _ failure: Failure) {
         self.init(letter: letter, item: item, verdict: verdict)
         guard let item else { return }
         let reason =
@@ -222,7 +229,7 @@ extension HeldTurn {
     init(_ input: TurnInput, failed verdict: Verdict, _ failure: Failure) {
         switch input {
         case .letter(let letter): self.init(letter: letter, item: nil, failed: verdict, failure)
-        case .item(let item): self.init(letter: nil, item: item, failed: verdict, failure)
+        case .item(let item): self.init(letter: nil, item: Item(item), failed: verdict, failure)
         case .decided(let turn): self = turn
         }
     }

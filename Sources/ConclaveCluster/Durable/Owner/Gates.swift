@@ -4,15 +4,26 @@ struct GateID: Hashable, Sendable {
     let epoch: UInt64
 }
 
-/// The gates of the actors that have work. A pure value.
+/// The gates of the actors that have work or have had some lately, with their activations.
 ///
-/// A gate keeps its slot until it is idle. So its load, its turns and its flight can refer to it without hashing a key.
+/// A gate keeps its slot at least until it is idle. So its load, its turns and its flight can refer to it without
+/// hashing a key. An idle gate with stored state then rests, if there is room, so that its next turn needs no load.
 struct Gates {
     typealias Slot = Int
+
+    /// Of all resting gates. Each counts as its encoded state and `overheadBytes`.
+    static let restingLimitBytes = 16 << 20
+    private static let overheadBytes = 1024
 
     private struct Entry {
         var id: GateID
         var gate = Gate()
+        /// Has the state after the held turns. Nil before the first job, during a job, and after a refusal or a trap.
+        var activation: Activation?
+        /// 0 unless the gate rests.
+        var restingBytes = 0
+        /// It has rested since before the last sweep.
+        var isUnused = false
         var isChanged = false
     }
 
@@ -20,14 +31,23 @@ struct Gates {
     private var slots: [GateID: Slot] = [:]
     private var free: [Slot] = []
     private var changed: [Slot] = []
+    private var (restingCount, restingBytes) = (0, 0)
+    /// The activations that are no longer needed. The owner takes them.
+    var passivated: [Activation] = []
 
-    var count: Int { slots.count }
+    /// The gates that do not rest.
+    var busyCount: Int { slots.count - restingCount }
 
-    var used: [Slot] { slots.values.sorted() }
+    var busy: [Slot] { slots.values.filter { entries[$0].restingBytes == 0 }.sorted() }
 
     subscript(slot: Slot) -> Gate {
         _read { yield entries[slot].gate }
         _modify { yield &entries[slot].gate }
+    }
+
+    subscript(activation slot: Slot) -> Activation? {
+        get { entries[slot].activation }
+        _modify { yield &entries[slot].activation }
     }
 
     func id(of slot: Slot) -> GateID { entries[slot].id }
@@ -40,11 +60,17 @@ struct Gates {
     }
 
     mutating func markChanged(_ slot: Slot) {
-        if !exchange(&entries[slot].isChanged, with: true) { changed.append(slot) }
+        guard !exchange(&entries[slot].isChanged, with: true) else { return }
+        changed.append(slot)
+        if entries[slot].restingBytes > 0 { endRest(slot) }
     }
 
-    /// Removes the changed gates that are idle.
-    mutating func removeIdle() {
+    mutating func passivate(_ slot: Slot) {
+        if let activation = entries[slot].activation.take() { passivated.append(activation) }
+    }
+
+    /// Lets the changed gates that are idle rest, or removes them.
+    mutating func settleIdle() {
         var kept = 0
         for index in changed.indices {
             let slot = changed[index]
@@ -53,13 +79,27 @@ struct Gates {
                 kept += 1
                 continue
             }
-            slots[entries[slot].id] = nil
-            entries[slot].gate.reset()
-            entries[slot].isChanged = false
-            free.append(slot)
+            (entries[slot].gate, entries[slot].isChanged) = (Gate(), false)
+            guard let state = entries[slot].activation?.stored, case let bytes = state.bytes.count + Self.overheadBytes,
+                restingBytes + bytes <= Self.restingLimitBytes
+            else {
+                remove(slot)
+                continue
+            }
+            entries[slot].restingBytes = bytes
+            (restingCount, restingBytes) = (restingCount + 1, restingBytes + bytes)
         }
         changed.removeLast(changed.count - kept)
-        if slots.isEmpty, entries.count > 256 { self = Gates() }
+        if slots.isEmpty, entries.count > 256 { (entries, slots, free, changed) = ([], [:], [], []) }
+    }
+
+    /// Removes the gates that have rested since before the last call.
+    mutating func sweep() {
+        for slot in entries.indices where entries[slot].restingBytes > 0 {
+            guard exchange(&entries[slot].isUnused, with: true) else { continue }
+            endRest(slot)
+            remove(slot)
+        }
     }
 
     mutating func takeChanged() -> [Slot] {
@@ -74,5 +114,16 @@ struct Gates {
         if slot < entries.count { entries[slot].id = id } else { entries.append(Entry(id: id)) }
         slots[id] = slot
         return slot
+    }
+
+    private mutating func endRest(_ slot: Slot) {
+        (restingCount, restingBytes) = (restingCount - 1, restingBytes - entries[slot].restingBytes)
+        (entries[slot].restingBytes, entries[slot].isUnused) = (0, false)
+    }
+
+    private mutating func remove(_ slot: Slot) {
+        passivate(slot)
+        slots[entries[slot].id] = nil
+        free.append(slot)
     }
 }

@@ -1,23 +1,24 @@
 import ConclaveCoding
 
 /// An actor's decoded value, and what this build knows about the bytes that it came from.
-struct OpenedState<Actor: DurableBehavior> {
-    var value: Actor
+final class OpenedState<Actor: DurableBehavior> {
+    // SAFETY: only one turn at a time has this object, and a handler cannot reach it.
+    @exclusivity(unchecked) var value: Actor
     /// The encoding of the unchanged value. The stored bytes may differ, for example in the order of a set.
-    private var baseline: [UInt8]
+    @exclusivity(unchecked) private var baseline: [UInt8]
     /// The stored fields that a rewrite would lose.
-    private var unread: [String] = []
+    @exclusivity(unchecked) private var unread: [String] = []
 
     /// The encoding of `init()`, if the value has taken fields from it that are not stored yet.
-    private var defaults: [UInt8]?
+    @exclusivity(unchecked) private var defaults: [UInt8]?
 
     private static var version: UInt64 { UInt64(Actor.version) }
 
     /// - Throws: `ClusterError`, with `incompatible` if this build must not use the state at all.
     init(_ stored: StoredState?, of actor: ActorKey) throws {
         guard let stored else {
-            value = Actor()
-            baseline = try Self.encode(value, limit: .max)
+            let value = Actor()
+            (self.value, baseline) = (value, try Self.encode(value, limit: .max))
             defaults = baseline
             return
         }
@@ -26,6 +27,7 @@ struct OpenedState<Actor: DurableBehavior> {
             throw Self.refusal(actor, text, "Upgrade this server")
         }
         var (bytes, added) = (stored.bytes, 0)
+        var value: Actor
         while true {
             do {
                 var paths: [String] = []
@@ -46,6 +48,7 @@ struct OpenedState<Actor: DurableBehavior> {
             }
         }
         baseline = try Self.encode(value, limit: .max)
+        self.value = consume value
         // A type may write more than it reads.
         if !unread.isEmpty, haveSameContent(baseline, stored.bytes) { unread = [] }
         // One field missing and another unknown looks like a renaming. Even a read would then be wrong.
@@ -53,7 +56,7 @@ struct OpenedState<Actor: DurableBehavior> {
     }
 
     /// Returns the state to store, or nil if the value has not changed.
-    mutating func save() throws -> StoredState? {
+    func save() throws -> StoredState? {
         let bytes = try Self.encode(value, limit: max(DurableLimit.stateBytes, baseline.count))
         // A default such as `UUID()` would be another one in the next turn. Order counts, because of `shuffled()`.
         let used = defaults.take()

@@ -26,10 +26,16 @@ struct LoadedActor: Sendable {
 
     /// Whether a turn in this epoch may repeat one that has ended a process, such as a caller's retry.
     func mayRepeatCrash(inEpoch epoch: UInt64, _ members: Attendance) -> Bool {
-        guard shard.suspectThrough > 0 else { return false }
+        shard.mayRepeatCrash(inEpoch: epoch, members) || shard.suspectThrough > 0 && items.contains { $0.attempts > 0 }
+    }
+}
+
+extension ShardMap.Shard {
+    /// Like that of `LoadedActor`, for turns without inbox items.
+    func mayRepeatCrash(inEpoch epoch: UInt64, _ members: Attendance) -> Bool {
+        guard suspectThrough > 0 else { return false }
         // After a move, the shard no longer tells why this server had it. And `failedServer` names only the last one.
-        return shard.epoch != epoch || members.isAnyAbsent || shard.failedServer.map(members.all.contains) == true
-            || items.contains { $0.attempts > 0 }
+        return self.epoch != epoch || members.isAnyAbsent || failedServer.map(members.all.contains) == true
     }
 }
 
@@ -111,14 +117,16 @@ struct TurnPlan {
 
     private mutating func addItems(_ items: [InboxItem], _ shard: ShardMap.Shard, _ situation: Situation) {
         func isSuspect(_ item: InboxItem) -> Bool { item.since <= shard.suspectThrough }
-        func attempt(_ item: InboxItem) -> TurnInput { .decided(HeldTurn(item: item, steps: [.attempt(item.id)])) }
+        func attempt(_ item: InboxItem) -> TurnInput {
+            .decided(HeldTurn(item: .init(item), steps: [.attempt(item.id)]))
+        }
         guard let first = items.first else { return }
         inputs = items.prefix { !isSuspect($0) && $0.attempts < 2 }.map { .item($0) }
         guard inputs.isEmpty else { return }
         let patience = situation.lease * (first.attempts == 0 ? 2 : 15)
         if isSuspect(first), first.attempts >= 2 {
             let error = ClusterError(.stopped, "its server failed three times while it was delivered")
-            inputs = [.decided(HeldTurn(letter: nil, item: first, failed: .failed(error), .fatal))]
+            inputs = [.decided(HeldTurn(.item(first), failed: .failed(error), .fatal))]
         } else if isSuspect(first), shard.failedServer != nil, situation.now < situation.ownedSince + patience {
             wakesAt = situation.ownedSince + patience
         } else if first.attempts == 0 {

@@ -4,17 +4,15 @@ import Synchronization
 
 /// Some turns of one actor.
 struct TurnJob: Sendable {
-    typealias Run = @Sendable (TurnJob, TurnDesk) -> Void
-
     let gate: Gates.Slot
-    let actor: ActorKey
-    let state: StoredState?
+    let activation: Activation
     let inputs: [TurnInput]
-    let run: Run
 }
 
 /// The job of one runner, and its results. They are readable even if the handler traps.
-final class TurnDesk: Sendable {
+final class TurnDesk: @unchecked Sendable {
+    // SAFETY: only the runner uses `replies`.
+    let replies: TurnReplies
     fileprivate let work = Guarded<(job: TurnJob?, turns: [HeldTurn], running: Int?)>((nil, [], nil))
     /// Whether the owner has stopped the runner. Relaxed: only the owner uses it.
     fileprivate let isRetired = Atomic(false)
@@ -22,11 +20,14 @@ final class TurnDesk: Sendable {
     /// Whether the runner is in the second system.
     let isGuarded: Bool
 
-    fileprivate init(isGuarded: Bool) { self.isGuarded = isGuarded }
+    fileprivate init(isGuarded: Bool, in root: ActorHandle) {
+        (self.isGuarded, replies) = (isGuarded, TurnReplies(in: root))
+    }
 
     func begin(_ input: Int) { work.withLock { $0.running = input } }
 
-    func end(_ turn: HeldTurn) {
+    func end(_ turn: consuming HeldTurn) {
+        let turn = consume turn
         work.withLock {
             $0.turns.append(turn)
             $0.running = nil
@@ -37,9 +38,11 @@ final class TurnDesk: Sendable {
     fileprivate func clear(after reason: ExitReason?) -> TurnRunners.Result? {
         let (job, turns, running) = work.withLock { exchange(&$0, with: (nil, [], nil)) }
         guard let job else { return nil }
-        guard let running, let reason else { return (job.gate, turns) }
+        guard let reason else { return (job.gate, turns, job.activation) }
+        // The handler of a runner that has ended may still be using the activation.
+        guard let running else { return (job.gate, turns, nil) }
         let error = RemoteError(typeName: "ActorTrap", text: "the handler did not return: \(reason)")
-        return (job.gate, turns + [HeldTurn(job.inputs[running], failed: .thrown(error), .fatal)])
+        return (job.gate, turns + [HeldTurn(job.inputs[running], failed: .thrown(error), .fatal)], nil)
     }
 }
 
@@ -47,7 +50,7 @@ final class TurnDesk: Sendable {
 ///
 /// A job that may have ended another process runs with trap isolation, in a second system if this one has none.
 struct TurnRunners {
-    typealias Result = (gate: Gates.Slot, turns: [HeldTurn])
+    typealias Result = (gate: Gates.Slot, turns: [HeldTurn], activation: Activation?)
     private typealias Runner = (actor: ActorRef<Void>, desk: TurnDesk)
 
     private struct Pool {
@@ -72,9 +75,12 @@ struct TurnRunners {
 
     static let survivedTraps = 32
 
+    private let parts: ClusterParts
     private var (own, guarded) = (Pool(), Pool())
     /// Made for the first suspect job. It ends with the owner.
     private var guardedSystem: ActorSystem?
+
+    init(_ parts: ClusterParts) { self.parts = parts }
 
     mutating func start(_ job: TurnJob, needsIsolation: Bool, _ context: borrowing Context<DurableOwner.Message>) {
         let isGuarded = needsIsolation && context.system.forgoesTrapIsolation
@@ -104,11 +110,9 @@ struct TurnRunners {
 
     private mutating func spawn(_ isGuarded: Bool, _ context: borrowing Context<DurableOwner.Message>) throws -> Runner
     {
-        let (desk, owner) = (TurnDesk(isGuarded: isGuarded), context.myself)
+        let (desk, owner) = (TurnDesk(isGuarded: isGuarded, in: parts.root), context.myself)
         let options = SpawnOptions(restart: .temporary)
-        if isGuarded, guardedSystem == nil {
-            guardedSystem = try SystemKeeper.start(context.system.makeTwin(with: .upTo(Self.survivedTraps)), context)
-        }
+        if isGuarded, guardedSystem == nil { guardedSystem = try startGuardedSystem(context) }
         let runner =
             if isGuarded, let guardedSystem {
                 try guardedSystem.spawn(options: options) { TurnRunner(desk: desk, owner: owner) }
@@ -118,22 +122,14 @@ struct TurnRunners {
         context.monitor(runner) { .runnerEnded(desk, $0) }
         return (runner, desk)
     }
-}
 
-/// Makes its parent wait until a second system has stopped.
-private struct SystemKeeper: AsyncBehavior {
-    let system: ActorSystem
-
-    static func start<Parent>(_ system: ActorSystem, _ context: borrowing Context<Parent>) throws -> ActorSystem {
-        // A killed keeper runs no `stopping`, and neither does one that fails to start.
-        _ = ActorHandle(context.myself).watch { _ in Task { await system.shutdown() } }
-        try context.spawn(nil) { SystemKeeper(system: system) }
+    private func startGuardedSystem(_ context: borrowing Context<DurableOwner.Message>) throws -> ActorSystem {
+        let system = context.system.makeTwin(with: .upTo(Self.survivedTraps))
+        // A killed step does not run, and neither does one that fails to start.
+        ActorHandle(context.myself).watch { _ in Task { await system.shutdown() } }
+        try context.spawn(nil) { [parts] in StopStep(parts: parts) { _ in await system.shutdown() } }
         return system
     }
-
-    func receive(_ message: consuming Never, _ context: borrowing Context<Never>) async {}
-
-    func stopping(_ reason: ExitReason, _ context: borrowing Context<Never>) async throws { await system.shutdown() }
 }
 
 private struct TurnRunner: Behavior {
@@ -142,7 +138,9 @@ private struct TurnRunner: Behavior {
 
     func receive(_ message: consuming Void, _ context: borrowing Context<Void>) {
         guard let job = desk.work.withLock({ $0.job }) else { return }
-        job.run(job, desk)
+        job.activation.run(job.inputs, at: desk)
+        // Its `deinit` may trap too.
+        if desk.isGuarded { job.activation.passivate() }
         owner.send(.ran(context.myself, desk))
     }
 }

@@ -8,27 +8,32 @@ struct ServerProcess: Hashable, Sendable {
 }
 
 /// A caller's message, on its way from a router to the actor's owner.
-struct Letter: Sendable {
-    /// How much one router holds: about 10,000 small messages.
-    static let routerWeight = 10_000 * 4200
-
+///
+/// A class, because it is passed on many times, and a copy would retain each field.
+final class Letter: Sendable {
     let actor: ActorKey
     let requestID: ClusterName?
     let message: [UInt8]
-    var origin = ServerProcess(server: NodeID(0), process: 0)
-    /// Counts the letters of the router.
-    var number: UInt64 = 0
-    /// The shard's epoch, as the router knows it.
-    var epoch: UInt64 = 0
+    let origin: ServerProcess
+    /// Counts the letters of the origin.
+    let number: UInt64
+
+    init(for actor: ActorKey, requestID: ClusterName?, message: [UInt8], from origin: ServerProcess, number: UInt64) {
+        (self.actor, self.requestID, self.message) = (actor, requestID, message)
+        (self.origin, self.number) = (origin, number)
+    }
 
     /// Limits both the number and the size of letters.
     var weight: Int { 4096 + message.count }
 }
 
+/// A letter with its shard's epoch, as the router knows it.
+typealias RoutedLetter = (letter: Letter, epoch: UInt64)
+
 /// What the handler did with one `Reply`.
 enum Answer: Equatable, Sendable {
     case value([UInt8])
-    case thrown(RemoteError)
+    indirect case thrown(RemoteError)
     case none
 }
 
@@ -37,15 +42,15 @@ enum Verdict: Equatable, Sendable {
     /// The turn is committed. The answers are in the order of the message's replies.
     case done([Answer])
     /// The handler threw, and nothing has changed.
-    case thrown(RemoteError)
-    case failed(ClusterError)
+    indirect case thrown(RemoteError)
+    indirect case failed(ClusterError)
     /// The shard has moved. Neither this letter nor a later one for that actor and epoch has any effect.
     case moved
 }
 
 /// What routers and owners send each other. The first byte is 1, and changes with the format.
 enum Packet: Sendable {
-    case letters([Letter])
+    case letters([RoutedLetter])
     case verdicts([(number: UInt64, verdict: Verdict)])
     /// The sender stops, and asks the router to send it nothing more.
     case farewell
@@ -55,14 +60,19 @@ enum Packet: Sendable {
     static let service: UInt8 = 1
     /// A packet with one letter or verdict is at most this much larger than the message or the answers.
     static let overheadBytes = 4096
+    /// Room for the letters or verdicts of a packet. It saves the first four reallocations.
+    static let usualCount = 16
     private static let targetBytes = 32 << 10
 
     /// Splits the packet, so that only a single letter or verdict makes one larger than `targetBytes`.
     func encoded(from sender: ServerProcess, to process: UInt64) -> [[UInt8]] {
         func split<Part>(_ code: UInt8, _ parts: [Part], _ put: (Part, inout FieldWriter) -> Void) -> [[UInt8]] {
             var (packets, writer) = ([[UInt8]](), FieldWriter())
-            writer.reserve(bytes: 900)
-            writer.put(raw: [1, code])
+            writer.reserve(
+                bytes: min(64 + parts.count * (code == 1 ? FieldWriter.usualRecordBytes : 16), Self.targetBytes)
+            )
+            writer.put(byte: 1)
+            writer.put(byte: code)
             writer.put(sender.server.rawValue, sender.process, process)
             let headerBytes = writer.bytes.count
             for part in parts {
@@ -78,12 +88,12 @@ enum Packet: Sendable {
         }
         switch self {
         case .letters(let letters):
-            return split(1, letters) { letter, writer in
-                writer.put(letter.actor)
-                writer.put(optional: letter.requestID)
-                writer.put(blob: letter.message)
-                writer.put(short: letter.number)
-                writer.put(short: letter.epoch)
+            return split(1, letters) { entry, writer in
+                writer.put(entry.letter.actor)
+                writer.put(optional: entry.letter.requestID)
+                writer.put(blob: entry.letter.message)
+                writer.put(short: entry.letter.number)
+                writer.put(short: entry.epoch)
             }
         case .verdicts(let verdicts):
             return split(2, verdicts) { entry, writer in
@@ -104,17 +114,17 @@ enum Packet: Sendable {
         guard try from.number() == process else { return nil }
         switch code {
         case 1:
-            var letters: [Letter] = []
-            letters.reserveCapacity(FieldReader.usualCount)
+            var letters: [RoutedLetter] = []
+            letters.reserveCapacity(usualCount)
             while !from.isAtEnd {
-                var letter = try Letter(actor: from.actor(), requestID: from.optionalName(), message: from.blob())
-                (letter.origin, letter.number, letter.epoch) = try (sender, from.short(), from.short())
-                letters.append(letter)
+                let (actor, id, message) = try (from.actor(), from.optionalName(), from.blob())
+                let letter = Letter(for: actor, requestID: id, message: message, from: sender, number: try from.short())
+                letters.append((letter, try from.short()))
             }
             return (.letters(letters), sender)
         case 2:
             var verdicts: [(number: UInt64, verdict: Verdict)] = []
-            verdicts.reserveCapacity(FieldReader.usualCount)
+            verdicts.reserveCapacity(usualCount)
             while !from.isAtEnd { verdicts.append(try (from.short(), from.verdict())) }
             return (.verdicts(verdicts), sender)
         case 3: return (.farewell, sender)
@@ -122,6 +132,11 @@ enum Packet: Sendable {
         default: throw UnreadableClusterData()
         }
     }
+}
+
+extension Done {
+    /// Most writes are answered with it.
+    static let encoded = (try? encodeDurable(Done())) ?? []
 }
 
 extension Verdict {

@@ -23,6 +23,12 @@ struct ActorKey: Hashable, Comparable, Sendable, CustomStringConvertible {
 
     var description: String { "\(kind) \(key)" }
 
+    /// The shard's index stands for the kind.
+    func hash(into hasher: inout Hasher) {
+        hasher.combine(key)
+        hasher.combine(UInt8(truncatingIfNeeded: shard.index))
+    }
+
     static func < (a: Self, b: Self) -> Bool { a.shard == b.shard ? a.key < b.key : a.shard < b.shard }
 }
 

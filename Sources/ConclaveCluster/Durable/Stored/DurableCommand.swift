@@ -29,10 +29,7 @@ struct Commit: Equatable, Sendable {
     let actor: ActorKey
     /// The shard's epoch when the turns ran.
     let epoch: UInt64
-    var steps: [CommitStep]
-
-    /// At least the encoded size.
-    var sizeBytes: Int { steps.reduce(16 + actor.kind.count + actor.key.count) { $0 + $1.sizeBytes } }
+    let steps: [CommitStep]
 }
 
 /// What became of a commit. The raw value is stored.
@@ -56,7 +53,31 @@ struct CommitBatch: Equatable, Sendable {
     let sequence: UInt64
     /// Set after Raft has refused the batch for lack of space. Only commits that add no data are then applied.
     var mustNotGrow = false
-    var commits: [Commit]
+    /// Encoded, so that a replica needs no memory for them as a list.
+    let commits: ArraySlice<UInt8>
+
+    func forEachCommit(_ body: (Commit) -> Void) throws(UnreadableClusterData) {
+        try read(onlyChecks: false, body)
+    }
+
+    /// Throws if `forEachCommit` would.
+    func check() throws(UnreadableClusterData) { try read(onlyChecks: true) { _ in } }
+
+    @inline(__always)
+    private func read(onlyChecks: Bool, _ body: (Commit) -> Void) throws(UnreadableClusterData) {
+        var (from, steps) = (FieldReader(commits), [CommitStep]())
+        from.skipsBlobs = onlyChecks
+        while !from.isAtEnd {
+            let (actor, epoch) = try (from.actor(), from.short())
+            for _ in 0..<(try from.short()) {
+                let step = try from.step()
+                if !onlyChecks { steps.append(step) }
+            }
+            if onlyChecks { continue }
+            body(Commit(actor: actor, epoch: epoch, steps: steps))
+            steps.removeAll(keepingCapacity: true)
+        }
+    }
 }
 
 /// A change of `DurableTable`. Stored in the log: see "Durable actors" in Formats.md.
@@ -101,6 +122,7 @@ extension DurableCommand {
             writer.put(kind)
             writer.put(short: tenure)
         case .commit(let batch):
+            writer.reserve(bytes: 48 + batch.commits.count)
             begin(batch.mustNotGrow ? .commitWithoutGrowth : .commit)
             writer.put(batch)
         case .retry(let actor, let item), .discard(let actor, let item):
@@ -111,18 +133,15 @@ extension DurableCommand {
         return writer.bytes
     }
 
-    static func isReadable(_ bytes: ArraySlice<UInt8>) -> Bool { (try? read(bytes, onlyChecks: true)) != nil }
-
-    static func decode(_ bytes: ArraySlice<UInt8>) throws(UnreadableClusterData) -> (Self, time: Microseconds) {
-        try read(bytes, onlyChecks: false)
+    static func isReadable(_ bytes: ArraySlice<UInt8>) -> Bool {
+        guard let (command, _) = try? decode(bytes) else { return false }
+        return if case .commit(let batch) = command { (try? batch.check()) != nil } else { true }
     }
 
-    private static func read(_ bytes: ArraySlice<UInt8>, onlyChecks: Bool) throws(UnreadableClusterData)
-        -> (Self, time: Microseconds)
-    {
+    /// Leaves the commits of a batch unread.
+    static func decode(_ bytes: ArraySlice<UInt8>) throws(UnreadableClusterData) -> (Self, time: Microseconds) {
         guard let code = code(of: bytes) else { throw UnreadableClusterData() }
         var from = FieldReader(bytes.dropFirst(2))
-        from.onlyChecks = onlyChecks
         let time = try from.number()
         let command: Self =
             switch code {
@@ -137,6 +156,9 @@ extension DurableCommand {
 }
 
 extension FieldWriter {
+    /// A guess at the size of a letter or a commit, to reserve memory.
+    static let usualRecordBytes = 400
+
     /// 7 bits in each byte, lowest first. The top bit says that another byte follows.
     mutating func put(short number: UInt64) {
         var rest = number
@@ -167,16 +189,17 @@ extension FieldWriter {
     }
 
     fileprivate mutating func put(_ batch: CommitBatch) {
-        reserve(bytes: batch.commits.reduce(32) { $0 + $1.sizeBytes })
         put(short: batch.tenure)
         put(count: batch.lane)
         put(short: batch.sequence)
-        for commit in batch.commits {
-            put(commit.actor)
-            put(short: commit.epoch)
-            put(count: commit.steps.count)
-            for step in commit.steps { put(step) }
-        }
+        put(raw: batch.commits)
+    }
+
+    mutating func put(_ commit: Commit) {
+        put(commit.actor)
+        put(short: commit.epoch)
+        put(count: commit.steps.count)
+        for step in commit.steps { put(step) }
     }
 
     private mutating func put(_ step: CommitStep) {
@@ -220,9 +243,6 @@ extension FieldWriter {
 }
 
 extension FieldReader {
-    /// Room for a list whose length is not stored. It saves the first three reallocations.
-    static let usualCount = 8
-
     mutating func short(atMost limit: UInt64 = DurableLimit.number) throws(UnreadableClusterData) -> UInt64 {
         var (number, shift): (UInt64, UInt64) = (0, 0)
         while shift < 63 {
@@ -241,7 +261,7 @@ extension FieldReader {
     }
 
     mutating func blob(atMost limit: Int = DurableLimit.messageBytes) throws(UnreadableClusterData) -> [UInt8] {
-        try take(count(atMost: limit)) { [onlyChecks] in onlyChecks ? [] : Array($0) }
+        try take(count(atMost: limit)) { [skipsBlobs] in skipsBlobs ? [] : Array($0) }
     }
 
     mutating func actor() throws(UnreadableClusterData) -> ActorKey { try ActorKey(kind: name(), key: name()) }
@@ -252,20 +272,10 @@ extension FieldReader {
 
     fileprivate mutating func batch(mustNotGrow: Bool) throws(UnreadableClusterData) -> CommitBatch {
         let (tenure, lane, sequence) = try (short(), count(atMost: DurableLimit.lanes - 1), short())
-        var batch = CommitBatch(tenure: tenure, lane: lane, sequence: sequence, mustNotGrow: mustNotGrow, commits: [])
-        if !onlyChecks { batch.commits.reserveCapacity(Self.usualCount) }
-        while !isAtEnd {
-            var commit = try Commit(actor: actor(), epoch: short(), steps: [])
-            for _ in 0..<(try short()) {
-                let step = try step()
-                if !onlyChecks { commit.steps.append(step) }
-            }
-            if !onlyChecks { batch.commits.append(commit) }
-        }
-        return batch
+        return CommitBatch(tenure: tenure, lane: lane, sequence: sequence, mustNotGrow: mustNotGrow, commits: rest())
     }
 
-    private mutating func step() throws(UnreadableClusterData) -> CommitStep {
+    fileprivate mutating func step() throws(UnreadableClusterData) -> CommitStep {
         switch try byte() {
         case 1: try .save(state())
         case 2: .delete

@@ -54,7 +54,9 @@ struct DurableTable: Sendable {
         map.follow(ownership, counter: &counter)
     }
 
-    mutating func apply(_ command: DurableCommand, at now: Microseconds, _ ownership: Ownership) -> ClusterAnswer {
+    mutating func apply(_ command: DurableCommand, at now: Microseconds, _ ownership: Ownership)
+        throws(UnreadableClusterData) -> ClusterAnswer
+    {
         removeExpiredRequests(at: now)
         switch command {
         case .host(let kind, let tenure):
@@ -66,9 +68,13 @@ struct DurableTable: Sendable {
             follow(ownership)
             return .done
         case .commit(let batch):
-            guard let last = lanes[batch.tenure]?[batch.lane], batch.sequence >= last.sequence else { return .stale }
-            guard batch.sequence > last.sequence else { return .committed(last.results) }
-            let results = batch.commits.map { apply($0, mayGrow: !batch.mustNotGrow, at: now).rawValue }
+            let last = lanes[batch.tenure]?[batch.lane]
+            guard let last, batch.sequence > last.sequence else {
+                try batch.check()
+                return if let last, batch.sequence == last.sequence { .committed(last.results) } else { .stale }
+            }
+            var results: [UInt8] = []
+            try batch.forEachCommit { results.append(apply($0, mayGrow: !batch.mustNotGrow, at: now).rawValue) }
             lanes[batch.tenure]?[batch.lane] = Lane(sequence: batch.sequence, results: results)
             return .committed(results)
         case .retry(let actor, let id):
@@ -89,6 +95,11 @@ struct DurableTable: Sendable {
 
     private mutating func apply(_ commit: Commit, mayGrow: Bool, at now: Microseconds) -> CommitResult {
         guard map[commit.actor.shard].epoch == commit.epoch || settings.skipsEpochCheck else { return .stale }
+        // Most commits only save.
+        if mayGrow, commit.steps.count == 1, case .save(let state) = commit.steps[0] {
+            setState(state, of: commit.actor)
+            return .applied
+        }
         guard fitsInboxes(commit) else { return .inboxFull }
         guard mayGrow || !grows(commit) else { return .noSpace }
         for step in commit.steps { apply(step, to: commit.actor, at: now) }

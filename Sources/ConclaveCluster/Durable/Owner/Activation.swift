@@ -1,0 +1,27 @@
+import Conclave
+
+/// One durable actor in memory, whatever its type. Its gate and its runner pass it back and forth.
+///
+/// It needs no check against the replica: within an epoch, only its own turns change the state.
+class Activation: @unchecked Sendable {
+    // SAFETY: only one actor at a time uses it, and messages pass it on. No access spans a call of a user's code.
+    typealias Factory = @Sendable (ActorKey, StoredState?) -> Activation
+
+    /// The state after its last turn.
+    @exclusivity(unchecked) final var stored: StoredState?
+
+    init(stored: StoredState?) { self.stored = stored }
+
+    func run(_ inputs: [TurnInput], at desk: TurnDesk) { preconditionFailure("only TurnLoop runs turns") }
+
+    /// Destroys the decoded value.
+    func passivate() {}
+}
+
+/// Destroys decoded values, and stops. A value may hold an object whose `deinit` is the user's code.
+struct Passivator: Behavior {
+    func receive(_ message: consuming [Activation], _ context: borrowing Context<[Activation]>) {
+        for activation in copy message { activation.passivate() }
+        context.stop()
+    }
+}

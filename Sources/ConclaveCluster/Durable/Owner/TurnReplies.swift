@@ -1,0 +1,65 @@
+import Conclave
+import ConclaveRemote
+
+/// Makes the replies of one message, and collects what the handler has passed to them. A runner uses it for each turn.
+final class TurnReplies: ReplyReader {
+    private struct Made {
+        let index: Int
+        let type: any Encodable.Type
+        let reply: KeptReply
+    }
+
+    private static let onlyDone = [Answer.value(Done.encoded)]
+
+    private let root: ActorHandle
+    // SAFETY: no access spans a call of a user's code.
+    @exclusivity(unchecked) private var made: [Made] = []
+
+    init(in root: ActorHandle) { self.root = root }
+
+    func reply<Value: Codable>(at index: Int) throws -> Reply<Value> {
+        // A type may read a field twice, for example to try two layouts.
+        if let known = made.last(where: { $0.index == index }), known.type == Value.self { return Reply(known.reply) }
+        guard (0..<Verdict.replyLimit).contains(index) else { throw UnreadableClusterData() }
+        let reply = KeptReply(in: root)
+        made.append(Made(index: index, type: Value.self, reply: reply))
+        return Reply(reply)
+    }
+
+    /// Ends the replies that are left. Later calls of them have no effect.
+    func discard() {
+        func end<Value>(_ reply: KeptReply, _ type: Value.Type) { _ = try? reply.take(type) }
+        while let entry = made.popLast() { end(entry.reply, entry.type) }
+    }
+
+    /// Ends the replies like `discard`, and returns their answers in the order of the message.
+    func takeAnswers(limit: Int) throws(ClusterError) -> [Answer] {
+        var (answers, bytes) = ([Answer](), 0)
+        while let entry = made.popLast() {
+            let answer = try Self.take(entry.reply, entry.type, limit: limit)
+            switch answer {
+            case .none: continue
+            case .value where entry.type == Done.self && entry.index == 0 && made.isEmpty && answers.isEmpty:
+                return Self.onlyDone
+            case .value(let value): bytes += value.count
+            case .thrown: bytes += 2 * DurableLimit.reasonBytes
+            }
+            guard bytes <= limit else {
+                throw ClusterError(.limit, "the answers to one message have at most \(limit) bytes. Split the data")
+            }
+            while answers.count <= entry.index { answers.append(.none) }
+            if case .none = answers[entry.index] { answers[entry.index] = answer }
+        }
+        return answers
+    }
+
+    private static func take<Value: Encodable>(_ reply: KeptReply, _ type: Value.Type, limit: Int) throws(ClusterError)
+        -> Answer
+    {
+        let value: Value?
+        do { value = try reply.take(type) } catch { return .thrown(RemoteError(error)) }
+        guard let value else { return .none }
+        if type == Done.self { return .value(Done.encoded) }
+        return .value(try encodeDurable(value, as: "a durable actor's answer", limit: limit))
+    }
+}

@@ -1,0 +1,78 @@
+import Conclave
+import ConclaveCoding
+import ConclaveRemote
+
+/// A letter, and the replies that wait for its verdict.
+struct Call: Sendable {
+    let letter: Letter
+    let replies: [any CallerReply]
+    let type: Any.Type
+    var isInFlight = false
+
+    var isAbandoned: Bool { !replies.isEmpty && !replies.contains { $0.isAwaited } }
+
+    func finish(_ verdict: Verdict, _ parts: ClusterParts) {
+        let error: any Error
+        switch verdict {
+        case .done(let answers):
+            for index in replies.indices {
+                let reply = replies[index]
+                switch index < answers.count ? answers[index] : .none {
+                case .value(let bytes): reply.succeed(bytes)
+                case .thrown(let error): reply.fail(error)
+                case .none: reply.fail(AskError.unanswered)
+                }
+            }
+            return
+        case .thrown(let thrown): error = thrown
+        case .failed(let failure): error = failure
+        case .moved: preconditionFailure("a letter that was refused must be sent again")
+        }
+        for reply in replies { reply.fail(error) }
+        if replies.isEmpty { parts.noteDeadLetter(for: letter.actor.description, of: type, error) }
+    }
+}
+
+/// A caller's `Reply`, whatever its value.
+protocol CallerReply: Sendable {
+    var isAwaited: Bool { get }
+    func succeed(_ bytes: [UInt8])
+    func fail(_ error: any Error)
+}
+
+private struct TypedReply<Value: Decodable>: CallerReply {
+    /// SAFETY: the value was just decoded, so nothing else refers to it.
+    private struct Decoded: @unchecked Sendable { let value: Value }
+
+    let reply: Reply<Value>
+
+    var isAwaited: Bool { reply.isAwaited }
+
+    func succeed(_ bytes: [UInt8]) {
+        // SAFETY: the cast is to the type that `reply` has.
+        if Value.self == Done.self, bytes == Done.encoded { return unsafeBitCast(reply, to: Reply<Done>.self)(Done()) }
+        do {
+            let decoded = try bytes.withUnsafeBytes {
+                Decoded(value: try WireFormat.decode(Value.self, from: $0, context: nil))
+            }
+            reply(decoded.value)
+        } catch {
+            fail(ClusterError(.alreadyDone, "the request was done, but this build cannot read its answer: \(error)"))
+        }
+    }
+
+    func fail(_ error: any Error) { reply(throwing: error) }
+}
+
+final class ReplyCollector: ReplyWriter {
+    // SAFETY: no access spans a call of a user's code.
+    @exclusivity(unchecked) var replies: [any CallerReply] = []
+
+    func index<Value: Codable>(of reply: Reply<Value>) throws -> Int {
+        guard replies.count < Verdict.replyLimit else {
+            throw ClusterError(.limit, "it holds more than \(Verdict.replyLimit) replies")
+        }
+        replies.append(TypedReply(reply: reply))
+        return replies.count - 1
+    }
+}

@@ -1,0 +1,134 @@
+import ConclaveSimulation
+import Synchronization
+import TestSupport
+import Testing
+
+@testable import ConclaveCluster
+
+/// Answers how many turns its decoded value has had.
+private struct Forgetful: DurableBehavior {
+    final class Witness {
+        /// The path of each actor that has destroyed a witness with turns.
+        static let destroyers = Mutex<[String]>([])
+        var turns = 0
+
+        deinit { if turns > 0 { Self.destroyers.withLock { $0.append(ActorHandle.current?.path ?? "none") } } }
+    }
+
+    static let kind = "forgetful"
+    enum Message: Codable { case count(Reply<Int>) }
+    enum CodingKeys: CodingKey { case total }
+    var total = 0
+    let witness = Witness()
+
+    mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) {
+        guard case .count(let reply) = message else { return }
+        total += 1
+        witness.turns += 1
+        reply(witness.turns)
+    }
+}
+
+@Suite struct DurableMemoryTests {
+    @Test("an actor stays decoded between its turns, and is passivated within a minute")
+    func passivation() throws {
+        let simulation = Simulation(seed: 2)
+        let servers = try SimulatedActorCluster(simulation, servers: 1) { try $0.host(Forgetful.self) }
+        try simulation.settle()
+        let actors = try #require(servers.program(on: NodeID(1)))
+        let turns = try [0, 29, 29, 61].map { seconds in
+            try simulation.advance(by: .seconds(seconds))
+            return try simulation.run { try await actors.ask("a") { .count($0) } }
+        }
+        #expect(turns == [1, 2, 3, 1])
+        let destroyers = Forgetful.Witness.destroyers.withLock { $0 }
+        try #require(destroyers.count == 1)
+        #expect(destroyers[0].contains("/durable/"), "a child of the owner runs the user's code")
+    }
+
+    @Test("only a bounded number of idle actors stays decoded")
+    func restingLimit() throws {
+        var gates = Gates()
+        let state = StoredState(version: 0, bytes: Array(repeating: 0, count: (1 << 20) - 1024))
+        func use(_ keys: Range<Int>) throws -> Int {
+            for key in keys {
+                let slot = gates.open(GateID(actor: try ActorKey(kind: "k", key: "\(key)"), epoch: 1))
+                if gates[activation: slot] == nil { gates[activation: slot] = Activation(stored: state) }
+            }
+            gates.settleIdle()
+            #expect(gates.busyCount == 0)
+            return exchange(&gates.passivated, with: []).count
+        }
+        #expect(try use(0..<20) == 4)
+        gates.sweep()
+        #expect(try use(0..<6) == 0)
+        gates.sweep()
+        #expect(try use(0..<0) == 10)
+        #expect(try use(20..<31) == 1)
+    }
+
+    @Test("a decoded actor always has the committed state", arguments: 1...2)
+    func model(seed: Int) throws {
+        let world = try DurableWorld(seed: UInt64(seed), servers: 1)
+        var (random, model) = (TestRandom.seeded(), [Int]())
+        // A failing message blocks the inbox of "full", so the log refuses a turn that sends to it.
+        let sends = Array(
+            repeating: Journal.Step.send([.failUnlessItHas(0)], to: "full"),
+            count: DurableLimit.inboxItems
+        )
+        let journals = try world.journals()
+        _ = try world.simulation.run { try await journals.ask("filler") { .init(steps: sends, reply: $0) } }
+        for number in 0..<100 {
+            switch random.below(8) {
+            case 0:
+                try world.send("a", .delete)
+                model = []
+            case 1: try world.send("a", .append(-1), .failUnlessItHas(-2))
+            case 2: try world.send("a", .append(-1), .send([], to: "full"))
+            case 3: try world.simulation.advance(by: .milliseconds(random.below(300)))
+            case 4: try #require(try world.ask("a") == model)
+            default:
+                try world.send("a", .append(number))
+                model.append(number)
+            }
+        }
+        #expect(try world.ask("a") == model)
+    }
+
+    @Test("a caller does not overtake a committed send while many actors have mail")
+    func crowdedAgenda() throws {
+        let world = try DurableWorld(seed: 2, servers: 1)
+        // The agenda takes the actors of the last shard last.
+        let last = try #require(
+            (0...).lazy.map { "k\($0)" }.first { try ActorKey(kind: Journal.kind, key: $0).shard.index == 255 }
+        )
+        try world.ask(last, .append(1))
+        world.servers.machine(of: NodeID(1)).slowDisk(by: .milliseconds(10))
+        let sends = (0..<4500).map { Journal.Step.send([], to: "\($0)") } + [.send([.append(2)], to: last)]
+        let journals = try world.journals()
+        let entries = try world.simulation.run {
+            _ = try await journals.ask("sender") { .init(steps: sends, reply: $0) }
+            return try await journals.ask(last) { .init(steps: [], reply: $0) }
+        }
+        #expect(entries == [1, 2])
+    }
+
+    @Test("while commits hang, the reference fills up, and later delivers what it has taken")
+    func fullRouter() throws {
+        let world = try DurableWorld()
+        let (server, journals) = (world.running[0], try world.journals())
+        let key = try world.key(on: server)
+        for other in world.running { world.servers.machine(of: other).hangDisk(for: .milliseconds(500)) }
+        // 42 of these fill the router.
+        for number in 0..<42 { try world.send(key, .append(number), .hook(String(repeating: "x", count: 1_000_000))) }
+        var taken = 0
+        for _ in 0..<11 {
+            taken += try world.simulation.run {
+                (0..<1000).count { _ in journals.offer(.to(key, .init(steps: []))) == nil }
+            }
+            try world.simulation.advance(by: .milliseconds(1))
+        }
+        #expect(taken == 10_000)
+        #expect(try world.ask(key, timeout: .seconds(30)) == Array(0..<42))
+    }
+}
