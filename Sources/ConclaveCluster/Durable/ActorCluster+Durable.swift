@@ -7,6 +7,7 @@ extension ActorCluster {
     ///
     /// Call this on each server. The keys spread over the servers that host the type. A second call returns the same
     /// reference, which works like that of `KeyedActors`. A key has 1 to 255 bytes, and is compared by its bytes.
+    /// The reference's `keys()` lists the stored keys, and fails, like `DurableDirectory.keys`.
     ///
     /// Messages through one reference reach a key in order, each at most once. A move loses none. While the owner is
     /// not reachable, about 20,000 wait; beyond that the reference is a full mailbox with the rule `suspendSender`.

@@ -113,6 +113,22 @@ private struct Forgetful: DurableBehavior {
         #expect(entries == [1, 2])
     }
 
+    @Test("a stop tells a caller that waits for the keys")
+    func keysDuringStop() throws {
+        let world = try DurableWorld()
+        let (server, journals) = (world.running[0], try world.journals())
+        world.servers.partition([server])
+        let reason = clusterFailure {
+            try world.simulation.run {
+                async let keys = journals.keys(timeout: .seconds(60))
+                await world.simulation.sleep(for: .milliseconds(10))
+                await world.servers.stop(server)
+                return try await keys
+            }
+        }
+        #expect(reason == .stopped)
+    }
+
     @Test("while commits hang, the reference fills up, and later delivers what it has taken")
     func fullRouter() throws {
         let world = try DurableWorld()
@@ -122,13 +138,13 @@ private struct Forgetful: DurableBehavior {
         // 42 of these fill the router.
         for number in 0..<42 { try world.send(key, .append(number), .hook(String(repeating: "x", count: 1_000_000))) }
         var taken = 0
-        for _ in 0..<11 {
+        for round in 100...110 {
             taken += try world.simulation.run {
-                (0..<1000).count { _ in journals.offer(.to(key, .init(steps: []))) == nil }
+                (0..<1000).count { journals.offer(.to(key, .init(steps: $0 == 0 ? [.append(round)] : []))) == nil }
             }
             try world.simulation.advance(by: .milliseconds(1))
         }
         #expect(taken == 10_000)
-        #expect(try world.ask(key, timeout: .seconds(30)) == Array(0..<42))
+        #expect(try world.ask(key, timeout: .seconds(30)) == Array(0..<42) + Array(100..<110))
     }
 }

@@ -125,7 +125,7 @@ private struct Deck: DurableBehavior {
         let system = ActorSystem("busy", workers: 1)
         let actors = try await ActorCluster(options, in: system).host(DurableSum.self)
         try system.spawn { Flood() }.send(())
-        let total = try await actors.ask("a", timeout: .seconds(100)) { .add(1, $0) }
+        let total = try? await actors.ask("a", timeout: .seconds(100)) { .add(1, $0) }
         await system.shutdown()
         #expect(total == 1)
     }

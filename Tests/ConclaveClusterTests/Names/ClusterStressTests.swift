@@ -74,7 +74,9 @@ import Testing
         var total = 0
         repeat {
             total += 1
-            if total % 100 == 0 { for _ in 0..<50 { sums.send(.ignore(ballast), to: key) } }
+            // A new actor, which is soon passivated.
+            _ = try? await sums.ask("\(key)/\(total)", timeout: patience) { .add(1, $0) }
+            if total % 100 == 16, key.hasSuffix("0") { for _ in 0..<50 { sums.send(.ignore(ballast), to: key) } }
             if total % 16 == 0 { cluster.remote.directory.peer(NodeID(1))?.tell(.end(.linkLost("cut"))) }
             var answer: Int?
             while answer == nil {
@@ -84,7 +86,7 @@ import Testing
                 } catch let error as ClusterError where error.reason == .outcomeUnknown {}
             }
             try #require(answer == total)
-        } while ContinuousClock.now < end
+        } while total < 16 || ContinuousClock.now < end
     }
 
     private static func use(_ round: Int, _ home: ActorCluster, from other: ActorCluster, _ router: ActorRef<Message>)

@@ -26,7 +26,8 @@ struct DurableFront<Request: Codable & Sendable>: Behavior {
             context.run { [directory, kind] in
                 // Not in `then`, which waits while this actor is paused.
                 do { reply(try await directory.keys(of: kind.text, timeout: reply.remainingTime)) } catch {
-                    reply(throwing: error)
+                    // Only the end of this actor cancels the work.
+                    reply(throwing: error is CancellationError ? ClusterError.stopped : error)
                 }
             } then: { _ in
                 .nothing
