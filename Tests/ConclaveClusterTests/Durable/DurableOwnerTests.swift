@@ -4,20 +4,7 @@ import Testing
 
 @testable import ConclaveCluster
 
-struct DurableSum: DurableBehavior {
-    static let kind = "sum"
-    enum Message: Codable {
-        case add(Int, Reply<Int>)
-        case ignore([UInt8])
-    }
-    var total = 0
-
-    mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
-        guard case .add(let amount, let reply) = message else { return }
-        total += amount
-        reply(total)
-    }
-
+extension DurableSum {
     /// For a test in its own process, which ends if the answers are wrong.
     static func survivesOverflow(of key: String, in cluster: ActorCluster) async throws {
         let actors = try cluster.host(Self.self)
