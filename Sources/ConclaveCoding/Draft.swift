@@ -34,8 +34,6 @@ final class Draft {
         var ordinal: Int32 = 0
         /// The number of fields or elements.
         var count: Int32 = 0
-        /// The first child that `nestedContainer` made, or 0.
-        var firstNested: Int32 = 0
         /// In `finish`: first the size of the content, then where its next byte goes.
         var cursor = 0
     }
@@ -43,15 +41,20 @@ final class Draft {
     /// Why nothing more can be written. It is permanent, because some methods of an encoder cannot throw.
     enum Halt { case tooLarge, tooDeep, conflict, finished }
 
-    private struct NestedName: Hashable {
-        let parent: Int
-        let name: [UInt8]
+    /// What the bytes are for. Only those of `transport` are sent or stored.
+    enum Purpose {
+        case transport
+        /// Nil optionals are written too.
+        case listingFields
+        /// Collections get an ``OrderMark``.
+        case digest
     }
 
     static var root: Int { 0 }
 
     let context: AnyObject?
     let limit: Int
+    let purpose: Purpose
     // SAFETY: no access to these properties spans a call of a user's code, so accesses cannot overlap.
     @exclusivity(unchecked) var halt: Halt?
     @exclusivity(unchecked) var bytes: Scratch<UInt8>
@@ -60,15 +63,15 @@ final class Draft {
     @exclusivity(unchecked) private(set) var kept: [[UInt8]] = []
     /// The arrays in `kept`, and the tags and lengths of containers, take at least this many bytes.
     @exclusivity(unchecked) private var otherBytes = 0
-    /// The nested containers of each record, except its first.
-    private var nested: [NestedName: Int]?
+    /// Nil until a large record gets a nested container.
+    var fieldIndex: FieldIndex?
 
     /// Calls `body` with an empty draft.
     @inline(__always)
-    static func with(limit: Int, context: AnyObject?, _ body: (Draft) throws -> Void) throws {
+    static func with(limit: Int, context: AnyObject?, for purpose: Purpose, _ body: (Draft) throws -> Void) throws {
         try withUnsafeTemporaryAllocation(of: UInt8.self, capacity: 1024) { bytes in
             try withUnsafeTemporaryAllocation(of: Part.self, capacity: 16) { parts in
-                var draft = Draft(limit, context, Scratch(borrowing: bytes), Scratch(borrowing: parts))
+                var draft = Draft(limit, context, purpose, Scratch(borrowing: bytes), Scratch(borrowing: parts))
                 defer {
                     draft.halt = .finished
                     // SAFETY: if a type has kept its encoder, the draft must leave the stack.
@@ -85,11 +88,13 @@ final class Draft {
     private init(
         _ limit: Int,
         _ context: AnyObject?,
+        _ purpose: Purpose,
         _ bytes: consuming Scratch<UInt8>,
         _ parts: consuming Scratch<Part>
     ) {
         self.limit = limit
         self.context = context
+        self.purpose = purpose
         self.bytes = bytes
         self.parts = parts
         self.parts.append(Part(kind: .single, depth: 0, parent: 0, start: 0))
@@ -135,7 +140,10 @@ final class Draft {
         bytes.append(contentsOf: elements)
     }
 
-    private func putComposite(_ value: some Encodable, _ parent: Int, _ name: String?) throws {
+    private func putComposite<T: Encodable>(_ value: T, _ parent: Int, _ name: String?) throws {
+        if purpose == .digest && T.self is any OmittedFromDigest.Type {
+            return try putTag(Tag.null, in: parent, name: name)
+        }
         if calls == WireFormat.maximumCalls { stop(.tooDeep) }
         let part = addValue(to: parent, name: name)
         guard halt == nil else { throw haltError }
@@ -143,6 +151,7 @@ final class Draft {
         defer { calls -= 1 }
         do {
             try value.encode(to: WireEncoder(draft: self, part: part))
+            if purpose == .digest { try OrderMark(of: T.self)?.append(to: part, in: self) }
         } catch {
             // The caller may catch the error and write something else.
             parts[part].kind = .dropped
@@ -192,25 +201,6 @@ final class Draft {
         countChild(of: parent)
         if hasRoom, let name { appendWithLength(name) }
         return parts.count - 1
-    }
-
-    /// The container that a record has under `name`. The first call adds it.
-    func nestedContainer(_ kind: Kind, in parent: Int, name: String) -> Int {
-        let first = Int(parts[parent].firstNested)
-        let part: Int
-        if first == 0 {
-            part = addValue(to: parent, name: name)
-            parts[parent].firstNested = Int32(part)
-        } else if self.name(of: first).elementsEqual(name.utf8) {
-            part = first
-        } else {
-            let key = NestedName(parent: parent, name: Array(name.utf8))
-            if nested == nil { nested = [:] }
-            part = nested?[key] ?? addValue(to: parent, name: name)
-            nested?[key] = part
-        }
-        open(part, as: kind)
-        return part
     }
 
     /// Decides the kind of a value. A list or record can be opened again, but a value cannot have two kinds.
@@ -275,7 +265,7 @@ final class Draft {
         return halt == nil
     }
 
-    private func stop(_ reason: Halt) {
+    func stop(_ reason: Halt) {
         if halt == nil { halt = reason }
     }
 

@@ -15,10 +15,8 @@ final class Reading {
 
     let input: WireBytes
     let context: AnyObject?
-    private let logsReads: Bool
+    let log: ReadLog?
     // SAFETY: no access to these properties spans a call of a user's code, so accesses cannot overlap.
-    /// The offsets of the values that were read, if `logsReads`.
-    @exclusivity(unchecked) private(set) var reads: [Int32] = []
     @exclusivity(unchecked) private var halt: Halt?
     @exclusivity(unchecked) private var calls = 0
     /// The work that coding paths may still cost. A path is found by a search from the start of the input. Without a
@@ -26,11 +24,13 @@ final class Reading {
     @exclusivity(unchecked) private var pathSteps: Int
     /// The only field of a record, if the type asked for the keys and did not know its name.
     @exclusivity(unchecked) var unknownCase: WireBytes.Field?
+    /// The last payload without a label that the type read as an optional.
+    @exclusivity(unchecked) var optionalPayload: Int?
 
-    init(_ input: WireBytes, context: AnyObject?, logsReads: Bool) {
+    init(_ input: WireBytes, context: AnyObject?, log: ReadLog?) {
         self.input = input
         self.context = context
-        self.logsReads = logsReads
+        self.log = log
         pathSteps = 4096 + 4 * input.count
     }
 
@@ -54,7 +54,15 @@ final class Reading {
 
     // MARK: Values
 
+    @inline(__always)
     func read<T: Decodable>(_ type: T.Type, at place: Place) throws -> T {
+        do { return try value(type, at: place) } catch {
+            log?.failures.append(Int32(place.offset))
+            throw error
+        }
+    }
+
+    private func value<T: Decodable>(_ type: T.Type, at place: Place) throws -> T {
         try check()
         // SAFETY: each cast is from the type that `T` is. `as` would look it up at run time.
         func cast<U>(_ value: U) -> T {
@@ -125,15 +133,18 @@ final class Reading {
     private func composite<T: Decodable>(_ type: T.Type, _ place: Place) throws -> T {
         if calls == WireFormat.maximumCalls { halt = .tooDeep }
         try check()
-        let readCount = reads.count
+        let readCount = log?.reads.count ?? 0
         calls += 1
         defer { calls -= 1 }
         // A type without fields need not open its record.
         if tag(at: place) == Tag.record { noteRead(at: place.offset) }
+        if let log, log.findsPairs, tag(at: place) == Tag.list, OrderMark(of: type) == .dictionary {
+            log.pairLists.append(Int32(place.offset))
+        }
         do {
             return try T(from: WireDecoder(reading: self, place: place))
         } catch {
-            reads.removeLast(reads.count - readCount)
+            log?.forgetReads(from: readCount)
             throw error
         }
     }
@@ -208,7 +219,7 @@ final class Reading {
 
     @inline(__always)
     private func noteRead(at offset: Int) {
-        if logsReads { reads.append(Int32(offset)) }
+        log?.noteRead(at: offset)
     }
 
     // MARK: Errors
@@ -220,6 +231,7 @@ final class Reading {
     }
 
     private func mismatch(_ type: Any.Type, _ expected: String, _ place: Place) -> DecodingError {
+        log?.failures.append(Int32(place.offset))
         let context = errorContext("expected \(expected), found \(Tag.describe(tag(at: place)))", at: place.offset)
         return tag(at: place) == Tag.null ? .valueNotFound(type, context) : .typeMismatch(type, context)
     }

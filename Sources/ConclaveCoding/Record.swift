@@ -49,12 +49,7 @@ struct Record {
 
     @inline(__always)
     private func scan(_ input: WireBytes, _ body: (WireBytes.Field) -> Void) {
-        var cursor = content.lowerBound
-        while cursor < content.upperBound {
-            let field = input.field(at: cursor)
-            body(field)
-            cursor = input.end(at: Int(field.value))
-        }
+        input.forEachWrittenField(at: offset, body)
     }
 
     private func makeIndex(_ input: WireBytes, count: Int) -> [WireBytes.Field] {

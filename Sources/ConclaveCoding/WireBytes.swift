@@ -23,6 +23,9 @@ struct WireBytes {
         guard end == bytes.count else { throw malformed("more bytes follow the value", at: end) }
     }
 
+    /// `bytes` have passed ``init(checking:)`` before.
+    init(checked bytes: UnsafeRawBufferPointer) { self.bytes = bytes }
+
     var count: Int { bytes.count }
 
     subscript(offset: Int) -> UInt8 { bytes[offset] }
@@ -43,6 +46,29 @@ struct WireBytes {
     func field(at offset: Int) -> Field {
         let name = span(at: offset)
         return Field(nameStart: Int32(name.lowerBound), value: Int32(name.upperBound))
+    }
+
+    /// Calls `body` with the offset of each element of the list at `offset`.
+    @inline(__always)
+    func forEachElement(at offset: Int, _ body: (Int) throws -> Void) rethrows {
+        let content = content(at: offset)
+        var cursor = content.lowerBound
+        while cursor < content.upperBound {
+            try body(cursor)
+            cursor = end(at: cursor)
+        }
+    }
+
+    /// Calls `body` with each field of the record at `offset`, including those whose name repeats.
+    @inline(__always)
+    func forEachWrittenField(at offset: Int, _ body: (Field) throws -> Void) rethrows {
+        let content = content(at: offset)
+        var cursor = content.lowerBound
+        while cursor < content.upperBound {
+            let field = field(at: cursor)
+            try body(field)
+            cursor = end(at: Int(field.value))
+        }
     }
 
     func name(of field: Field) -> String { String(decoding: self[field.name], as: UTF8.self) }

@@ -29,6 +29,7 @@ struct RecordDecoder<Key: CodingKey>: RecordDecoding {
 
     var allKeys: [Key] {
         guard !reading.isHalted else { return [] }
+        if let log = reading.log, Key.takesAnyName { log.dictionaries.append(Int32(record.offset)) }
         guard let field = record.onlyField(in: reading.input) else {
             reading.unknownCase = nil
             return Self.keys(of: record, in: reading.input)
@@ -48,9 +49,12 @@ struct RecordDecoder<Key: CodingKey>: RecordDecoding {
         return names.compactMap { Key(stringValue: $0) }
     }
 
-    func contains(_ key: Key) -> Bool { reading.find(key.stringValue, in: record) != nil }
+    func contains(_ key: Key) -> Bool {
+        // Reading an ambiguous payload throws. It must not pass for nil.
+        do { return try find(key, isRequired: false) != nil } catch { return true }
+    }
 
-    func decodeNil(forKey key: Key) throws -> Bool { reading.readNil(at: try place(key)) }
+    func decodeNil(forKey key: Key) throws -> Bool { reading.readNil(at: try place(key, isRequired: false)) }
 
     @inline(__always)
     func decode<T: Decodable>(_ type: T.Type, forKey key: Key) throws -> T { try reading.read(type, at: place(key)) }
@@ -76,18 +80,45 @@ struct RecordDecoder<Key: CodingKey>: RecordDecoding {
     func superDecoder(forKey key: Key) throws -> any Decoder { WireDecoder(reading: reading, place: try place(key)) }
 
     @inline(__always)
-    private func place(_ key: some CodingKey) throws -> Place {
-        if let offset = reading.find(key.stringValue, in: record) { return Place(offset: offset) }
+    private func place(_ key: some CodingKey, isRequired: Bool = true) throws -> Place {
+        if let offset = try find(key, isRequired: isRequired) { return Place(offset: offset) }
         try reading.check()
         throw DecodingError.keyNotFound(key, reading.errorContext("a field is missing", at: record.offset))
     }
-}
 
-extension Reading {
-    fileprivate func find(_ name: String, in record: Record) -> Int? {
-        guard !isHalted else { return nil }
-        var name = name
-        return name.withUTF8 { record.find(UnsafeRawBufferPointer($0), in: input) }
+    @inline(__always)
+    private func find(_ key: some CodingKey, isRequired: Bool) throws -> Int? {
+        guard !reading.isHalted else { return nil }
+        var name = key.stringValue
+        return try name.withUTF8 { utf8 in
+            let name = UnsafeRawBufferPointer(utf8)
+            if let position = Payloads.position(named: name) { return try payload(at: position, isRequired) }
+            let offset = record.find(name, in: reading.input)
+            if offset == nil { reading.log?.noteAbsent(name, in: record.offset) }
+            return offset
+        }
+    }
+
+    private func payload(at position: Int, _ isRequired: Bool) throws -> Int? {
+        let found = Payloads.scan(record.offset, in: reading.input, for: position)
+        let written = found.written
+        if written & ~(1 << position) == 0 || (position == 0 && found.offset != nil && !found.isMarked) {
+            return found.offset
+        }
+        guard let source = Payloads.source(of: position, written: written, keys: Key.self) else { throw ambiguity }
+        guard source == position else { return Payloads.scan(record.offset, in: reading.input, for: source).offset }
+        guard found.isMarked else { return found.offset }
+        if !isRequired { reading.optionalPayload = found.offset }
+        // The writer has an optional where this build has none, and more payloads: it may have inserted the optional.
+        guard reading.optionalPayload == found.offset || Payloads.knowsAll(of: written, keys: Key.self) else {
+            throw ambiguity
+        }
+        return found.offset
+    }
+
+    private var ambiguity: DecodingError {
+        let reason = "the payloads without a label do not match those of this build. Give new payloads a label"
+        return .dataCorrupted(reading.errorContext(reason, at: record.offset))
     }
 }
 

@@ -1,15 +1,17 @@
 // What stored values need beyond their type's own coding.
 
 extension WireFormat {
-    /// Adds the field whose absence caused `error`, with the value at the same path in `defaults`.
-    ///
-    /// Returns nil for any other error, or if `defaults` has no such field, as inside a list.
-    package static func adding(missingIn error: any Error, from defaults: [UInt8], to bytes: [UInt8]) -> [UInt8]? {
+    /// The path of the field whose absence caused `error`, or nil for any other error.
+    static func missingField(in error: any Error) -> [[UInt8]]? {
         guard case DecodingError.keyNotFound(let key, let context)? = (error as? CodingFailure)?.underlying else {
             return nil
         }
-        let path = (context.codingPath + [key]).map { Array($0.stringValue.utf8) }
-        return try? bytes.withUnsafeBytes { bytes in
+        return (context.codingPath + [key]).map { Array($0.stringValue.utf8) }
+    }
+
+    /// Adds the field at `path` in `defaults`. Returns nil if `defaults` has no such field, as inside a list.
+    static func adding(_ path: [[UInt8]], from defaults: [UInt8], to bytes: [UInt8]) -> [UInt8]? {
+        try? bytes.withUnsafeBytes { bytes in
             try defaults.withUnsafeBytes { defaults in
                 try WireBytes(checking: bytes).adding(path[...], at: 0, from: WireBytes(checking: defaults), at: 0)
             }
@@ -45,14 +47,17 @@ extension WireBytes {
             fields += Self.length(field.name.count) + self[Int(field.nameStart)..<end(at: Int(field.value))]
         }
         fields += Self.length(name.count) + name + value
-        return [Tag.record] + Self.length(fields.count) + fields
+        return Self.wrap(Tag.record, fields)
     }
 
-    private func value(named name: [UInt8], at offset: Int) -> Int? {
+    func value(named name: [UInt8], at offset: Int) -> Int? {
         name.withUnsafeBytes { Record(at: offset, in: self).find($0, in: self) }
     }
 
-    private static func length(_ count: Int) -> [UInt8] {
+    /// A list, record or bytes with this content.
+    static func wrap(_ tag: UInt8, _ content: [UInt8]) -> [UInt8] { [tag] + length(content.count) + content }
+
+    static func length(_ count: Int) -> [UInt8] {
         count < 0x80 ? [UInt8(count)] : [UInt8(count & 0x7F) | 0x80] + length(count >> 7)
     }
 
@@ -80,7 +85,12 @@ extension WireBytes {
             return "[" + values.joined(separator: ",") + "]"
         default:
             var fields: [Field] = []
-            Record(at: offset, in: self).forEachField(in: self) { fields.append($0) }
+            Record(at: offset, in: self).forEachField(in: self) { field in
+                // A nil payload is written only to be counted.
+                let isPlaceholder =
+                    self[Int(field.value)] == Tag.null && Payloads.position(named: self[field.name]) != nil
+                if !isPlaceholder { fields.append(field) }
+            }
             let members = try fields.map { try quote(name(of: $0)) + ":" + json(at: Int($0.value), quote) }
             return "{" + members.joined(separator: ",") + "}"
         }

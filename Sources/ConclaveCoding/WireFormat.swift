@@ -17,7 +17,8 @@
 ///
 /// A field is the length of its name, the name in UTF-8, and a value. If a name repeats, the last field counts. An enum
 /// is a record with one field, which has the name of the case and holds a record of the payloads. Swift names payloads
-/// without a label `_0`, `_1` and so on.
+/// without a label by their position: `_0`, `_1` and so on. A reader whose positions differ matches them in order. So
+/// that it can count them, optional ones may be written as nil: see ``Payloads``.
 ///
 /// A reader finds fields by name and skips the others. It reads a number as any type that holds it exactly, except a
 /// floating-point number as an integer. It reads bytes as a list of integers, and the reverse.
@@ -46,7 +47,18 @@ package enum WireFormat {
         limit: Int,
         context: AnyObject?
     ) throws {
-        try Draft.with(limit: min(limit, maximumSizeBytes), context: context) { draft in
+        try encode(value, into: &output, limit: limit, context: context, for: .transport)
+    }
+
+    @inline(__always)
+    static func encode<T: Encodable>(
+        _ value: T,
+        into output: inout [UInt8],
+        limit: Int = .max,
+        context: AnyObject?,
+        for purpose: Draft.Purpose
+    ) throws {
+        try Draft.with(limit: min(limit, maximumSizeBytes), context: context, for: purpose) { draft in
             do {
                 try draft.put(value, in: Draft.root, name: nil)
                 try draft.finish(into: &output)
@@ -64,24 +76,7 @@ package enum WireFormat {
         from bytes: UnsafeRawBufferPointer,
         context: AnyObject?
     ) throws -> T {
-        try Reading(WireBytes(checking: bytes), context: context, logsReads: false).run(type)
-    }
-
-    /// Reads a value like ``decode(_:from:context:)``, and sets `unread` to the paths of what the type did not read.
-    ///
-    /// `unread` is empty if this build understood the whole value. Otherwise it names the first 16 fields or elements
-    /// that encoding the result would lose, such as `items[2].colour`. A value counts as unread if reading it failed
-    /// and the type caught the error. The paths are short and escaped.
-    package static func decode<T: Decodable>(
-        _ type: T.Type,
-        from bytes: UnsafeRawBufferPointer,
-        context: AnyObject?,
-        unread: inout [String]
-    ) throws -> T {
-        let reading = try Reading(WireBytes(checking: bytes), context: context, logsReads: true)
-        let value = try reading.run(type)
-        unread = UnreadValues(in: reading.input, reads: reading.reads).paths
-        return value
+        try Reading(WireBytes(checking: bytes), context: context, log: nil).run(type)
     }
 }
 

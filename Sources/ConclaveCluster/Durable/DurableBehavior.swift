@@ -24,8 +24,8 @@ public protocol DurableBehavior: Codable, SendableMetatype {
 
     /// The version of the state; 0 by default. Raise it when you remove a field or change its meaning.
     ///
-    /// State of a lower version may lose the fields that this build does not read. State of a higher version is refused
-    /// and kept. Adding a field needs no new version.
+    /// State of a lower version loses the fields that no build of this version has had. State of a higher version is
+    /// refused and kept. Adding a field needs no new version.
     static var version: Int { get }
 
     /// The state of a key that has none. It also supplies the fields that stored state lacks.

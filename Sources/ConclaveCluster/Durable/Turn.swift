@@ -22,7 +22,7 @@ public struct Turn<Actor: DurableBehavior>: ~Copyable {
     /// If the receiver's inbox is full, the whole turn fails. The message waits until a server hosts the receiver.
     public mutating func send<Other: DurableBehavior>(_ message: Other.Message, to type: Other.Type, key: String) throws
     {
-        try add(.send(ActorKey(kind: Other.kind, key: key), encodeDurable(message)))
+        try add(.send(ActorKey(kind: Other.kind, key: key), encodeStored(message)))
     }
 
     /// Sends a message to the actor that is registered under this name, at most once.
@@ -44,7 +44,7 @@ public struct Turn<Actor: DurableBehavior>: ~Copyable {
 
     /// Sends this actor a message once, `delay` after the commit. Replaces the timer with this name.
     public mutating func startTimer(_ name: String, after delay: Duration, send message: Actor.Message) throws {
-        try add(.startTimer(timerName(name), delay: delay.microseconds, interval: 0, encodeDurable(message)))
+        try add(.startTimer(timerName(name), delay: delay.microseconds, interval: 0, encodeStored(message)))
     }
 
     /// Sends this actor a message after each `interval`, of at least 1 ms. Replaces the timer with this name.
@@ -55,7 +55,7 @@ public struct Turn<Actor: DurableBehavior>: ~Copyable {
             throw ClusterError(.invalid, "a timer's interval is at least 1 ms, not \(interval)")
         }
         let time = interval.microseconds
-        try add(.startTimer(timerName(name), delay: time, interval: time, encodeDurable(message)))
+        try add(.startTimer(timerName(name), delay: time, interval: time, encodeStored(message)))
     }
 
     /// Cancels the timer with this name, if there is one. No later turn gets its message.
@@ -65,6 +65,15 @@ public struct Turn<Actor: DurableBehavior>: ~Copyable {
     public mutating func delete() { isDeleted = true }
 
     private func timerName(_ name: String) throws -> ClusterName { try ClusterName(name, as: "a timer's name") }
+
+    /// A message that no build can read would wait in its inbox for ever.
+    private func encodeStored<Message: Codable>(_ message: Message) throws -> [UInt8] {
+        let bytes = try encodeDurable(message)
+        do { _ = try bytes.withUnsafeBytes { try WireFormat.decode(Message.self, from: $0, context: nil) } } catch {
+            throw ClusterError(.invalid, "a durable actor's message cannot be decoded again: \(error)")
+        }
+        return bytes
+    }
 
     private mutating func add(_ step: CommitStep) throws {
         try reserve(step.sizeBytes)

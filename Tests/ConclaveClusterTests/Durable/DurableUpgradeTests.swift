@@ -91,6 +91,54 @@ private struct Derived: Build {
     }
 }
 
+/// Encodes, but does not decode.
+private struct BrokenLink: Codable {
+    init() {}
+    init(from decoder: any Decoder) throws { throw CancellationError() }
+}
+
+private struct Bookmark: DurableBehavior {
+    static let kind = "bookmark"
+    enum Message: Codable {
+        case keep(Reply<Bool>), schedule(Reply<Bool>), forward(Reply<Bool>), isEmpty(Reply<Bool>)
+        case visit(BrokenLink)
+    }
+    var link: BrokenLink?
+
+    mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
+        switch message {
+        case .keep: link = BrokenLink()
+        case .schedule: try turn.startTimer("visit", after: .seconds(1), send: .visit(BrokenLink()))
+        case .forward: try turn.send(.visit(BrokenLink()), to: Self.self, key: "b")
+        case .isEmpty(let reply): reply(link == nil)
+        case .visit: break
+        }
+    }
+}
+
+private struct Refund: DurableBehavior {
+    static let kind = "build"
+    enum Message: Codable { case refund }
+    var paid = 0
+
+    mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) { paid = 100 }
+}
+
+private struct LimitedRefund: DurableBehavior {
+    static let kind = "build"
+    enum Message: Codable { case refund(atMost: Int?), plan(Reply<Bool>) }
+    var paid = 0
+
+    mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
+        switch message {
+        case .refund(let limit): paid = limit ?? 100
+        case .plan(let reply):
+            try turn.startTimer("refund", after: .seconds(20), send: .refund(atMost: 5))
+            reply(true)
+        }
+    }
+}
+
 @Suite struct DurableUpgradeTests {
     private typealias Actors = ActorRef<KeyedMessage<String, Order>>
 
@@ -137,23 +185,47 @@ private struct Derived: Build {
         for total in 1...3 { #expect(try add(1, actors) == total) }
     }
 
-    @Test("an older build reads newer state, but never rewrites it")
+    @Test("an older build changes newer state, and keeps the fields that it does not know")
     func olderBuild() throws {
         let new = try restart(with: New.self)
         try simulation.run { new.send(.addLater(10), to: "a") }
         #expect(try add(5, new) == 5)
-        let (before, old) = (try json(), try restart(with: Old.self))
-        #expect(try add(0, old) == 5)
-        let error = #expect(throws: ClusterError.self) { try add(1, old) }
-        #expect(error?.reason == .incompatible)
-        #expect(error?.description.contains("address.country, level") == true)
-        #expect(clusterFailure { try simulation.run { try await old.ask("a") { .delete($0) } } } == .incompatible)
-        // The timer waits for the newer build, and is not set aside.
-        try simulation.advance(by: .seconds(40))
-        #expect(try json() == before)
-        let again = try restart(with: New.self)
+        let old = try restart(with: Old.self)
         try simulation.advance(by: .seconds(6))
-        #expect(try add(0, again) == 15)
+        #expect(try add(1, old) == 16)
+        #expect(try json() == #"{"total":16,"address":{"street":"","country":"UK"},"coupon":"welcome","level":3}"#)
+        #expect(try add(1, restart(with: New.self)) == 17)
+        let again = try restart(with: Old.self)
+        #expect(try simulation.run { try await again.ask("a") { .delete($0) } } == 0)
+        #expect(try add(0, again) == 0)
+    }
+
+    @Test("a turn fails if its own build cannot decode the state or a timer's message")
+    func undecodable() throws {
+        let cluster = try #require(servers.cluster(on: id))
+        let actors = try cluster.host(Bookmark.self)
+        func ask(_ make: @escaping @Sendable (Reply<Bool>) -> Bookmark.Message) throws -> Bool {
+            try simulation.run { try await actors.ask("a") { make($0) } }
+        }
+        #expect(clusterFailure { try ask { .keep($0) } } == .invalid)
+        #expect(clusterFailure { try ask { .schedule($0) } } == .invalid)
+        #expect(clusterFailure { try ask { .forward($0) } } == .invalid)
+        #expect(try ask { .isEmpty($0) })
+    }
+
+    @Test("a stored message with a set field that the build does not know waits")
+    func unknownMessageField() throws {
+        let new = try #require(servers.cluster(on: id)).host(LimitedRefund.self)
+        _ = try simulation.run { try await new.ask("a") { .plan($0) } }
+        func refunded<Actor: DurableBehavior>(by build: Actor.Type) throws -> String? {
+            try simulation.run { await servers.stop(id) }
+            try servers.restart(id)
+            _ = try #require(servers.cluster(on: id)).host(build)
+            try simulation.advance(by: .seconds(40))
+            return try json()
+        }
+        #expect(try refunded(by: Refund.self) == nil)
+        #expect(try refunded(by: LimitedRefund.self) == #"{"paid":5}"#)
     }
 
     @Test("state with a renamed or retyped field is refused and kept")

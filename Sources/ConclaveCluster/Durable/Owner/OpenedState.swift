@@ -1,21 +1,33 @@
 import ConclaveCoding
 
+/// Stable digests of the paths of a type's fields, sorted, at least one and at most 1,024.
+///
+/// These are the fields that the value of `init()` shows, including nil optionals. Finding those of an empty
+/// collection's elements would mean calling `init(from:)` with invented values, which may trap.
+func declaredFields<Actor: DurableBehavior>(of: Actor.Type) -> [UInt64] {
+    Array(StoredForm.fields(of: Actor()).prefix(1024))
+}
+
 /// An actor's decoded value, and what this build knows about the bytes that it came from.
 final class OpenedState<Actor: DurableBehavior> {
     // SAFETY: only one turn at a time has this object, and a handler cannot reach it.
     @exclusivity(unchecked) var value: Actor
     /// The encoding of the unchanged value. The stored bytes may differ, for example in the order of a set.
     @exclusivity(unchecked) private var baseline: [UInt8]
-    /// The stored fields that a rewrite would lose.
-    @exclusivity(unchecked) private var unread: [String] = []
-
+    @exclusivity(unchecked) private var form = StoredForm<Actor>()
     /// The encoding of `init()`, if the value has taken fields from it that are not stored yet.
     @exclusivity(unchecked) private var defaults: [UInt8]?
+    private let actor: ActorKey
+    /// False while a server of release 0.2.0 may own this actor next.
+    private let areFieldsDeclared: Bool
 
     private static var version: UInt64 { UInt64(Actor.version) }
 
+    /// - Parameter fieldsOfVersion: The fields that all builds of this version have declared. State of a lower version
+    ///   loses only others. It is empty while servers of release 0.2.0 are members.
     /// - Throws: `ClusterError`, with `incompatible` if this build must not use the state at all.
-    init(_ stored: StoredState?, of actor: ActorKey) throws {
+    init(_ stored: StoredState?, of actor: ActorKey, fieldsOfVersion: Set<UInt64> = []) throws {
+        (self.actor, areFieldsDeclared) = (actor, !fieldsOfVersion.isEmpty)
         guard let stored else {
             let value = Actor()
             (self.value, baseline) = (value, try Self.encode(value, limit: .max))
@@ -26,80 +38,73 @@ final class OpenedState<Actor: DurableBehavior> {
             let text = "has version \(stored.version), and this build has \(Self.version)"
             throw Self.refusal(actor, text, "Upgrade this server")
         }
-        var (bytes, added) = (stored.bytes, 0)
-        var value: Actor
-        while true {
-            do {
-                var paths: [String] = []
-                value = try bytes.withUnsafeBytes {
-                    try WireFormat.decode(Actor.self, from: $0, context: nil, unread: &paths)
-                }
-                if stored.version == Self.version { unread = paths }
-                break
-            } catch {
-                let defaults = try Self.encode(Actor(), limit: .max)
-                guard added < 1000, let completed = WireFormat.adding(missingIn: error, from: defaults, to: bytes)
-                else {
-                    let advice = "Make a new field optional, or read the old form in init(from:)"
-                    throw Self.refusal(actor, "is unreadable for this build: \(error)", advice)
-                }
-                (bytes, added) = (completed, added + 1)
-                self.defaults = defaults
+        var (form, defaults) = (StoredForm<Actor>(), [UInt8]?.none)
+        let value: Actor
+        do {
+            value = try form.open(stored.bytes) {
+                let bytes = try Self.encode(Actor(), limit: .max)
+                defaults = bytes
+                return bytes
+            } mayDrop: { path in
+                stored.version < Self.version && path.map(fieldsOfVersion.contains) != true
             }
+        } catch let error as ClusterError {
+            throw error
+        } catch {
+            throw Self.refusal(actor, error)
         }
-        baseline = try Self.encode(value, limit: .max)
+        (self.form, self.defaults, baseline) = (form, defaults, try Self.encode(value, limit: .max))
         self.value = consume value
-        // A type may write more than it reads.
-        if !unread.isEmpty, haveSameContent(baseline, stored.bytes) { unread = [] }
-        // One field missing and another unknown looks like a renaming. Even a read would then be wrong.
-        if added > 0 { try requireWhole(actor) }
     }
 
-    /// Returns the state to store, or nil if the value has not changed.
+    /// Returns the state to store, or nil if the value has not changed. After an error, this object must be discarded.
+    ///
+    /// - Throws: `ClusterError`, with `invalid` if this build cannot decode the new state, or with `incompatible` if
+    ///   the change would lose fields of another build.
     func save() throws -> StoredState? {
-        let bytes = try Self.encode(value, limit: max(DurableLimit.stateBytes, baseline.count))
+        let limit = DurableLimit.stateBytes
+        let bytes = try Self.encode(value, limit: max(limit, baseline.count))
         // A default such as `UUID()` would be another one in the next turn. Order counts, because of `shuffled()`.
         let used = defaults.take()
         guard try bytes != baseline || used.map({ try $0 != Self.encode(Actor(), limit: .max) }) == true else {
             return nil
         }
-        baseline = bytes.count <= DurableLimit.stateBytes ? bytes : try Self.encode(value)
-        return StoredState(version: Self.version, bytes: baseline)
+        baseline = bytes
+        let stored: [UInt8]
+        do {
+            stored = try form.rewrite(bytes, limit: limit, notesDerivedFields: areFieldsDeclared)
+        } catch StoredForm<Actor>.Problem.undecodable(let error) {
+            throw ClusterError(.invalid, "the new state of \(actor) cannot be decoded again: \(error)")
+        } catch {
+            throw Self.refusal(actor, error)
+        }
+        guard stored.count <= limit else {
+            throw ClusterError(.limit, "a durable actor's state has at most \(limit) bytes. Split the data")
+        }
+        return StoredState(version: Self.version, bytes: stored)
     }
 
-    func requireWhole(_ actor: ActorKey) throws {
-        guard !unread.isEmpty else { return }
-        let advice = "Upgrade this server, or raise `version` if the fields were removed on purpose"
-        throw Self.refusal(actor, "has fields that this build does not read: \(unread.joined(separator: ", "))", advice)
-    }
-
-    private static func encode(_ value: Actor, limit: Int = DurableLimit.stateBytes) throws -> [UInt8] {
+    private static func encode(_ value: Actor, limit: Int) throws -> [UInt8] {
         try encodeDurable(value, as: "a durable actor's state", limit: limit)
+    }
+
+    private static func refusal(_ actor: ActorKey, _ error: any Error) -> ClusterError {
+        var cause = error
+        switch error as? StoredForm<Actor>.Problem {
+        case .renamed(let fields):
+            let advice = "Keep a renamed field's stored name with CodingKeys, or raise `version` to remove the fields"
+            return refusal(actor, "lacks fields of this build, and has others that it does not know: \(fields)", advice)
+        case .wouldLose(let fields):
+            let advice = "Upgrade this server, or raise `version` if the fields were removed on purpose"
+            return refusal(actor, "has fields that this build does not know and cannot keep: \(fields)", advice)
+        case .undecodable(let error): cause = error
+        case nil: break
+        }
+        let advice = "Make a new field optional, or read the old form in init(from:)"
+        return refusal(actor, "is unreadable for this build: \(cause)", advice)
     }
 
     private static func refusal(_ actor: ActorKey, _ problem: String, _ advice: String) -> ClusterError {
         ClusterError(.incompatible, "the state of \(actor) \(problem). It is kept unchanged. \(advice)")
     }
-}
-
-/// Whether two encodings differ at most in the order of elements, as those of equal sets and dictionaries may.
-private func haveSameContent(_ a: [UInt8], _ b: [UInt8]) -> Bool {
-    a == b || a.count == b.count && sortedContent(of: a).map { $0 == sortedContent(of: b) } == true
-}
-
-/// JSON with the elements of each list and record sorted. Its strings are in hexadecimal, so they have no punctuation.
-private func sortedContent(of bytes: [UInt8]) -> String? {
-    guard let json = try? WireFormat.json(bytes, quote: { $0.utf8.map { "x" + String($0, radix: 16) }.joined() + "'" })
-    else { return nil }
-    var levels = [[""]]
-    func append(_ text: String) { levels[levels.count - 1][levels[levels.count - 1].count - 1] += text }
-    for symbol in json.unicodeScalars {
-        switch symbol {
-        case "[", "{": levels.append([""])
-        case ",": levels[levels.count - 1].append("")
-        case "]", "}": append("(" + levels.removeLast().sorted().joined(separator: ",") + String(symbol))
-        default: append(String(symbol))
-        }
-    }
-    return levels[0][0]
 }

@@ -69,9 +69,6 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
 
         let verdict = Verdict.done(try replies.takeAnswers(limit: cluster.parts.durable.messageLimitBytes))
         let saved = turn.isDeleted ? nil : try state.save()
-        if saved != nil || turn.isDeleted || !turn.steps.isEmpty || !turn.notices.isEmpty || held.item != nil {
-            try state.requireWhole(key)
-        }
         if !turn.steps.isEmpty { held.steps += turn.steps }
         if let saved { held.steps.append(.save(saved)) }
         if turn.isDeleted { held.steps.append(.delete) }
@@ -83,7 +80,7 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
 
     private func decode(_ bytes: [UInt8], _ replies: TurnReplies) throws -> Actor.Message {
         do {
-            return try bytes.withUnsafeBytes { try WireFormat.decode(Actor.Message.self, from: $0, context: replies) }
+            return try decodeDurable(Actor.Message.self, from: bytes, replies: replies)
         } catch {
             let text = "the build on \(cluster.id) cannot read a message for \(key): \(error). Upgrade that server"
             throw Unreadable(error: ClusterError(.incompatible, text))

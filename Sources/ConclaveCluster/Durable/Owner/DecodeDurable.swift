@@ -1,0 +1,14 @@
+import Conclave
+import ConclaveCoding
+import ConclaveRemote
+
+/// Decodes a durable actor's message. Throws if it has a set field that this build does not know.
+func decodeDurable<Message: Codable>(_ type: Message.Type, from bytes: [UInt8], replies: TurnReplies) throws -> Message
+{
+    try WireFormat.decodeWhole(type, from: bytes, context: replies, encodingContext: IgnoredReplies())
+}
+
+/// Lets a message be encoded only to see its fields.
+private final class IgnoredReplies: ReplyWriter {
+    func index<Value: Codable>(of reply: Reply<Value>) -> Int { 0 }
+}

@@ -1,0 +1,59 @@
+/// What a type did while it decoded a value. All numbers are offsets in the input.
+final class ReadLog {
+    /// A field that the type asked for, and that the record does not have.
+    struct Absence {
+        let record: Int
+        let name: UInt64
+    }
+
+    /// Whether `pairLists` is filled. That takes a search at run time for each list.
+    let findsPairs: Bool
+    // SAFETY: no access to these properties spans a call of a user's code, so accesses cannot overlap.
+    /// The values that were read, and the containers that were opened.
+    @exclusivity(unchecked) private(set) var reads: [Int32] = []
+    /// The values that the type failed to read at least once.
+    @exclusivity(unchecked) var failures: [Int32] = []
+    @exclusivity(unchecked) private(set) var absences: [Absence] = []
+    /// The records whose names are data.
+    @exclusivity(unchecked) var dictionaries: [Int32] = []
+    /// The lists in which the keys and values of a dictionary alternate.
+    @exclusivity(unchecked) var pairLists: [Int32] = []
+    @exclusivity(unchecked) private var lastRead = -1
+
+    init(findsPairs: Bool) {
+        self.findsPairs = findsPairs
+        reads.reserveCapacity(32)
+    }
+
+    func noteRead(at offset: Int) {
+        guard offset != lastRead else { return }
+        lastRead = offset
+        reads.append(Int32(offset))
+    }
+
+    func forgetReads(from count: Int) {
+        reads.removeLast(reads.count - count)
+        lastRead = -1
+    }
+
+    func noteAbsent(_ name: UnsafeRawBufferPointer, in record: Int) {
+        absences.append(Absence(record: record, name: Digest.of(name)))
+    }
+
+    /// Whether the type has read each value of `input` in order, as most do. This check takes no memory.
+    func isPlainlyComplete(for input: WireBytes) -> Bool {
+        var next = 0
+        func isRead(_ offset: Int) -> Bool {
+            guard next < reads.count && reads[next] == offset else { return false }
+            next += 1
+            var all = true
+            if input[offset] == Tag.record {
+                input.forEachWrittenField(at: offset) { all = all && isRead(Int($0.value)) }
+            } else if input[offset] == Tag.list {
+                input.forEachElement(at: offset) { all = all && isRead($0) }
+            }
+            return all
+        }
+        return isRead(0)
+    }
+}

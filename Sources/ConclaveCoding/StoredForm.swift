@@ -1,0 +1,157 @@
+/// Reads and rewrites a stored value that other builds of its type may have written.
+///
+/// A field is the build's own if the build reads or writes it. Missing fields get their defaults, and unknown ones are
+/// kept. An unknown field, together with a missing one that the writer did not know, counts as a renaming.
+package struct StoredForm<Value: Codable> {
+    package enum Problem: Error {
+        /// The type cannot decode the bytes.
+        case undecodable(any Error)
+        /// The value has these unknown fields, and lacks others.
+        case renamed(String)
+        /// The new value has no certain place for these unknown fields.
+        case wouldLose(String)
+    }
+
+    private struct Kept {
+        let survey: Survey
+        let unknown: [Survey.Unread]
+        let note: WriterNote
+        /// False if even the unchanged value has no place for them, as when `init(from:)` moves their record.
+        var hasPlace = true
+    }
+
+    private static var mostDefaults: Int { 1000 }
+
+    /// Nil if the build knows all stored fields.
+    private var kept: Kept?
+
+    /// The form of a value that is not stored yet.
+    package init() {}
+
+    /// Decodes stored bytes. Throws a ``Problem``, or what `defaults` throws.
+    ///
+    /// - Parameters:
+    ///   - defaults: Returns the encoded value that supplies missing fields. It is called only if one is missing.
+    ///   - mayDrop: Whether the unread field with this path was removed on purpose. The path is nil for a value
+    ///     that has no name, or that the type failed to read.
+    package mutating func open(_ stored: [UInt8], defaults: () throws -> [UInt8], mayDrop: (UInt64?) -> Bool) throws
+        -> Value
+    {
+        var (bytes, added, source) = (stored, [[[UInt8]]](), [UInt8]?.none)
+        while true {
+            let log = ReadLog(findsPairs: true)
+            let decoded: (value: Value, isComplete: Bool)
+            do { decoded = try WireFormat.decode(Value.self, from: bytes, context: nil, log: log) } catch {
+                guard added.count < Self.mostDefaults, let path = WireFormat.missingField(in: error) else {
+                    throw Problem.undecodable(error)
+                }
+                let all = try source ?? defaults()
+                guard let completed = WireFormat.adding(path, from: all, to: bytes) else {
+                    throw Problem.undecodable(error)
+                }
+                (bytes, source) = (completed, all)
+                added.append(path)
+                continue
+            }
+            if decoded.isComplete { return decoded.value }
+            Self.note(added, in: bytes, log)
+            let survey = Survey(bytes, log)
+            if survey.unread.isEmpty { return decoded.value }
+            let note = stored.withUnsafeBytes { WriterNote(in: WireBytes(checked: $0)) }
+            try keep(survey, note, of: decoded.value, hasDefaults: !added.isEmpty, mayDrop)
+            return decoded.value
+        }
+    }
+
+    /// Returns the bytes to store for the encoding of a changed value. Throws a ``Problem``.
+    ///
+    /// - Parameters:
+    ///   - limit: The writer's note is left out if the result would be larger with it.
+    ///   - notesDerivedFields: If false, a value with fields that its type does not read gets no note. Release 0.2.0
+    ///     changes such a value only if the bytes have the size of its own.
+    package mutating func rewrite(_ bytes: [UInt8], limit: Int, notesDerivedFields: Bool) throws -> [UInt8] {
+        let log = ReadLog(findsPairs: false)
+        if try Self.check(bytes, log) && log.absences.isEmpty && kept == nil { return bytes }
+        let survey = Survey(bytes, log)
+        var (result, note) = (bytes, WriterNote(survey))
+        if let old = kept {
+            guard old.hasPlace,
+                let merged = try? Graft.copy(old.unknown, from: old.survey, into: survey, allowsRemoval: true)
+            else { throw Problem.wouldLose(old.survey.describe(old.unknown)) }
+            result = merged
+            note.addNilFields(of: old.note)
+            let log = ReadLog(findsPairs: true)
+            _ = try Self.check(merged, log)
+            let (next, paths) = (Survey(merged, log), Set(old.unknown.map(\.path)))
+            let unknown = next.unread.filter { paths.contains($0.path) }
+            kept = unknown.isEmpty ? nil : Kept(survey: next, unknown: unknown, note: old.note)
+        } else if !notesDerivedFields && !survey.unread.isEmpty
+            && !survey.unread.contains(where: { $0.kind == .failed })
+        {
+            return bytes
+        }
+        let noted = note.attached(to: result)
+        return noted.count <= limit ? noted : result
+    }
+
+    /// The paths of the fields that the type reads or writes for `value`, sorted. Dictionary keys are not fields.
+    ///
+    /// The first is the path of the whole value, so the result is never empty.
+    package static func fields(of value: Value) -> [UInt64] {
+        var bytes: [UInt8] = []
+        let log = ReadLog(findsPairs: false)
+        guard (try? WireFormat.encode(value, into: &bytes, context: nil, for: .transport)) != nil,
+            (try? check(bytes, log)) != nil
+        else { return [Digest.root] }
+        let survey = Survey(bytes, log)
+        let written = try? survey.paths(writtenBy: value, context: nil, withPositions: false)
+        return (written ?? []).union(survey.absent + [Digest.root]).sorted()
+    }
+
+    /// Decodes `bytes`, and returns whether the type plainly read everything.
+    private static func check(_ bytes: [UInt8], _ log: ReadLog) throws -> Bool {
+        do { return try WireFormat.decode(Value.self, from: bytes, context: nil, log: log).isComplete } catch {
+            throw Problem.undecodable(error)
+        }
+    }
+
+    /// Logs the fields that were added to `bytes` as absent.
+    private static func note(_ added: [[[UInt8]]], in bytes: [UInt8], _ log: ReadLog) {
+        bytes.withUnsafeBytes { bytes in
+            let input = WireBytes(checked: bytes)
+            for path in added {
+                var record: Int? = 0
+                for name in path.dropLast() { record = record.flatMap { input.value(named: name, at: $0) } }
+                if let record { path.last?.withUnsafeBytes { log.noteAbsent($0, in: record) } }
+            }
+        }
+    }
+
+    private mutating func keep(
+        _ survey: Survey,
+        _ note: WriterNote,
+        of value: Value,
+        hasDefaults: Bool,
+        _ mayDrop: (UInt64?) -> Bool
+    ) throws {
+        var unknown = survey.unread.filter { unread in
+            let isPlaceholder = unread.kind == .positional && survey.bytes[unread.offset] == Tag.null
+            return !isPlaceholder && !note.isDerived(unread.path) && !mayDrop(unread.kind == .field ? unread.path : nil)
+        }
+        if unknown.isEmpty { return }
+        let own = try survey.paths(writtenBy: value, context: nil)
+        unknown.removeAll { $0.kind != .failed && own.contains($0.path) }
+        if unknown.isEmpty { return }
+        let candidates = unknown.filter { $0.kind == .field || hasDefaults }
+        guard candidates.isEmpty || survey.absent.allSatisfy(note.isNil) else {
+            throw Problem.renamed(survey.describe(candidates))
+        }
+        var bytes: [UInt8] = []
+        let log = ReadLog(findsPairs: false)
+        try WireFormat.encode(value, into: &bytes, context: nil, for: .transport)
+        let hasPlace =
+            (try? Self.check(bytes, log)) != nil
+            && (try? Graft.copy(unknown, from: survey, into: Survey(bytes, log), allowsRemoval: false)) != nil
+        kept = Kept(survey: survey, unknown: unknown, note: note, hasPlace: hasPlace)
+    }
+}

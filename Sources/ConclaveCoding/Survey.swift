@@ -1,0 +1,220 @@
+/// The bytes of a value, and what a type has made of each part of them.
+///
+/// A path is the digest of the names that lead to a field. All elements of a list or dictionary have the same path.
+struct Survey {
+    /// A value that the type did not read.
+    struct Unread {
+        enum Kind {
+            case field
+            /// An element of a list, or a payload without a label. Its path has its position.
+            case positional
+            /// The type tried to read it and caught the error, or skipped a dictionary's entry.
+            case failed
+        }
+
+        let offset: Int
+        let path: UInt64
+        let kind: Kind
+    }
+
+    /// A field that counts, or an element.
+    struct Child {
+        let offset: Int
+        /// Nil for an element.
+        let field: WireBytes.Field?
+        /// The digest of the name, or the position.
+        let name: UInt64
+    }
+
+    /// What is known about the value at an offset.
+    struct Marks: OptionSet {
+        let rawValue: UInt8
+
+        static var read: Marks { Marks(rawValue: 1) }
+        static var failed: Marks { Marks(rawValue: 2) }
+        static var dictionary: Marks { Marks(rawValue: 4) }
+        static var pairs: Marks { Marks(rawValue: 8) }
+        static var lacksFields: Marks { Marks(rawValue: 16) }
+    }
+
+    let bytes: [UInt8]
+    /// One for each byte.
+    private(set) var marks: [Marks]
+    /// In the order of the bytes.
+    private(set) var unread: [Unread] = []
+    /// The paths of the fields that the type asked for in vain. They may repeat.
+    private(set) var absent: [UInt64] = []
+    private var dictionaryPaths: Set<UInt64> = []
+
+    /// `log` comes from decoding `bytes`.
+    init(_ bytes: [UInt8], _ log: ReadLog) {
+        self.bytes = bytes
+        marks = Array(repeating: [], count: bytes.count)
+        for offset in log.reads { marks[Int(offset)].insert(.read) }
+        for offset in log.failures { marks[Int(offset)].insert(.failed) }
+        for offset in log.dictionaries { marks[Int(offset)].insert(.dictionary) }
+        for offset in log.pairLists { marks[Int(offset)].insert(.pairs) }
+        for absence in log.absences { marks[absence.record].insert(.lacksFields) }
+        var lacking: [(record: Int, path: UInt64)] = []
+        bytes.withUnsafeBytes { bytes in
+            let input = WireBytes(checked: bytes)
+            if isRead(0, in: input) { return visit(0, Digest.root, input, &lacking) }
+            unread.append(Unread(offset: 0, path: Digest.root, kind: .failed))
+        }
+        for absence in log.absences {
+            let index = lacking.firstIndex(ascendingTo: absence.record) { $0.record }
+            guard index < lacking.count && lacking[index].record == absence.record else { continue }
+            absent.append(Digest.join(lacking[index].path, absence.name))
+        }
+    }
+
+    /// Bytes are read at once, or one by one up to the last.
+    func isRead(_ offset: Int, in input: WireBytes) -> Bool {
+        marks[offset].contains(.read)
+            || (input[offset] == Tag.bytes && marks[input.end(at: offset) - 1].contains(.read))
+    }
+
+    /// The paths that `value` writes, including those of nil optionals. Its dictionaries are those of this survey.
+    func paths(writtenBy value: some Encodable, context: AnyObject?, withPositions: Bool = true) throws -> Set<UInt64> {
+        var (listing, paths) = ([UInt8](), Set<UInt64>())
+        try WireFormat.encode(value, into: &listing, context: context, for: .listingFields)
+        func collect(_ offset: Int, _ path: UInt64, _ input: WireBytes) {
+            let isDictionary = dictionaryPaths.contains(path)
+            for child in input.children(at: offset, isDictionary: isDictionary) {
+                let isElement = isDictionary || child.field == nil
+                if !isDictionary && (withPositions || !isElement) { paths.insert(Digest.join(path, child.name)) }
+                collect(child.offset, Digest.join(path, isElement ? Digest.element : child.name), input)
+            }
+        }
+        listing.withUnsafeBytes { collect(0, Digest.root, WireBytes(checked: $0)) }
+        return paths
+    }
+
+    /// The first 16 values as a short, escaped text, such as `items[2].colour, level`.
+    func describe(_ values: some Sequence<Unread>) -> String { names(of: values).joined(separator: ", ") }
+
+    func names(of values: some Sequence<Unread>) -> [String] {
+        bytes.withUnsafeBytes { bytes in
+            values.prefix(16).map { value in
+                var steps = Int.max
+                let path = WireBytes(checked: bytes).path(to: value.offset, steps: &steps)
+                return path.isEmpty ? "self" : CodingFailure.describe(path)
+            }
+        }
+    }
+
+    private mutating func visit(
+        _ offset: Int,
+        _ path: UInt64,
+        _ input: WireBytes,
+        _ lacking: inout [(record: Int, path: UInt64)]
+    ) {
+        guard input[offset] >= Tag.list else { return }
+        let isDictionary = marks[offset].contains(.dictionary)
+        if isDictionary { dictionaryPaths.insert(path) }
+        if marks[offset].contains(.lacksFields) { lacking.append((offset, path)) }
+        // Most values are scalars that were read. They need no path.
+        var isFlat = true
+        func check(_ child: Int) { isFlat = isFlat && input[child] < Tag.list && marks[child].contains(.read) }
+        if input[offset] == Tag.list {
+            input.forEachElement(at: offset, check)
+        } else {
+            input.forEachWrittenField(at: offset) { check(Int($0.value)) }
+        }
+        if isFlat { return }
+        for child in input.children(at: offset, isDictionary: isDictionary) {
+            if isRead(child.offset, in: input) {
+                let step = isDictionary || child.field == nil ? Digest.element : child.name
+                visit(child.offset, Digest.join(path, step), input, &lacking)
+                continue
+            }
+            let isNamed = child.field.map { Payloads.position(named: input[$0.name]) == nil } ?? false
+            let isFailed = isDictionary || marks[child.offset].contains(.failed)
+            let kind: Unread.Kind = isFailed ? .failed : isNamed ? .field : .positional
+            let step = isDictionary ? Digest.element : child.name
+            unread.append(Unread(offset: child.offset, path: Digest.join(path, step), kind: kind))
+        }
+    }
+}
+
+extension WireBytes {
+    /// The elements of a list, or the fields that count of a record. Other values have none.
+    func children(at offset: Int, isDictionary: Bool) -> [Survey.Child] {
+        var children: [Survey.Child] = []
+        if self[offset] == Tag.list {
+            forEachElement(at: offset) {
+                children.append(Survey.Child(offset: $0, field: nil, name: Digest.element + 1 + UInt64(children.count)))
+            }
+        } else if self[offset] == Tag.record {
+            children.reserveCapacity(8)
+            let payloads = isDictionary ? 0 : Payloads.scan(offset, in: self).written
+            Record(at: offset, in: self).forEachField(in: self) { field in
+                let name = Digest.name(self[field.name], payloads: payloads)
+                children.append(Survey.Child(offset: Int(field.value), field: field, name: name))
+            }
+        }
+        return children
+    }
+}
+
+extension Array {
+    /// The first index whose key is at least `bound`, or the end. The keys must ascend.
+    func firstIndex(ascendingTo bound: Int, key: (Element) -> Int) -> Int {
+        var range = indices
+        while !range.isEmpty {
+            let middle = range.lowerBound + range.count / 2
+            range = key(self[middle]) < bound ? middle + 1..<range.upperBound : range.lowerBound..<middle
+        }
+        return range.lowerBound
+    }
+}
+
+extension WireFormat {
+    /// Reads a value like ``decode(_:from:context:)``, and fills `log`. Returns whether it plainly read everything.
+    static func decode<T: Decodable>(_ type: T.Type, from bytes: [UInt8], context: AnyObject?, log: ReadLog) throws
+        -> (value: T, isComplete: Bool)
+    {
+        try bytes.withUnsafeBytes { bytes in
+            let input = try WireBytes(checking: bytes)
+            return (try Reading(input, context: context, log: log).run(type), log.isPlainlyComplete(for: input))
+        }
+    }
+
+    /// Reads a value like ``decode(_:from:context:)``, and sets `unread` to the paths of what the type did not read.
+    ///
+    /// It names the first 16 fields or elements, such as `items[2].colour`. A value counts as unread if reading it
+    /// failed and the type caught the error. The paths are short and escaped.
+    package static func decode<T: Decodable>(
+        _ type: T.Type,
+        from bytes: UnsafeRawBufferPointer,
+        context: AnyObject?,
+        unread: inout [String]
+    ) throws -> T {
+        let (bytes, log) = (Array(bytes), ReadLog(findsPairs: false))
+        let value = try decode(type, from: bytes, context: context, log: log).value
+        let survey = Survey(bytes, log)
+        unread = survey.names(of: survey.unread)
+        return value
+    }
+
+    /// Reads a value, and throws a ``CodingFailure`` if it has a set field that the type neither reads nor writes.
+    ///
+    /// To find out what the type writes, the value may be encoded with `encodingContext`.
+    package static func decodeWhole<T: Codable>(
+        _ type: T.Type,
+        from bytes: [UInt8],
+        context: AnyObject?,
+        encodingContext: @autoclosure () -> AnyObject?
+    ) throws -> T {
+        let log = ReadLog(findsPairs: false)
+        let (value, isComplete) = try decode(type, from: bytes, context: context, log: log)
+        if isComplete { return value }
+        let survey = Survey(bytes, log)
+        var unknown = survey.unread.filter { $0.kind != .failed && bytes[$0.offset] != Tag.null }
+        if unknown.isEmpty { return value }
+        let own = try survey.paths(writtenBy: value, context: encodingContext())
+        unknown.removeAll { own.contains($0.path) }
+        if unknown.isEmpty { return value }
+        throw CodingFailure(.mismatch, "it has fields that this build does not know: \(survey.describe(unknown))")
+    }
+}
