@@ -43,6 +43,13 @@ class Server:
         self.begin(command)
         return self.answer()
 
+    def stop(self) -> None:
+        """Ends the input, after which the process stops gracefully."""
+        self.check_alive()
+        self.process.communicate()
+        if self.process.returncode != 0:
+            self.check_alive()
+
     def check_alive(self) -> None:
         if (code := self.process.poll()) is not None:
             check(False, f"{self._log.stem} ended with code {code}: {self._log.read_text(errors='replace')[-2000:]}")

@@ -1,7 +1,8 @@
 """Records and checks the command lines that a release's executables accept.
 
 A line of the file has an exit code and a command. No command does real work: it ends with --help, or it fails after its
-arguments are parsed, because its directory cannot be created or no server listens on its port.
+arguments are parsed, because its directory cannot be created or no server listens on its port. The
+exception is a simulation of less than a second for each workload.
 """
 
 import concurrent.futures
@@ -40,11 +41,18 @@ WRITTEN_CALLS = [
     f"{NODE} --peers 1=127.0.0.1:{{closed}} --new-cluster --http-port off {LIMITS} {TIMES} {ACCESS}",
     f"{NODE} --peers 1=[::1]:{{closed}} --host 127.0.0.1 --cluster-id {'0f' * 16} --adopt-term 3",
     f"{NODE} --join localhost:{{closed}} --peer-port {{closed}} --peer-proxy 127.0.0.1:{{closed}}",
+    f"{NODE} --peers 1=localhost:{{closed}}, --memory 1.5gb --snapshot-bytes 64MiB --heartbeat 150ms"
+    " --election-timeout 1.5s --request-timeout 2s --cluster-secret-file {file} --old-secret-file {file}",
+    f"{NODE} --peers 1=127.0.0.1:{{closed}} --clock-shift-file {{file}}/clock",
     "conclave client -h 127.0.0.1 -p {closed} --resp3 --password-file {file} -- GET -key",
     *(f"conclave sim --seed 1 --runs 1 --minutes 0.01 --twice --profile {name} --plan {{file}}/plan"
       for name in ("calm", "net", "disk", "all")),
+    *(f"conclave sim --seed 1 --runs 1 --minutes 0.01 --workload {name}"
+      for name in ("store", "register", "actors", "durable")),
     "conclave sim --scenario {file}/scenario",
     *(f"{TORTURE} {faults}" for faults in ("all", "none", "kill,pause,partition,one-way,slow,disk,membership")),
+    f"{TORTURE} thin,clock",
+    "conclave check -",
     "conclave check {file}/history --timeline {file}/timeline",
     "conclave recover -d {file}/data --yes",
     "conclave status --json --endpoints 127.0.0.1:{closed},localhost:{closed}",

@@ -14,11 +14,6 @@ from cluster import ROOT, ToolMissing, check, require_tool
 from release_support import PATIENCE, new_folder, pack, unpack, write_json
 
 FILE = "library.json"
-SOURCE = pathlib.Path(ROOT, "Tests", "Releases", "EmbeddedNodes.swift")
-
-# This product uses the same libraries as the program.
-MODEL = "demo-replicated-agent"
-OBJECTS_OF_MODEL = ("ReplicatedAgent.build", "DemoSupport.build")
 
 # Values of `snapshotAfterEntries`.
 OFTEN = 8
@@ -26,22 +21,28 @@ NEVER = 1_000_000
 
 
 @functools.cache
-def build(programs: pathlib.Path, work: pathlib.Path) -> pathlib.Path:
-    listing = programs / f"{MODEL}.product" / "Objects.LinkFileList"
+def link(name: str, demo: str, target: str, programs: pathlib.Path, work: pathlib.Path) -> pathlib.Path:
+    """Builds a file of Tests/Releases with the libraries that the product `demo` uses besides its own `target`."""
+    source = pathlib.Path(ROOT, "Tests", "Releases", name)
+    listing = programs / f"{demo}.product" / "Objects.LinkFileList"
     if not listing.exists():
         raise ToolMissing(f"{listing}; run 'swift build'")
     objects = [pathlib.Path(path) for path in shlex.split(listing.read_text())]
-    objects = [path for path in objects if path.parent.name not in OBJECTS_OF_MODEL]
-    program = new_folder(work) / "embedded-nodes"
+    objects = [path for path in objects if path.parent.name not in (f"{target}.build", "DemoSupport.build")]
+    program = new_folder(work) / source.stem
     command = [require_tool("swiftc"), "-parse-as-library", "-swift-version", "6", "-I", str(programs / "Modules")]
     for folder in sorted({path.parent for path in objects if path.name.endswith(".c.o")}):
         command += ["-Xcc", f"-fmodule-map-file={folder / 'module.modulemap'}"]
     if not any(path.name.startswith("CodableStateMachine.") for path in objects):
         command.append("-DWITHOUT_CODABLE_STATE_MACHINE")
-    command += [str(SOURCE), *map(str, objects), "-o", str(program)]
+    command += [str(source), *map(str, objects), "-o", str(program)]
     done = subprocess.run(command, capture_output=True, text=True, check=False)
-    check(done.returncode == 0, f"{SOURCE.name} does not compile:\n{done.stderr}")
+    check(done.returncode == 0, f"{name} does not compile:\n{done.stderr}")
     return program
+
+
+def build(programs: pathlib.Path, work: pathlib.Path) -> pathlib.Path:
+    return link("EmbeddedNodes.swift", "demo-replicated-agent", "ReplicatedAgent", programs, work)
 
 
 def append(program: pathlib.Path, data: pathlib.Path, snapshot_after: int, words: list[str], before: list[str]) -> None:

@@ -48,7 +48,7 @@ def fetch(port: int, path: str, body: str | None = None) -> tuple[int, str]:
 
 def paths(port: int) -> list[str]:
     """The routes, and the files that the page loads."""
-    found = ["/", "/events", "/metrics"]
+    found = ["/", "/events", "/metrics", "/livez", "/readyz"]
     for path in found:
         names = re.findall(r"""["'](?:\./|/)?([\w-]+\.(?:js|css|svg))["']""", fetch(port, path)[1])
         found += sorted({f"/{name}" for name in names} - set(found))

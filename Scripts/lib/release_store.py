@@ -18,6 +18,7 @@ from release_support import (
     new_folder,
     pack,
     require,
+    shift_clock,
     unpack,
     write_json,
 )
@@ -94,8 +95,10 @@ SECOND_WRITES = f"""
 class Writer:
     """Writes the same kinds of data before a snapshot and after it."""
 
-    def __init__(self, port: int) -> None:
+    def __init__(self, port: int, clock: pathlib.Path | None = None) -> None:
+        """`clock` is the --clock-shift-file of a sole server. With it, each part begins with a repair of the time."""
         self.port = port
+        self.clock = clock
         self.has_expiry = not isinstance(insist(port, "PEXPIRETIME", "key"), ReplyError)
         self.keys: dict[str, None] = {}
         self.repeats: list[tuple[list[str], str]] = []
@@ -106,7 +109,16 @@ class Writer:
         self.keys[name] = None
         return name.encode("latin-1")
 
+    def repair_time(self, clock: pathlib.Path) -> None:
+        """Writes the kind of log entry that format 3 adds."""
+        shift_clock(clock, 3600)
+        require(self.port, "SET", self.key("ahead"), "a", "EX", LIFETIME_SECONDS)
+        shift_clock(clock, 0)
+        eventually(lambda: require(self.port, "RAFT.REPAIR_TIME"), PATIENCE, "a repair corrects the store's time")
+
     def write(self, part: str) -> None:
+        if self.clock:
+            self.repair_time(self.clock)
         script = FIRST_WRITES + (SECOND_WRITES if self.has_expiry else "")
         commands: list[list[object]] = [
             [self.key(f"{part}:{word[1:]}") if word[0] == "@" else word for word in line.split()]
@@ -199,12 +211,14 @@ def record_server(release: pathlib.Path, binary: str, work: pathlib.Path) -> Con
     with founder.running(binary, new_folder(work), *options):
         require(founder.port, "DBSIZE")
         server = Server(2)
-        with server.running(binary, data, "--join", f"127.0.0.1:{founder.port}"):
+        clock = new_folder(work) / "clock"
+        shift_clock(clock, 0)
+        with server.running(binary, data, "--join", f"127.0.0.1:{founder.port}", "--clock-shift-file", str(clock)):
             require(founder.port, "RAFT.NODE", "ADD", 2, server.peer_address)
             eventually(lambda: read_members(founder.port)["2"] == "voter", PATIENCE, "server 2 is promoted")
             require(founder.port, "RAFT.TRANSFER_LEADER", 2)
             require(server.port, "RAFT.NODE", "REMOVE", 1)
-            writer = Writer(server.port)
+            writer = Writer(server.port, clock)
             writer.write_snapshot_and_tail([server.port])
             content = writer.finish([server.port])
     pack(data, release / "server.tar.xz")

@@ -32,6 +32,13 @@ def write_json(path: pathlib.Path, value: object) -> None:
     path.write_text(json.dumps(value, indent=1, sort_keys=True) + "\n")
 
 
+def shift_clock(file: pathlib.Path, seconds: int) -> None:
+    """Shifts the time of day of the servers that have this --clock-shift-file."""
+    file.touch()
+    with file.open("r+b") as content:
+        content.write(seconds.to_bytes(4, "little", signed=True))
+
+
 def pack(folder: pathlib.Path, archive: pathlib.Path) -> None:
     """Compresses the files in a folder, without their owners and times.
 

@@ -1,0 +1,233 @@
+"""Records and checks the durable actors of an actor cluster: the directories of three servers, and a backup.
+
+The program is Tests/Releases/DurableServers.swift. Each call adds its request id as a line to the actor's state.
+"""
+
+import contextlib
+import copy
+import json
+import pathlib
+import time
+from collections.abc import Iterator
+from typing import Any, TypedDict
+
+from cluster import CheckFailed, check, eventually, free_base_port
+from load_servers import Server
+from release_library import link
+from release_store import expect
+from release_support import PATIENCE, new_folder, pack, unpack, write_json
+
+FILE = "durable.json"
+PARTS = ("snapshot", "tail")
+
+# How many request ids an actor keeps with their answers, however old they are.
+KEPT_ANSWERS = 64
+# The delay of the timer that becomes due while the data is stored.
+SOON_SECONDS = 30
+
+# Keys with a message that is set aside: the call that causes it, and the lines that a retry adds.
+SET_ASIDE = {
+    "failed-send": ("sendGuarded", ["first - send"]),
+    "failed-timer": ("startGuarded", ["first 7 -"]),
+    "failed-ticks": ("repeatGuarded", ["tick", "tick"]),
+}
+
+# By key: the kind, the state, the number of waiting sends, the timers, and the messages that are set aside.
+Actors = dict[str, Any]
+
+
+class Content(TypedDict):
+    """What the release itself read from its data."""
+
+    actors: Actors
+    # Calls with a request id, each with the answer to a retry.
+    repeats: dict[str, str]
+    # The highest fencing token.
+    token: int
+
+
+class Servers:
+    """The servers of one directory, in one process. They run no actor before `host`."""
+
+    def __init__(self, process: Server, count: int) -> None:
+        self.process = process
+        self.numbers = range(1, count + 1)
+
+    def command(self, words: str, server: int = 1) -> dict[str, Any]:
+        return self.process.ask(f"{server} {words}")
+
+    def on_all(self, words: str) -> list[dict[str, Any]]:
+        return [self.command(words, server) for server in self.numbers]
+
+    def call(self, words: str, server: int = 1) -> str:
+        """Makes a call with a request id. Repeats it if its outcome is unknown, because an owner lost its lease."""
+
+        def attempt() -> str | None:
+            answer: str = self.command(words, server)["answer"]
+            return None if answer == "unknown" else answer
+
+        return eventually(attempt, PATIENCE, f"'{words}' has an answer")
+
+    def expect_actors(self, expected: Actors) -> None:
+        for server, actors in zip(self.numbers, self.on_all("describe"), strict=True):
+            expect(f"on server {server}, the actor", actors, expected)
+
+    def await_actors(self, expected: Actors) -> None:
+        with contextlib.suppress(CheckFailed):
+            eventually(lambda: self.command("describe") == expected, PATIENCE, "the actors are as expected", pause=0.2)
+        # After a timeout, this names the difference.
+        self.expect_actors(expected)
+
+
+@contextlib.contextmanager
+def running(program: pathlib.Path, data: pathlib.Path, count: int, name: str, source: str = "-") -> Iterator[Servers]:
+    """Runs the servers on new ports. Ends them with kill -9, unless they were stopped."""
+    base = free_base_port(count)
+    command = [str(program), str(data), name, source, *(str(base + offset) for offset in range(count))]
+    with contextlib.ExitStack() as stack:
+        yield Servers(Server(command, data.with_suffix(".log"), stack), count)
+
+
+def build(programs: pathlib.Path, work: pathlib.Path) -> pathlib.Path:
+    return link("DurableServers.swift", "demo-durable-bank", "ConclaveDurableBankDemo", programs, work)
+
+
+# Recording.
+
+
+def write_part(servers: Servers, part: str) -> list[str]:
+    """Writes the same kinds of data before a snapshot and after it. Returns the calls whose ids never expire."""
+    kept = [f"write {part}:plain first", f"write {part}:plain second remark", f"refuse {part}:plain third"]
+    kept += [f"answerAtLength {part}:plain fourth", f"write both {part}", f"forward {part}:sender {part}"]
+    kept += [f"startDistant {part}:distant first", f"startAndCancel {part}:distant second"]
+    kept += [f"startTicking {part}:ticking first"]
+    kept += [f"{action} {part}:{key} first" for key, (action, _) in SET_ASIDE.items()]
+    kept += [f"sendGuarded {part}:{key} first" for key in ("retried", "discarded")]
+    busy = [f"write {part}:busy {number}" for number in range(KEPT_ANSWERS + 3)]
+    deleted = [f"startDistant {part}:deleted first", f"delete {part}:deleted second", f"write {part}:old first"]
+    for number, words in enumerate(kept + busy + deleted):
+        servers.call(words, server=number % 3 + 1)
+
+    def actor(key: str) -> Any:
+        return servers.command("describe")[f"{part}:{key}"]
+
+    failing = [*SET_ASIDE, "retried", "discarded"]
+    eventually(lambda: all(actor(key)["set_aside"] for key in failing), PATIENCE, "messages are set aside", pause=1)
+    servers.command(f"discard {part}:discarded")
+    servers.call(f"open {part}:retried second")
+    servers.command(f"retry {part}:retried")
+    eventually(lambda: len(actor("retried")["state"]["lines"]) == 3, PATIENCE, "a retried message arrives")
+    return kept + busy[-KEPT_ANSWERS:]
+
+
+def record(release: pathlib.Path, programs: pathlib.Path, work: pathlib.Path) -> None:
+    """Three servers after kill -9.
+
+    Server 1 takes another snapshot for the backup, so its snapshot and the tails of the others must agree.
+    """
+    data, backup = new_folder(work), new_folder(work)
+    with running(build(programs, work), data, 3, "actors") as servers:
+        servers.on_all("host")
+        calls = write_part(servers, "snapshot")
+        servers.command("register snapshot")
+        # A backup begins with a snapshot.
+        servers.on_all(f"backup {new_folder(work) / 'unused'}")
+        calls += write_part(servers, "tail")
+        servers.call("delete snapshot:old second")
+        token = max(servers.command("register tail")["token"], servers.command("token")["token"])
+        repeats = {words: servers.call(words) for words in calls}
+        began = time.monotonic()
+        servers.call("startSoon soon first")
+        servers.command(f"backup {backup / 'backup'}")
+        content = Content(actors=servers.command("describe"), repeats=repeats, token=token)
+        servers.expect_actors(content["actors"])
+    check(time.monotonic() - began < SOON_SECONDS, "a timer fired during the recording. Use a less busy machine")
+    for server in data.iterdir():
+        check(any("snap" in path.name for path in server.iterdir()), f"{server} has no snapshot")
+    pack(data, release / "durable.tar.xz")
+    pack(backup, release / "durable-backup.tar.xz")
+    write_json(release / FILE, content)
+
+
+# Checking.
+
+
+def add_lines(actor: dict[str, Any], *lines: str) -> None:
+    actor["state"]["lines"] += lines
+
+
+def resume(servers: Servers, actors: Actors) -> None:
+    """Lets all that waited in the data take effect, and changes `actors` to the result."""
+    servers.on_all("host-archive")
+    filed = [f"{part} {rest}" for part in PARTS for rest in ("1 both 2", "- second 3", "4 - 5")]
+    actors["archive"].update(state={"lines": filed}, waiting=0)
+    for part in PARTS:
+        # An open notebook cancels its repeating timer at the second tick.
+        for name, (_, lines) in {**SET_ASIDE, "ticking": ("", ["tick", "tick"])}.items():
+            key = f"{part}:{name}"
+            servers.call(f"open {key} opened")
+            servers.command(f"retry {key}")
+            add_lines(actors[key], "opened", *lines)
+            actors[key]["state"]["isOpen"] = True
+            actors[key].update(timers=[], set_aside=[])
+    servers.await_actors(actors)
+
+
+def verify_calls(servers: Servers, content: Content, start: int) -> None:
+    """Retries get their first answers, this build decodes each state, and new turns continue the old ones."""
+    actors = content["actors"]
+    for number, (words, first) in enumerate(content["repeats"].items()):
+        answer = servers.call(words, server=number % len(servers.numbers) + 1)
+        check(answer == first, f"a retry of '{words}' gets '{answer}', not '{first}'")
+    for part in PARTS:
+        key = f"{part}:plain"
+        expect(f"in {key}, the field", servers.command(f"read {key}")["state"], actors[key]["state"])
+    for key in ("snapshot:deleted", "snapshot:old", "tail:deleted"):
+        check(not servers.command(f"read {key}")["state"]["lines"], f"{key} was deleted, but has its state again")
+    words = f"write both new-{start}"
+    add_lines(actors["both"], f"new-{start}")
+    content["repeats"][words] = answer = servers.call(words)
+    check(answer == f"line {len(actors['both']['state']['lines'])}", f"'{words}' gets '{answer}'")
+    singleton = eventually(lambda: servers.command("token")["token"], PATIENCE, "the singleton starts")
+    tokens = [singleton, servers.command(f"register new-{start}")["token"]]
+    check(min(tokens) > content["token"], f"the fencing tokens {tokens} are not above {content['token']}")
+    content["token"] = max(tokens)
+
+
+def verify_data(archive: pathlib.Path, content: Content, program: pathlib.Path, work: pathlib.Path) -> None:
+    """Opens the data three times: as stored, with new entries after the old ones, and with a new snapshot."""
+    data, count, name, backup = unpack(archive, work), 3, "actors", "-"
+    if (data / "backup").exists():
+        data, count, name, backup = new_folder(work), 1, "restored", str(data / "backup")
+    else:
+        # In a cluster, the other servers would repair one that cannot read its data, and so hide the bug.
+        for server in unpack(archive, work).iterdir():
+            with running(program, new_folder(work), 1, "alone", str(server)) as servers:
+                servers.expect_actors(content["actors"])
+    for start in range(3):
+        with running(program, data, count, name, backup if start == 0 else "-") as servers:
+            servers.expect_actors(content["actors"])
+            servers.on_all("host")
+            if start == 0:
+                add_lines(content["actors"]["soon"], "ring")
+                content["actors"]["soon"]["timers"] = []
+                servers.await_actors(content["actors"])
+            # The other messages of the release wait until they have also been in a snapshot of this build.
+            if start == 2:
+                resume(servers, content["actors"])
+            verify_calls(servers, content, start)
+            if start == 1:
+                servers.on_all(f"backup {new_folder(work) / 'unused'}")
+            servers.expect_actors(content["actors"])
+            servers.process.stop()
+
+
+def verify(release: pathlib.Path, programs: pathlib.Path, work: pathlib.Path) -> list[str]:
+    """Returns what it has checked."""
+    program, content = build(programs, work), json.loads((release / FILE).read_text())
+    for name in ("durable.tar.xz", "durable-backup.tar.xz"):
+        try:
+            verify_data(release / name, copy.deepcopy(content), program, work)
+        except CheckFailed as failure:
+            raise CheckFailed(f"{name}: {failure}") from None
+    return ["the durable actors and their backup open"]
