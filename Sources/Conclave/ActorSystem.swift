@@ -45,6 +45,9 @@ public final class ActorSystem: @unchecked Sendable {
     let endReport = EndReport()
     /// Set by `shutdownAfterMail`.
     let stopsAfterMail = Atomic<Bool>(false)
+    /// When `shutdown` kills the remaining actors: 0 before it is called, and `.max` without a time limit. Relaxed: it
+    /// guards no other data.
+    private let shutdownDeadline = Atomic<UInt64>(0)
     /// The names of the system's actors, and its groups.
     public let registry = Registry()
     private let generator: Guarded<SplitMix64>
@@ -227,9 +230,11 @@ public final class ActorSystem: @unchecked Sendable {
     public func shutdown(within time: Duration? = ActorSystem.shutdownTime) async {
         checkCallerIsOutside()
         if let root {
-            let timeout = time.map { time in
+            let deadline = time.map { timers.deadline(after: $0) }
+            shutdownDeadline.store(max(1, deadline ?? .max), ordering: .relaxed)
+            let timeout = deadline.map { deadline in
                 let entry = TimerCallback { _ in root.kill() }
-                timers.add(entry, deadline: timers.deadline(after: time))
+                timers.add(entry, deadline: deadline)
                 return entry
             }
             requestShutdown()
@@ -250,6 +255,20 @@ public final class ActorSystem: @unchecked Sendable {
         // Relaxed: see `orderEnd`.
         stopsAfterMail.store(true, ordering: .relaxed)
         await shutdown(within: time)
+    }
+
+    /// What the caller of `shutdown` or `shutdownAfterMail` has asked for.
+    package struct ShutdownPlan {
+        /// In nanoseconds of the system's clock. Nil without a time limit.
+        package let deadline: UInt64?
+        package let isAfterMail: Bool
+    }
+
+    /// Nil until a shutdown begins.
+    package var shutdownPlan: ShutdownPlan? {
+        let deadline = shutdownDeadline.load(ordering: .relaxed)
+        guard deadline > 0 else { return nil }
+        return .init(deadline: deadline < .max ? deadline : nil, isAfterMail: stopsAfterMail.load(ordering: .relaxed))
     }
 
     /// Waits until the system has ended, by `shutdown` or because actors exceeded its restart intensity.

@@ -20,8 +20,10 @@ extension ActorRef: Codable where Message: Codable {
     ///
     /// - Throws: `EncodingError` with any other encoder, such as JSON's.
     public func encode(to encoder: any Encoder) throws {
-        let encoding = try wireContext(of: encoder) as? Encoding ?? Parcel.of(encoder, writing: Self.self)
+        let known = wireContext(of: encoder) as? Encoding
         var container = encoder.singleValueContainer()
+        if known == nil, wireContext(of: encoder) is any ReferenceSkipper { return try container.encodeNil() }
+        let encoding = try known ?? Parcel.of(encoder, writing: Self.self)
         try container.encode(encoding.export(self))
     }
 }
@@ -57,6 +59,9 @@ extension Reply: Codable where Value: Codable {
 package protocol ReplyWriter: AnyObject {
     func index<Value: Codable>(of reply: Reply<Value>) throws -> Int
 }
+
+/// A context of `WireFormat` whose output is discarded. It writes nil for a reference.
+package protocol ReferenceSkipper: AnyObject {}
 
 /// A context of `WireFormat` that makes the replies of a message.
 package protocol ReplyReader: AnyObject {

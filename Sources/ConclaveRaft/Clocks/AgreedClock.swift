@@ -65,7 +65,7 @@ package final class AgreedClock: Sendable {
     }
 
     /// Like `now`, but nil until this server knows the clocks of a majority.
-    var comparedNow: Int64? { isCompared.load(ordering: .acquiring) ? now : nil }
+    package var comparedNow: Int64? { isCompared.load(ordering: .acquiring) ? now : nil }
 
     /// Waits until `comparedNow` has a value. Returns nil if the task is cancelled first.
     func firstComparedNow() async -> Int64? {

@@ -17,6 +17,8 @@ final class BoundedLane: @unchecked Sendable {
     /// The number of this actor's asks whose results are outstanding. Relaxed: only the actor's code accesses the
     /// count.
     let pendingAsks = Atomic<Int>(0)
+    /// See `ActorHandle.issueRoomTickets`. Relaxed: set before the actor's reference is passed on.
+    let issuesTickets = Atomic(false)
     let capacity: Int
     private var storedKeeper: MailboxKeeper?
 

@@ -1,5 +1,7 @@
 // Lets `sendWhenRoom` wait for the mailbox of a child, if a supervisor forwards the message there.
 
+internal import Synchronization
+
 /// Travels with a forwarded message. Its sender waits until the ticket is released, however that happens.
 @usableFromInline
 final class RoomTicket: Sendable {
@@ -22,8 +24,9 @@ extension ActorCell {
     /// The type of this actor's messages, if it forwards them.
     var forwardedKind: (any ForwardedMessage.Type)? {
         let runtime = header.pointee.runtime
-        // The first condition spares other actors the cast.
-        return runtime.isSupervisor ? runtime.messageType as? any ForwardedMessage.Type : nil
+        // The condition spares other actors the cast.
+        let forwards = runtime.isSupervisor || lane?.issuesTickets.load(ordering: .relaxed) == true
+        return forwards ? runtime.messageType as? any ForwardedMessage.Type : nil
     }
 
     /// Attaches a ticket if this actor forwards the message. The stream has no elements, and ends with the ticket.

@@ -55,6 +55,10 @@ package struct ActorHandle: Hashable, Sendable {
     /// It can still be stopped at once.
     package func setPaused(_ pauses: Bool) { cell.lane?.setPaused(pauses, for: cell) }
 
+    /// Makes `sendWhenRoom` to this actor wait for a ticket, as for `KeyedActors`. The actor has a bounded mailbox and
+    /// takes a `KeyedMessage`.
+    package func issueRoomTickets() { cell.lane?.issuesTickets.store(true, ordering: .relaxed) }
+
     /// Keeps `marker` until a local actor has received the messages that are waiting now, or has ended.
     package func keepBehindMail(_ marker: MailMarker) { cell.deliver(MarkerSignal(marker)) }
 
