@@ -122,7 +122,7 @@ public final class ActorCluster: Sendable {
     ///
     /// A named actor that has not ended after half a lease is killed. Messages for singletons that cannot be passed on
     /// in time become dead letters. A shutdown ends the routers first, so call this before it if singletons send to
-    /// each other.
+    /// each other. Accepted messages for durable actors are finished first: see <doc:DurableActors>.
     ///
     /// The server stays a member, and rejoins when it is started again. Its ports are free when this value is released.
     /// Do not await this in a handler of a singleton or a named actor, which would wait for itself until it is killed.

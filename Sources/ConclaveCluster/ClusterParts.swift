@@ -23,6 +23,7 @@ final class ClusterParts: Sendable {
     let evictsEarly: Bool
     let unconfirmedFounders: Set<NodeID>?
     let durable: DurableOptions
+    let requestRetention: RequestRetention
     let system: ActorSystem
     let root: ActorHandle
     let server: RaftServer<ClusterMachine>
@@ -44,7 +45,7 @@ final class ClusterParts: Sendable {
     ) throws {
         (id, times, evictsEarly) = (options.id, options.times, options.evictsEarly)
         (self.process, self.system, self.server, self.board) = (process, system, server, board)
-        durable = options.durable.fitting(options.remote)
+        (durable, requestRetention) = (options.durable.fitting(options.remote), options.requestRetention)
         root = try ActorHandle(rootOf: system)
         unconfirmedFounders = options.unconfirmedFounders
         shared = Guarded(Shared(lease: Lease(process: process)))

@@ -9,11 +9,14 @@ extension ActorCluster {
     /// reference, which works like that of `KeyedActors`. A key has 1 to 255 bytes, and is compared by its bytes.
     /// The reference's `keys()` lists the stored keys, and fails, like `DurableDirectory.keys`.
     ///
-    /// Messages through one reference reach a key in order, each at most once. A move loses none. While the owner is
-    /// not reachable, about 20,000 wait; beyond that the reference is a full mailbox with the rule `suspendSender`.
+    /// Messages through one reference reach a key in order, each at most once. A move loses none. While the owners
+    /// are not reachable, about 20,000 wait; beyond that the reference is a full mailbox with the rule `suspendSender`.
+    /// One key takes at most 10,000 waiting asks and 20,000 waiting sends, and further ones fail with `limit`. A caller
+    /// of `sendWhenRoom` waits for its key instead.
     ///
     /// An ask throws `RemoteError` if the handler threw, and `ClusterError` if the cluster refused the turn. After
     /// `AskError.timeout` or `outcomeUnknown`, the message may have taken effect. A failed `send` is a dead letter.
+    /// An ask that has timed out before its turn has started is never started.
     ///
     /// - Throws: `ClusterError`, with `nameTaken` if this server hosts another type with the same kind.
     public func host<Actor: DurableBehavior>(_ type: Actor.Type) throws -> ActorRef<KeyedMessage<String, Actor.Message>>
@@ -24,10 +27,12 @@ extension ActorCluster {
             throw ClusterError(.invalid, "the version of \(kind) is 0 to \(Int32.max), not \(Actor.version)")
         }
         var options = SpawnOptions(restart: .transient, mailbox: .bounded(10_000, overflow: .suspendSender))
-        options.stopsAfterMail = true
+        // The router decides how long a stop waits for messages.
+        (options.stopsAfterMail, options.shutdown) = (true, .infinite)
         let new = try system.spawn(options: options) { [parts, room = actors.durable.room, directory = durableActors] in
-            DurableFront<Actor.Message>(kind: kind, parts: parts, router: router, room: room, directory: directory)
+            DurableFront<Actor>(kind: kind, parts: parts, router: router, room: room, directory: directory)
         }
+        ActorHandle(new).issueRoomTickets()
         let first = hosted.withLock { hosted in
             if hosted[kind] == nil, hosted.count < DurableLimit.kinds { hosted[kind] = (Actor.self, ActorHandle(new)) }
             return hosted[kind]
@@ -41,7 +46,9 @@ extension ActorCluster {
             return front
         }
         router.send(.adopt(ActorHandle(new)))
-        actors.durable.owner.send(.host(kind) { TurnLoop<Actor>($0, stored: $1, in: self) })
+        let fields = KindFields(version: UInt64(Actor.version), digests: Set(declaredFields(of: Actor.self)))
+        let hosting = HostedKind(fields: fields) { TurnLoop<Actor>($0, stored: $1, fieldsOfVersion: $2, in: self) }
+        actors.durable.owner.send(.host(kind, hosting))
         return new
     }
 
@@ -69,6 +76,9 @@ extension ActorRef {
     /// 4 KiB, and every id for `ActorClusterOptions.requestIDRetention`. If only the id is kept, the retry throws
     /// `ClusterError` with `alreadyDone`. A turn that failed keeps no id. `KeyedActors` refuses this call.
     ///
+    /// If the id belongs to another case of the message, the ask throws `ClusterError` with `invalid`. For other
+    /// arguments, see `DurableBehavior.comparesRetriedArguments`.
+    ///
     /// - Parameters:
     ///   - key: the actor.
     ///   - requestID: 1 to 255 bytes, unique among this actor's requests.
@@ -82,6 +92,6 @@ extension ActorRef {
         timeout: Duration = .seconds(5),
         _ request: (Reply<Value>) -> sending ChildMessage
     ) async throws -> sending Value where Message == KeyedMessage<String, ChildMessage> {
-        try await ask(timeout: timeout) { .to(key, request($0), requestID: requestID) }
+        try await ask(timeout: timeout) { .to(key, request($0), requestID: requestID, timeout: timeout) }
     }
 }

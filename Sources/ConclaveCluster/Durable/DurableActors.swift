@@ -13,6 +13,14 @@ package struct DurableOptions: Sendable {
         case uncheckedRead
         /// Sends are committed after the state.
         case sendOutsideCommit
+        /// A call that has timed out is still sent and started, however old it is.
+        case lateCall
+        /// Timers fire by the owner's own clock.
+        case ownClock
+        /// A due timer overtakes earlier sends.
+        case timerFirst
+        /// One key can take all of a router's room.
+        case sharedRoom
     }
 
     package var plantedBug: PlantedBug?
@@ -20,6 +28,14 @@ package struct DurableOptions: Sendable {
     package var onDirectSend: (@Sendable (String) -> Void)?
     /// An actor stays decoded for one to two times this many ticks after its last turn.
     package var idleTicks = 300
+    /// The items of one inbox. It decides what commands do, so it must be the same on all servers.
+    package var inboxLimit = DurableLimit.inboxItems
+    /// The small messages that a router has in flight. The limits for one key and one kind follow from it.
+    package var routerLimit = 10_000
+    /// While this many actors have work, mail for further ones waits.
+    var gateLimit = 4096
+    /// Lets the next turns of an actor hang for a time. A handler cannot do that in a simulation.
+    package var jobDelay: (@Sendable (_ kind: String, _ key: String) -> Duration?)?
     /// Of a caller's message, and of its answers.
     var messageLimitBytes = DurableLimit.messageBytes
 
@@ -42,7 +58,9 @@ struct DurableActors: Sendable {
         var buffer = options
         buffer.mailbox = .bounded(10_000, overflow: .rejectNewest)
         let courier = try context.spawn("durable-notices", options: buffer) { Courier(parts: parts) }
-        let (pacer, room) = (try context.spawn("durable-pacer", options: options) { Pacer() }, RouterRoom())
+        let (pacer, room) = (
+            try context.spawn("durable-pacer", options: options) { Pacer() }, RouterRoom(parts.durable)
+        )
         let owner = try context.spawn("durable", options: options) {
             DurableOwner(parts, courier: courier, Pace(pacer))
         }
@@ -63,7 +81,10 @@ struct DurableActors: Sendable {
 
     /// Call this last, so that a stop first delivers the messages of this server's callers.
     func drainFirst<Message>(_ parts: ClusterParts, under context: borrowing Context<Message>) throws {
-        try Self.beforeStop("durable-drain", parts, context) { try await router.ask(timeout: $0) { .drain($0) } }
+        // `DrainLimit` has the deadlines.
+        try Self.beforeStop("durable-drain", parts, context) { _ in
+            try await router.ask(timeout: .seconds(Int32.max)) { .drain($0) }
+        }
     }
 
     private static func beforeStop<Message>(

@@ -28,6 +28,11 @@ public protocol DurableBehavior: Codable, SendableMetatype {
     /// refused and kept. Adding a field needs no new version.
     static var version: Int { get }
 
+    /// Whether a request id that comes again with other arguments is refused with `invalid`; false by default.
+    ///
+    /// Another case of the message is always refused. Leave this false if a retry may carry a fresh time stamp.
+    static var comparesRetriedArguments: Bool { get }
+
     /// The state of a key that has none. It also supplies the fields that stored state lacks.
     init()
 
@@ -41,4 +46,7 @@ public protocol DurableBehavior: Codable, SendableMetatype {
 extension DurableBehavior {
     /// The first version.
     public static var version: Int { 0 }
+
+    /// Only the case of a retried message is compared.
+    public static var comparesRetriedArguments: Bool { false }
 }

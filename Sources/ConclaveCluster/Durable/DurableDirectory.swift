@@ -112,7 +112,7 @@ public struct DurableDirectory: Sendable {
 
     /// Puts a message back at the end of its inbox, or starts its timer again. Repeating the call changes nothing.
     ///
-    /// A timer's message is delivered even if the actor has cancelled or replaced that timer since it was set aside.
+    /// Does nothing if the actor has cancelled or replaced that timer meanwhile, or has deleted itself.
     public func retry(_ message: SetAsideMessage, timeout: Duration = .seconds(10)) async throws {
         try await submit(.retry(ActorKey(kind: message.kind, key: message.key), item: message.id), timeout)
     }

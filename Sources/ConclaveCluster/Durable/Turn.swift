@@ -19,7 +19,8 @@ public struct Turn<Actor: DurableBehavior>: ~Copyable {
 
     /// Sends a message to a durable actor. It takes effect exactly once, after this actor's earlier sends to that one.
     ///
-    /// If the receiver's inbox is full, the whole turn fails. The message waits until a server hosts the receiver.
+    /// If the receiver's inbox is full, the whole turn waits and runs again. The message waits until a server hosts the
+    /// receiver.
     public mutating func send<Other: DurableBehavior>(_ message: Other.Message, to type: Other.Type, key: String) throws
     {
         try add(.send(ActorKey(kind: Other.kind, key: key), encodeStored(message)))

@@ -24,7 +24,11 @@ package final class ClusterBoard: Sendable {
 
     init(clock: AgreedClock) { self.clock = clock }
 
+    /// This server's own clock until it has compared that with a majority.
     var timeOfDay: Microseconds { min(Microseconds(clamping: clock.now), DurableLimit.number) }
+
+    /// Like `timeOfDay`, but nil until then.
+    var agreedTime: Microseconds? { clock.comparedNow.map { min(Microseconds(clamping: $0), DurableLimit.number) } }
 
     var content: Content { latest.withLock { $0 } }
 

@@ -18,8 +18,11 @@ package struct ClusterMachine: StateMachine, CommandStamper {
 
     package init(_ options: ActorClusterOptions, clock: AgreedClock = AgreedClock()) {
         self.init(clock: clock)
-        durable.settings.requestRetention = options.requestIDRetention.microseconds
-        durable.settings.skipsEpochCheck = options.durable.plantedBug == .noEpochCheck
+        durable.settings = DurableTable.Settings(
+            requests: options.requestRetention,
+            inboxLimit: options.durable.inboxLimit,
+            plantedBug: options.durable.plantedBug
+        )
     }
 
     package var clock: AgreedClock? { board.clock }
@@ -82,7 +85,7 @@ package struct ClusterMachine: StateMachine, CommandStamper {
         return (try? ClusterCommand(decoding: command)) != nil
     }
 
-    package static var machineVersion: Int { 0 }
+    package static var machineVersion: Int { 1 }
 
     package static func requiredVersion(of command: ArraySlice<UInt8>) -> Int { Int(command.first ?? 0) }
 

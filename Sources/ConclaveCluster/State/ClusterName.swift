@@ -56,6 +56,13 @@ struct ClusterName: Hashable, Comparable, Sendable, CustomStringConvertible {
     /// Quoted and escaped, for logs and errors.
     var description: String { text.jsonQuoted }
 
+    /// A short hash that is the same in each process. Not stored.
+    var tag: UInt16 {
+        var bits = high.mixed ^ low
+        tail?.withUnsafeBytes { for byte in $0 { bits = bits &* 31 &+ UInt64(byte) } }
+        return UInt16(truncatingIfNeeded: bits.mixed)
+    }
+
     func hash(into hasher: inout Hasher) {
         hasher.combine(high)
         hasher.combine(low)

@@ -69,22 +69,16 @@ private struct Forgetful: DurableBehavior {
 
     @Test("a decoded actor always has the committed state", arguments: 1...2)
     func model(seed: Int) throws {
-        let world = try DurableWorld(seed: UInt64(seed), servers: 1)
+        // The log refuses a turn that sends two messages to one inbox.
+        let world = try DurableWorld(seed: UInt64(seed), servers: 1) { $0.durable.inboxLimit = 1 }
         var (random, model) = (TestRandom.seeded(), [Int]())
-        // A failing message blocks the inbox of "full", so the log refuses a turn that sends to it.
-        let sends = Array(
-            repeating: Journal.Step.send([.failUnlessItHas(0)], to: "full"),
-            count: DurableLimit.inboxItems
-        )
-        let journals = try world.journals()
-        _ = try world.simulation.run { try await journals.ask("filler") { .init(steps: sends, reply: $0) } }
         for number in 0..<100 {
             switch random.below(8) {
             case 0:
                 try world.send("a", .delete)
                 model = []
             case 1: try world.send("a", .append(-1), .failUnlessItHas(-2))
-            case 2: try world.send("a", .append(-1), .send([], to: "full"))
+            case 2: try world.send("a", .append(-1), .send([], to: "full"), .send([], to: "full"))
             case 3: try world.simulation.advance(by: .milliseconds(random.below(300)))
             case 4: try #require(try world.ask("a") == model)
             default:
@@ -136,7 +130,9 @@ private struct Forgetful: DurableBehavior {
         let key = try world.key(on: server)
         for other in world.running { world.servers.machine(of: other).hangDisk(for: .milliseconds(500)) }
         // 42 of these fill the router.
-        for number in 0..<42 { try world.send(key, .append(number), .hook(String(repeating: "x", count: 1_000_000))) }
+        for number in 0..<42 {
+            try world.send("large\(number)", .append(1), .hook(String(repeating: "x", count: 1_000_000)))
+        }
         var taken = 0
         for round in 100...110 {
             taken += try world.simulation.run {
@@ -145,6 +141,6 @@ private struct Forgetful: DurableBehavior {
             try world.simulation.advance(by: .milliseconds(1))
         }
         #expect(taken == 10_000)
-        #expect(try world.ask(key, timeout: .seconds(30)) == Array(0..<42) + Array(100..<110))
+        #expect(try world.ask(key, timeout: .seconds(30)) == Array(100..<110))
     }
 }

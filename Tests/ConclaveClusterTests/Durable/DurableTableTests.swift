@@ -11,6 +11,7 @@ import Testing
     private static func number(_ value: UInt8) -> [UInt8] { [value, 0, 0, 0, 0, 0, 0, 0] }
 
     private static let join = ClusterCommand.join(NodeID(1), process: 7, leaseNanoseconds: 1_000_000_000).encoded
+    private static let time = PacketTime(now: 5, agreed: 5)
     /// The kind "k" has the actors "d" and "f", in the shards 102 and 93.
     private static let (d, f): ([UInt8], [UInt8]) = ([1, 0x6B, 1, 0x64], [1, 0x6B, 1, 0x66])
 
@@ -118,7 +119,8 @@ import Testing
     }
 
     private func letter(_ message: [UInt8], from sender: ServerProcess) throws -> RoutedLetter {
-        (Letter(for: try ActorKey(kind: "k", key: "d"), requestID: nil, message: message, from: sender, number: 1), 1)
+        let (actor, request) = try (ActorKey(kind: "k", key: "d"), Letter.Request(id: ClusterName("r"), askedAt: 0))
+        return (Letter(for: actor, request: request, message: message, expiresAt: 9, from: sender, number: 1), 1)
     }
 
     @Test("the durable commands and the snapshot of format 2 open, and are written alike")
@@ -164,14 +166,16 @@ import Testing
         let verdicts: [(number: UInt64, verdict: Verdict)] = [
             (1, .done([.value([1]), .none])), (2, .failed(.stopped)),
         ]
-        let packets = [Packet.letters([letter]), .verdicts(verdicts)].flatMap { $0.encoded(from: sender, to: 1) }
+        let packets =
+            [Packet.letters([letter]), .verdicts(verdicts)].flatMap { $0.encoded(from: sender, to: 1) }
+            + Packet.letters([letter]).encoded(from: sender, to: 1, at: Self.time)
         let value = try encodeDurable(["a": [1.5, .nan], "b": []])
         for round in 0..<500 {
             var (machine, command) = (start, damaged(Self.storedCommands[1 + round % 4]))
             let isApplied = (try? machine.apply(command[...], wantsResponse: true)) != nil
             #expect(isApplied == ClusterMachine.canApply(command[...]))
-            command = damaged(packets[round % 2])
-            _ = try? Packet.decode(command, for: 1)
+            command = damaged(packets[round % 3])
+            _ = try? Packet.decode(command, for: 1, at: Self.time)
             _ = try? WireFormat.json(damaged(value)) { $0 }
             guard round % 5 == 0 else { continue }
             _ = try? restored(damaged(stored))
@@ -182,7 +186,7 @@ import Testing
     @Test("request ids stay for ten minutes or 64 requests, also after a deletion")
     func requestRetention() throws {
         var table = try machine(after: [Self.storedCommands[0]]).durable
-        let retention = table.settings.requestRetention
+        let retention = table.settings.requests.retention
         func remember(_ id: Int) throws -> CommitStep { .remember(try ClusterName("\(id)"), answer: [1]) }
         let (kept, deleted) = (try ActorKey(kind: "k", key: "kept"), try ActorKey(kind: "k", key: "deleted"))
         try commit([("kept", .save(StoredState(version: 0, bytes: []))), ("deleted", remember(0))], to: &table)
@@ -205,13 +209,13 @@ import Testing
             try log.remember(RequestLog.Entry(id: name(id), time: Microseconds(id)), answer: answer(id))
             model.append(id)
             if random.below(100) == 0 {
-                let time = id - random.below(min(id + 1, 400))
+                let time = id - random.below(min(id + 1, 600))
                 log.removeSurplus(before: Microseconds(time))
                 while model.count > 64, model[model.startIndex] < time { model.removeFirst() }
             }
             let probe = max(0, id + 1 - random.below(300))
             let expected: [UInt8]? = model.indices.contains(probe) ? (probe > id - 64 ? answer(probe) : []) : nil
-            let found = try log.answer(to: name(probe))
+            let found = try log.find(name(probe))?.answer
             try #require(found == expected)
         }
         var times: [Int] = []
@@ -237,7 +241,7 @@ import Testing
         let sizes = [40_000, 10, 20_000, 20_001, 30]
         let letters = try sizes.map { try letter(Array(repeating: 1, count: $0), from: sender) }
         let found = try Packet.letters(letters).encoded(from: sender, to: 1).map { bytes -> [Int] in
-            guard case .letters(let letters)? = try Packet.decode(bytes, for: 1)?.0 else { return [] }
+            guard case .letters(let letters)? = try Packet.decode(bytes, for: 1, at: Self.time)?.0 else { return [] }
             return letters.map(\.letter.message.count)
         }
         #expect(found == [[40_000], [10, 20_000], [20_001, 30]])

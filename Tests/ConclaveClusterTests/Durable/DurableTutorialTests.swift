@@ -7,6 +7,7 @@ import Testing
 
 private struct Account: DurableBehavior {
     static let kind = "account"
+    static let comparesRetriedArguments = true
     enum Message: Codable {
         case credit(Int)
         case pay(Int, to: String, Reply<Bool>)
@@ -41,11 +42,12 @@ private struct Bank: Sendable {
     }
 
     private func retrying<Value>(_ call: () async throws -> Value) async throws -> Value {
-        while true {
+        for _ in 1..<100 {
             do { return try await call() } catch AskError.timeout {
                 continue
             } catch let error as ClusterError where error.reason == .outcomeUnknown { continue }
         }
+        return try await call()
     }
 }
 

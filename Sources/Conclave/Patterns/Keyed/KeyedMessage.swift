@@ -4,7 +4,7 @@ public struct KeyedMessage<Key: Hashable & Sendable, ChildMessage> {
     enum Request {
         case deliver(Key, ChildMessage, RoomTicket? = nil, HandlerWait? = nil)
         /// Only for durable actors.
-        case deliverOnce(Key, ChildMessage, requestID: String)
+        case deliverOnce(Key, ChildMessage, RequestID)
         case news(KeyedNews, Key, KeyedChild)
         case checkIdle
         /// Actors that have declined to stop may be asked again.
@@ -30,22 +30,34 @@ extension KeyedMessage {
     /// A message without effect.
     package static var nothing: Self { Self(request: .checkIdle) }
 
-    package static func to(_ key: Key, _ message: ChildMessage, requestID: String) -> Self {
-        Self(request: .deliverOnce(key, message, requestID: requestID))
+    package static func to(_ key: Key, _ message: ChildMessage, requestID: String, timeout: Duration = .zero) -> Self {
+        Self(request: .deliverOnce(key, message, RequestID(text: requestID, timeout: timeout)))
     }
 
     /// Passes on what a caller has sent, for the durable actors that take the same messages.
+    ///
+    /// A caller of `sendWhenRoom` waits until the ticket is released: see `ActorHandle.issueRoomTickets`.
     package consuming func open(
-        message: (Key, ChildMessage, _ requestID: String?) -> Void,
+        message: (Key, ChildMessage, RequestID?, _ ticket: (any AnyObject & Sendable)?) -> Void,
         keys: (Reply<[Key]>) -> Void
     ) {
         switch take() {
-        case .deliver(let key, let child, _, _): message(key, child, nil)
-        case .deliverOnce(let key, let child, let id): message(key, child, id)
+        case .deliver(let key, let child, let ticket, _): message(key, child, nil, ticket)
+        case .deliverOnce(let key, let child, let id): message(key, child, id, nil)
         case .keys(let reply): keys(reply)
         case .news, .checkIdle, .reconsider: break
         }
     }
+}
+
+/// The id of a request to a durable actor. A class, so that it does not enlarge other messages.
+@usableFromInline
+package final class RequestID: Sendable {
+    package let text: String
+    /// That of the ask. With the reply's remaining time, it tells when the ask began.
+    package let timeout: Duration
+
+    init(text: String, timeout: Duration) { (self.text, self.timeout) = (text, timeout) }
 }
 
 /// `KeyedActors` cannot keep the promise of a request id.

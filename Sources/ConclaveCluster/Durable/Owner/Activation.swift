@@ -5,10 +5,11 @@ import Conclave
 /// It needs no check against the replica: within an epoch, only its own turns change the state.
 class Activation: @unchecked Sendable {
     // SAFETY: only one actor at a time uses it, and messages pass it on. No access spans a call of a user's code.
-    typealias Factory = @Sendable (ActorKey, StoredState?) -> Activation
 
     /// The state after its last turn.
     @exclusivity(unchecked) final var stored: StoredState?
+    /// Nil until a letter has a request id, and while the actor has very many ids. Only the owner uses it.
+    @exclusivity(unchecked) final var requests: RequestFilter?
 
     init(stored: StoredState?) { self.stored = stored }
 
@@ -16,6 +17,12 @@ class Activation: @unchecked Sendable {
 
     /// Destroys the decoded value.
     func passivate() {}
+}
+
+/// What a server needs to run the actors of one kind.
+struct HostedKind: Sendable {
+    let fields: KindFields
+    let activate: @Sendable (ActorKey, StoredState?, _ fieldsOfVersion: Set<UInt64>) -> Activation
 }
 
 /// Destroys decoded values, and stops. A value may hold an object whose `deinit` is the user's code.

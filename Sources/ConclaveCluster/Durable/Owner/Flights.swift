@@ -30,10 +30,11 @@ struct Flights {
     var canCommit: Bool { lanes.contains { $0 == nil } }
     var canCheck: Bool { checks.count < DurableLimit.lanes }
 
-    mutating func commit(_ commits: [UInt8], of gates: [Gates.Slot], tenure: UInt64, _ owner: Owner) {
+    mutating func commit(_ commits: [UInt8], of gates: [Gates.Slot], tenure: UInt64, isUpgraded: Bool, _ owner: Owner) {
         guard let lane = lanes.firstIndex(where: { $0 == nil }) else { preconditionFailure("no lane is free") }
         lastNumber += 1
-        let batch = CommitBatch(tenure: tenure, lane: lane, sequence: lastNumber, commits: commits[...])
+        var batch = CommitBatch(tenure: tenure, lane: lane, sequence: lastNumber, commits: commits[...])
+        batch.isUpgraded = isUpgraded
         lanes[lane] = Batch(batch: batch, gates: gates)
         propose(lane, owner)
     }

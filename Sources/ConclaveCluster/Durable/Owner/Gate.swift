@@ -1,30 +1,3 @@
-/// What a turn handles.
-enum TurnInput: Sendable {
-    case letter(Letter)
-    indirect case item(InboxItem)
-    /// A turn whose result is known without the handler.
-    indirect case decided(HeldTurn)
-}
-
-/// A turn that has run. Its verdict and notices wait for its commit.
-struct HeldTurn: Sendable {
-    /// What a failure needs to know about an inbox item.
-    struct Item {
-        let id: UInt64
-        let failures: UInt64
-
-        init(_ item: InboxItem) { (id, failures) = (item.id, item.failures) }
-    }
-
-    var letter: Letter?
-    var item: Item?
-    var verdict: Verdict?
-    var steps: [CommitStep] = []
-    var notices: [Notice] = []
-    /// For the log, once the steps are committed.
-    var warning: String?
-}
-
 /// The turns of one actor in one epoch, from their letters to their release. A pure value.
 ///
 ///     waiting → (load if necessary, run) → held → in flight → released
@@ -51,6 +24,10 @@ struct Gate: Sendable {
     private var heldBytes = 0
     /// The actor is loading or running.
     private var isBusy = false
+    /// That work uses this many of `waiting`.
+    private var busyCount = 0
+    /// Whether the turn of the first letter waits for room in a receiver's inbox.
+    var waitsForRoom = false
     /// That work builds on turns that were refused.
     private var isOutdated = false
     /// How many turns fly alone, to find the one that exceeds a limit.
@@ -65,20 +42,30 @@ struct Gate: Sendable {
     /// The first waiting letters, which run next.
     struct NextLetters {
         let count: Int
-        let requestIDs: [ClusterName]
+        let requests: [Letter.Request]
         /// Whether inbox items may come before them.
         let mayFollowMail: Bool
     }
 
     /// Returns nil unless the actor has work and room.
     mutating func beginJob() -> NextLetters? {
-        guard !isBusy, hasMail || !waiting.isEmpty, held.count < Self.heldLimit, heldBytes < Self.heldLimitBytes,
+        let ready = waitsForRoom ? 0 : waiting.count
+        guard !isBusy, hasMail || ready > 0, held.count < Self.heldLimit, heldBytes < Self.heldLimitBytes,
             singles == 0 || held.isEmpty
         else { return nil }
-        isBusy = true
-        let count = min(waiting.count, singles > 0 ? 1 : Self.heldLimit - held.count)
-        let ids = (0..<count).compactMap { waiting[$0].requestID }
-        return NextLetters(count: count, requestIDs: ids, mayFollowMail: exchange(&hasMail, with: false))
+        (isBusy, busyCount) = (true, min(ready, singles > 0 ? 1 : Self.heldLimit - held.count))
+        let requests = (0..<busyCount).compactMap { waiting[$0].request }
+        return NextLetters(count: busyCount, requests: requests, mayFollowMail: exchange(&hasMail, with: false))
+    }
+
+    /// Removes and returns the waiting letters that expire by `time`, except those that the running work uses.
+    mutating func removeLetters(expiringBy time: UInt64) -> [Letter] {
+        let kept = isBusy && !isOutdated ? busyCount : 0
+        let expired = waiting[kept...].filter { $0.expiresAt <= time }
+        guard !expired.isEmpty else { return [] }
+        if expired[0] === waiting[0] { waitsForRoom = false }
+        waiting.replaceSubrange(kept..., with: waiting[kept...].filter { $0.expiresAt > time })
+        return expired
     }
 
     /// Returns false if the loaded data cannot be used.
@@ -136,7 +123,10 @@ struct Gate: Sendable {
     mutating func beginFlight() -> [CommitStep] {
         (flying, isEnqueued) = (nextFlightCount, false)
         // A turn saves at most once.
-        guard flying > 1 else { return held[0].steps }
+        guard flying > 1 else {
+            let mayWait = held[0].item != nil && held[0].steps.contains { $0.receiver != nil }
+            return mayWait ? held[0].steps + [.mayWait] : held[0].steps
+        }
         let steps = held.prefix(flying).flatMap(\.steps)
         let last = steps.lastIndex(where: \.changesState)
         return steps.indices.compactMap { if case .save = steps[$0], $0 != last { nil } else { steps[$0] } }
@@ -164,73 +154,24 @@ struct Gate: Sendable {
         if let failed { append([failing(failed)]) } else { singles = count }
     }
 
+    /// The flight must wait. Its turns and all later ones run again. Returns its turn if it had only one.
+    mutating func postpone(findsCause: Bool) -> HeldTurn? {
+        let only = flying == 1 ? held[0] : nil
+        if findsCause, only == nil { singles = flying }
+        rollBack()
+        return only
+    }
+
     /// The shard has moved. Returns all letters; the first `inFlight` were in the flight.
     mutating func close() -> (letters: [Letter], inFlight: Int) {
         let inFlight = held.prefix(flying).count { $0.letter != nil }
         rollBack()
-        hasMail = false
+        (hasMail, waitsForRoom) = (false, false)
         return (exchange(&waiting, with: []), inFlight)
     }
 
     private mutating func rollBack() {
         waiting.insert(contentsOf: exchange(&held, with: []).compactMap(\.letter), at: 0)
         (flying, heldBytes, isOutdated, hasMail) = (0, 0, isBusy, true)
-    }
-}
-
-extension HeldTurn {
-    /// Without the state: a flight has only one.
-    var sizeBytes: Int { steps.reduce(0) { $0 + ($1.changesState ? 0 : $1.sizeBytes) } }
-
-    /// With the state, the answers and the notices.
-    var memoryBytes: Int {
-        var bytes = 0
-        for index in steps.indices { bytes += steps[index].sizeBytes }
-        for index in notices.indices { bytes += notices[index].sizeBytes }
-        if case .done(let answers)? = verdict { for case .value(let value) in answers { bytes += value.count } }
-        return bytes
-    }
-
-    /// How a turn failed, which decides what happens to an inbox item.
-    enum Failure {
-        /// Tried again after 1, 2, 4 and 8 s, and then set aside.
-        case ordinary
-        /// This build cannot read the message. The pauses leave time for a rolling upgrade.
-        case unreadable
-        /// The message is not at fault, so it waits as long as necessary.
-        case obstacle
-        /// Set aside at once.
-        case fatal
-    }
-
-    /// A turn that changes nothing but the count of failures.
-    init(letter: Letter?, item: Item?, failed verdict: Verdict, _ failure: Failure) {
-        self.init(letter: letter, item: item, verdict: verdict)
-        guard let item else { return }
-        let reason =
-            switch verdict {
-            case .thrown(let error): error.description
-            case .failed(let error): error.description
-            case .done, .moved: preconditionFailure("\(verdict) is no failure")
-            }
-        let second: Microseconds = 1_000_000
-        if failure == .obstacle {
-            steps = [.postpone(item.id, failures: 0, pause: 5 * second)]
-            warning = "has a message that must wait: " + reason
-        } else if failure == .fatal || item.failures + 1 >= DurableLimit.failures {
-            steps = [.setAside(item.id, reason: reason.shortened)]
-            warning = "has set a message aside: " + reason
-        } else {
-            steps = [.postpone(item.id, failures: 1, pause: (failure == .ordinary ? 1 : 60) * second << item.failures)]
-            warning = "will try a message again: " + reason
-        }
-    }
-
-    init(_ input: TurnInput, failed verdict: Verdict, _ failure: Failure) {
-        switch input {
-        case .letter(let letter): self.init(letter: letter, item: nil, failed: verdict, failure)
-        case .item(let item): self.init(letter: nil, item: Item(item), failed: verdict, failure)
-        case .decided(let turn): self = turn
-        }
     }
 }

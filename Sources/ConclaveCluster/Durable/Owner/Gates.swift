@@ -52,6 +52,8 @@ struct Gates {
 
     func id(of slot: Slot) -> GateID { entries[slot].id }
 
+    func find(_ id: GateID) -> Slot? { slots[id] }
+
     /// Finds or makes a gate, and marks it as changed.
     mutating func open(_ id: GateID) -> Slot {
         let slot = slots[id] ?? add(id)

@@ -6,7 +6,8 @@ import RaftCore
 struct OwnedShards {
     struct Shard {
         let epoch: UInt64
-        let since: Microseconds
+        /// In nanoseconds of this process's clock.
+        let since: UInt64
     }
 
     private let parts: ClusterParts
@@ -16,6 +17,11 @@ struct OwnedShards {
     var agenda = Agenda()
     /// The kinds that this server hosts, sorted.
     private var kinds: [ClusterName] = []
+    private var fields: [ClusterName: KindFields] = [:]
+    /// The tenure whose `host` command with fields was applied, by kind.
+    private var recorded: [ClusterName: UInt64] = [:]
+    /// When to warn that the upgrade is still refused.
+    private var warnsAt: UInt64?
     /// When each kind may be offered again.
     private var offersAt: [ClusterName: UInt64] = [:]
 
@@ -24,21 +30,30 @@ struct OwnedShards {
     /// A replayed log also has tenures of earlier starts, which name another process.
     var tenure: Tenure? { content.ownership.tenures.first { $0.server == parts.id && $0.process == parts.process } }
 
-    mutating func add(_ kind: ClusterName) { kinds = (kinds + [kind]).sorted() }
+    /// The time by which inbox items are due. Until this server's clock is compared, only the log can confirm it.
+    var timeOfDay: Microseconds {
+        if parts.durable.plantedBug == .ownClock { return Microseconds(clamping: parts.board.clock.timeOfDay()) }
+        return content.shards.isUpgraded ? parts.board.timeOfDay : parts.board.agreedTime ?? 0
+    }
+
+    mutating func add(_ kind: ClusterName, _ fields: KindFields) {
+        (kinds, self.fields[kind]) = ((kinds + [kind]).sorted(), fields)
+    }
 
     /// Reads the replica's placement, offers the kinds that it lacks, and asks for the inboxes of new shards.
     /// Returns whether shards may have moved.
     mutating func follow(_ owner: ActorRef<DurableOwner.Message>) -> Bool {
         let old = exchange(&content, with: parts.board.content)
         members.all = parts.server.status.current.configuration.members
+        members.ownership = content.ownership
         members.isAnyAbsent = members.all.contains {
             content.ownership.tenure(of: $0)?.phase ?? .suspended == .suspended
         }
-        for kind in kinds { offer(kind) }
+        for kind in kinds { offer(kind, owner) }
         // A snapshot brings inbox items that no wake has announced.
         let isRestored = old.restores != content.restores
         guard isRestored || old.shards != content.shards else { return false }
-        let (before, own, now) = (exchange(&shards, with: [:]), tenure?.epoch, parts.board.timeOfDay)
+        let (before, own, now) = (exchange(&shards, with: [:]), tenure?.epoch, parts.now)
         for kind in kinds {
             for (index, shard) in (content.shards.kinds[kind]?.shards ?? []).enumerated() where shard.owner == own {
                 let id = ShardID(kind: kind, index: index)
@@ -62,15 +77,38 @@ struct OwnedShards {
         return true
     }
 
-    private mutating func offer(_ kind: ClusterName) {
-        guard let tenure, tenure.phase == .active, content.shards.kinds[kind]?.hosts.contains(tenure.epoch) != true,
-            parts.now >= offersAt[kind] ?? 0
+    /// Takes the result of a `host` command with fields.
+    mutating func offered(_ kind: ClusterName, tenure: UInt64, _ result: Result<ClusterAnswer, RaftError>) {
+        if case .success(.done) = result { recorded[kind] = tenure }
+        guard case .failure(.notAdmitted(let gap)) = result else { return }
+        // A member runs release 0.2.0, or has not told its version.
+        if isHost(of: kind, tenure) {
+            offersAt[kind] = parts.now + parts.times.patience
+        } else {
+            parts.server.propose(DurableCommand.host(kind, tenure: tenure, nil).encoded, EntryCompletion { _ in })
+        }
+        if parts.now >= warnsAt ?? .max {
+            parts.log(.warning, "durable actors keep the format and the guarantees of release 0.2.0: \(gap)")
+            warnsAt = parts.now + 300 * parts.times.lease
+        }
+        warnsAt = warnsAt ?? parts.now + 15 * parts.times.lease
+    }
+
+    private func isHost(of kind: ClusterName, _ tenure: UInt64) -> Bool {
+        content.shards.kinds[kind]?.hosts.contains(tenure) == true
+    }
+
+    private mutating func offer(_ kind: ClusterName, _ owner: ActorRef<DurableOwner.Message>) {
+        guard let tenure, tenure.phase == .active, recorded[kind] != tenure.epoch, parts.now >= offersAt[kind] ?? 0
         else { return }
         guard content.shards.kinds[kind] != nil || content.shards.kinds.count < DurableLimit.kinds else {
             offersAt[kind] = parts.now + 30 * parts.times.lease
             return parts.log(.error, "\(kind) does not run: a cluster has at most \(DurableLimit.kinds) durable kinds")
         }
         offersAt[kind] = parts.now + 3 * parts.times.tick
-        parts.server.propose(DurableCommand.host(kind, tenure: tenure.epoch).encoded, EntryCompletion { _ in })
+        parts.server.propose(
+            DurableCommand.host(kind, tenure: tenure.epoch, fields[kind]).encoded,
+            CommandCompletion<ClusterMachine> { owner.send(.offered(kind, tenure: tenure.epoch, $0)) }
+        )
     }
 }

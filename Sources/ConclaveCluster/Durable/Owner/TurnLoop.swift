@@ -7,27 +7,45 @@ private struct Unreadable: Error { let error: ClusterError }
 /// Calls the user's code.
 final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
     // SAFETY: see `Activation`.
+    /// A job starts no further letter after this time.
+    private static var letterNanoseconds: UInt64 { 10_000_000 }
+
     private let cluster: ActorCluster
     private let key: ActorKey
     private let keyText: String
+    private let fieldsOfVersion: Set<UInt64>
+    /// How many items have run since the last letter.
+    @exclusivity(unchecked) private var itemStreak = 0
     /// Nil before the first turn, during a turn, and after a failure or a deletion.
     @exclusivity(unchecked) private var opened: OpenedState<Actor>?
 
-    init(_ key: ActorKey, stored: StoredState?, in cluster: ActorCluster) {
-        (self.cluster, self.key, keyText) = (cluster, key, key.key.text)
+    init(_ key: ActorKey, stored: StoredState?, fieldsOfVersion: Set<UInt64>, in cluster: ActorCluster) {
+        (self.cluster, self.key, keyText, self.fieldsOfVersion) = (cluster, key, key.key.text, fieldsOfVersion)
         super.init(stored: stored)
     }
 
     override func passivate() { _ = opened.take() }
 
+    /// The items come first. Letters that do not run remain at the gate.
     override func run(_ inputs: [TurnInput], at desk: TurnDesk) {
         var (steps, bytes, hasFailedItem) = ([CommitStep](), 0, false)
-        for index in inputs.indices where bytes < Gate.heldLimitBytes {
+        var lettersEndAt = UInt64.max
+        for index in inputs.indices {
+            let now = cluster.parts.now
             if case .item(let item) = inputs[index] {
                 let isEnded = item.timer.map { name in steps.contains { $0.ends(timer: name) } } ?? false
-                if hasFailedItem || isEnded { continue }
+                if hasFailedItem || isEnded || bytes >= Gate.heldLimitBytes { continue }
+                itemStreak += 1
+            } else if let letter = inputs[index].letter {
+                // Large items must not hold back the letters forever, and slow letters not each other's answers.
+                guard bytes < Gate.heldLimitBytes || itemStreak >= Gate.heldLimit, now < lettersEndAt else { return }
+                (itemStreak, lettersEndAt) = (0, min(lettersEndAt, now + Self.letterNanoseconds))
+                guard now < letter.expiresAt else {
+                    desk.end(HeldTurn(letter: letter, verdict: .timedOut))
+                    continue
+                }
             }
-            desk.begin(index)
+            desk.begin(index, at: now)
             let turn = run(inputs[index], desk.replies)
             bytes += turn.memoryBytes
             if turn.item != nil {
@@ -59,7 +77,7 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
     }
 
     private func handle(_ bytes: [UInt8], _ held: inout HeldTurn, _ replies: TurnReplies) throws {
-        let state = try opened.take() ?? OpenedState<Actor>(stored, of: key)
+        let state = try opened.take() ?? OpenedState<Actor>(stored, of: key, fieldsOfVersion: fieldsOfVersion)
         defer { replies.discard() }
         let message = try decode(bytes, replies)
         var turn = Turn<Actor>(key: keyText, in: cluster)
@@ -72,7 +90,10 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
         if !turn.steps.isEmpty { held.steps += turn.steps }
         if let saved { held.steps.append(.save(saved)) }
         if turn.isDeleted { held.steps.append(.delete) }
-        if let id = held.letter?.requestID { held.steps.append(.remember(id, answer: verdict.stored)) }
+        if let request = held.letter?.request {
+            let deadline = cluster.parts.commitDeadline(of: request)
+            held.steps.append(.remember(request.id, answer: verdict.stored, digest: request.digest, deadline: deadline))
+        }
         (held.verdict, held.notices) = (verdict, turn.notices)
         if turn.isDeleted || saved != nil { stored = saved }
         if !turn.isDeleted { opened = state }

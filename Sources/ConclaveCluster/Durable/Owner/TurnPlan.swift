@@ -6,27 +6,35 @@ struct LoadedActor: Sendable {
 
     let state: StoredState?
     let shard: ShardMap.Shard
-    /// The items that are due: timers, then sends.
-    private(set) var items: [InboxItem] = []
+    /// The items that are due, in order.
+    let items: [InboxItem]
     let nextDue: Microseconds?
     /// How many of the waiting letters may run.
     let letterCount: Int
-    /// The stored answers of their request ids.
-    private(set) var answers: [ClusterName: [UInt8]] = [:]
+    /// Those of their requests that were done before.
+    private(set) var done: [ClusterName: RequestLog.Done] = [:]
+    private(set) var forgottenThrough: Microseconds = 0
+    let hasRequests: Bool
+    /// Only if the letters have request ids.
+    private(set) var filter: RequestFilter?
 
     init(_ actor: ActorKey, for letters: Gate.NextLetters, at now: Microseconds, from table: DurableTable) {
         (state, shard, letterCount) = (table.state(of: actor), table.map[actor.shard], letters.count)
-        for id in letters.requestIDs { answers[id] = table.requests(of: actor)?.answer(to: id) }
         let inbox = table.inbox(of: actor)
-        nextDue = inbox?.nextDue
-        guard let inbox else { return }
-        items += inbox.timers.prefix(Self.itemLimit).prefix { $0.due <= now }
-        items += inbox.mail.prefix(Self.itemLimit).prefix { $0.due <= now }
+        (items, nextDue) = (inbox?.due(at: now, limit: Self.itemLimit) ?? [], inbox?.nextDue)
+        hasRequests = !letters.requests.isEmpty
+        if hasRequests {
+            let log = table.requests(of: actor)
+            for request in letters.requests { done[request.id] = log?.find(request.id) }
+            forgottenThrough = table.shards[actor.shard]?.forgottenThrough ?? 0
+            filter = RequestFilter(log, forgottenThrough: forgottenThrough)
+        }
     }
 
     /// Whether a turn in this epoch may repeat one that has ended a process, such as a caller's retry.
     func mayRepeatCrash(inEpoch epoch: UInt64, _ members: Attendance) -> Bool {
-        shard.mayRepeatCrash(inEpoch: epoch, members) || shard.suspectThrough > 0 && items.contains { $0.attempts > 0 }
+        shard.mayRepeatCrash(inEpoch: epoch, members)
+            || shard.suspectThrough > 0 && items.contains { $0.suspectedCrashes > 0 }
     }
 }
 
@@ -43,6 +51,12 @@ extension ShardMap.Shard {
 struct Attendance {
     var all: [NodeID] = []
     var isAnyAbsent = false
+    var ownership = Ownership()
+
+    /// Whether the process is known to have ended: its server was removed, or runs another one.
+    func hasEnded(_ owner: ServerProcess) -> Bool {
+        !all.contains(owner.server) || ownership.tenure(of: owner.server).map { $0.process != owner.process } == true
+    }
 }
 
 /// Chooses an actor's next turns. A pure value.
@@ -54,17 +68,23 @@ struct Attendance {
 /// 2. After a second failure, one item at a time on the whole server.
 /// 3. After a third failure, that item is set aside.
 ///
+/// An owner that rejoins with the same process was only cut off or paused, so its failure no longer counts. Step 3 waits
+/// until three processes are known to have ended.
+///
 /// A substitute first waits for the failed server, which gets its shards back when it rejoins. So the failures hit one
 /// server, and the cluster keeps its majority. If that server stays away, trap isolation protects the substitute.
 struct TurnPlan {
     /// What the owner knows.
     struct Situation {
         let now: Microseconds
-        /// When this server got the shard.
-        let ownedSince: Microseconds
+        /// How long this server has had the shard.
+        let ownedFor: Microseconds
         let lease: Microseconds
         /// Whether no other actor on this server is in step 2.
         let mayRunAlone: Bool
+        /// Whether the turn of the next item waits: see `WaitingTurns`.
+        let holdsInbox: Bool
+        let members: Attendance
     }
 
     private(set) var inputs: [TurnInput] = []
@@ -73,29 +93,37 @@ struct TurnPlan {
     /// Whether the actor is in step 2, or waits to enter it.
     private(set) var needsToRunAlone = false
 
-    init(_ gate: Gate, _ loaded: LoadedActor, _ situation: Situation) {
+    /// - Parameter isTooOld: whether the request may repeat one whose id is forgotten.
+    init(_ gate: Gate, _ loaded: LoadedActor, _ situation: Situation, isTooOld: (Letter.Request) -> Bool) {
         if loaded.items.isEmpty { wakesAt = loaded.nextDue }
-        addItems(Self.unhandled(loaded.items, after: gate.held), loaded.shard, situation)
+        if !situation.holdsInbox { addItems(Self.unhandled(loaded.items, after: gate.held), loaded.shard, situation) }
         var seen: Set<ClusterName> = []
         for letter in gate.waiting.prefix(loaded.letterCount) {
-            guard let id = letter.requestID else {
-                inputs.append(.letter(letter))
-                continue
+            var verdict: Verdict?
+            if let request = letter.request {
+                // A repetition waits until the first one is held.
+                guard seen.insert(request.id).inserted else { break }
+                if let done = loaded.done[request.id] ?? Self.done(request.id, among: gate.held) {
+                    verdict = Self.verdict(on: request, of: letter.actor, after: done)
+                } else if isTooOld(request) {
+                    verdict = .failed(.tooOld)
+                }
             }
-            // A repetition waits until the first one is held.
-            guard seen.insert(id).inserted else { break }
-            let answer = loaded.answers[id] ?? Self.answer(to: id, among: gate.held)
-            inputs.append(
-                answer.map { .decided(HeldTurn(letter: letter, verdict: Verdict(stored: $0))) } ?? .letter(letter)
-            )
+            inputs.append(verdict.map { .decided(HeldTurn(letter: letter, verdict: $0)) } ?? .letter(letter))
         }
     }
 
-    private static func answer(to id: ClusterName, among held: [HeldTurn]) -> [UInt8]? {
-        for turn in held where turn.letter?.requestID == id {
-            if case .remember(_, let answer)? = turn.steps.last { return answer }
+    private static func done(_ id: ClusterName, among held: [HeldTurn]) -> RequestLog.Done? {
+        for turn in held where turn.letter?.request?.id == id {
+            if case .remember(_, let answer, let digest, _)? = turn.steps.last { return (digest, answer) }
         }
         return nil
+    }
+
+    private static func verdict(on retry: Letter.Request, of actor: ActorKey, after done: RequestLog.Done) -> Verdict {
+        guard let difference = retry.digest.difference(to: done.digest) else { return Verdict(stored: done.answer) }
+        let text = "\(actor) has used the request id \(retry.id) for a message with \(difference)"
+        return .failed(ClusterError(.invalid, text + ". This one has had no effect. Give each request its own id"))
     }
 
     /// Leaves out what the held turns have dealt with. Their commit wakes the actor for the rest.
@@ -120,20 +148,39 @@ struct TurnPlan {
         func attempt(_ item: InboxItem) -> TurnInput {
             .decided(HeldTurn(item: .init(item), steps: [.attempt(item.id)]))
         }
+        /// The failures that it may have caused, with that of the shard's last owner if it is a suspect.
+        func failures(_ item: InboxItem) -> (suspected: Int, certain: Int) {
+            guard item.suspectedCrashes > 0 || isSuspect(item) else { return (0, 0) }
+            let members = situation.members
+            let owners = item.suspectedOwners(after: isSuspect(item) ? shard.failedOwner : nil, members.ownership)
+            let unnamed = Int(item.attempts) + (isSuspect(item) && shard.failedOwner == nil ? 1 : 0)
+            return (unnamed + owners.count, unnamed + owners.count(where: members.hasEnded))
+        }
         guard let first = items.first else { return }
-        inputs = items.prefix { !isSuspect($0) && $0.attempts < 2 }.map { .item($0) }
+        inputs = items.prefix { !isSuspect($0) && failures($0).suspected < 2 }.map { .item($0) }
         guard inputs.isEmpty else { return }
-        let patience = situation.lease * (first.attempts == 0 ? 2 : 15)
-        if isSuspect(first), first.attempts >= 2 {
+        let (suspected, certain) = failures(first)
+        let patience = situation.lease * (suspected < 2 ? 2 : 15)
+        if isSuspect(first), certain >= 3 {
             let error = ClusterError(.stopped, "its server failed three times while it was delivered")
             inputs = [.decided(HeldTurn(.item(first), failed: .failed(error), .fatal))]
-        } else if isSuspect(first), shard.failedServer != nil, situation.now < situation.ownedSince + patience {
-            wakesAt = situation.ownedSince + patience
-        } else if first.attempts == 0 {
-            inputs = items.filter { isSuspect($0) && $0.attempts == 0 }.map(attempt)
+        } else if isSuspect(first), suspected >= 3 {
+            wakesAt = situation.now + situation.lease / 4
+        } else if isSuspect(first), shard.failedServer != nil, situation.ownedFor < patience {
+            wakesAt = situation.now + patience - situation.ownedFor
+        } else if suspected < 2 {
+            inputs = items.filter { isSuspect($0) && failures($0).suspected < 2 }.map(attempt)
         } else {
             needsToRunAlone = true
             if situation.mayRunAlone { inputs = [isSuspect(first) ? attempt(first) : .item(first)] }
         }
     }
+}
+
+extension ClusterError {
+    static let tooOld = ClusterError(
+        .outcomeUnknown,
+        "the call has waited so long that its request id may be forgotten. This attempt has had no effect, but an "
+            + "earlier one may have. Retry only within requestIDRetention of the first attempt"
+    )
 }

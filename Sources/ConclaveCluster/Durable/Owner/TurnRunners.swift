@@ -5,6 +5,7 @@ import Synchronization
 /// Some turns of one actor.
 struct TurnJob: Sendable {
     let gate: Gates.Slot
+    let actor: ActorKey
     let activation: Activation
     let inputs: [TurnInput]
 }
@@ -12,8 +13,17 @@ struct TurnJob: Sendable {
 /// The job of one runner, and its results. They are readable even if the handler traps.
 final class TurnDesk: @unchecked Sendable {
     // SAFETY: only the runner uses `replies`.
+    fileprivate struct Work {
+        var job: TurnJob?
+        var turns: [HeldTurn] = []
+        /// The input whose turn has begun and not ended.
+        var running: Int?
+        /// When that turn began. Nil once the log has reported it.
+        var beganAt: UInt64?
+    }
+
     let replies: TurnReplies
-    fileprivate let work = Guarded<(job: TurnJob?, turns: [HeldTurn], running: Int?)>((nil, [], nil))
+    fileprivate let work = Guarded(Work())
     /// Whether the owner has stopped the runner. Relaxed: only the owner uses it.
     fileprivate let isRetired = Atomic(false)
 
@@ -24,20 +34,30 @@ final class TurnDesk: @unchecked Sendable {
         (self.isGuarded, replies) = (isGuarded, TurnReplies(in: root))
     }
 
-    func begin(_ input: Int) { work.withLock { $0.running = input } }
+    func begin(_ input: Int, at now: UInt64) { work.withLock { ($0.running, $0.beganAt) = (input, now) } }
 
     func end(_ turn: consuming HeldTurn) {
         let turn = consume turn
         work.withLock {
             $0.turns.append(turn)
-            $0.running = nil
+            ($0.running, $0.beganAt) = (nil, nil)
+        }
+    }
+
+    /// The actor whose running turn began by this time. Each turn is returned once.
+    fileprivate func takeTurn(begunBy time: UInt64) -> ActorKey? {
+        work.withLock {
+            guard let beganAt = $0.beganAt, beganAt <= time else { return nil }
+            $0.beganAt = nil
+            return $0.job?.actor
         }
     }
 
     /// The turns that have run. If one has not returned, it fails with `reason`. Nil without a job.
     fileprivate func clear(after reason: ExitReason?) -> TurnRunners.Result? {
-        let (job, turns, running) = work.withLock { exchange(&$0, with: (nil, [], nil)) }
-        guard let job else { return nil }
+        let work = work.withLock { exchange(&$0, with: Work()) }
+        guard let job = work.job else { return nil }
+        let (turns, running) = (work.turns, work.running)
         guard let reason else { return (job.gate, turns, job.activation) }
         // The handler of a runner that has ended may still be using the activation.
         guard let running else { return (job.gate, turns, nil) }
@@ -77,6 +97,7 @@ struct TurnRunners {
 
     private let parts: ClusterParts
     private var (own, guarded) = (Pool(), Pool())
+    private var desks: [ObjectIdentifier: TurnDesk] = [:]
     /// Made for the first suspect job. It ends with the owner.
     private var guardedSystem: ActorSystem?
 
@@ -96,6 +117,7 @@ struct TurnRunners {
     }
 
     mutating func ended(_ desk: TurnDesk, _ reason: ExitReason) -> Result? {
+        desks[ObjectIdentifier(desk)] = nil
         if !desk.isRetired.load(ordering: .relaxed) {
             own.idle.removeAll { $0.desk === desk }
             guarded.idle.removeAll { $0.desk === desk }
@@ -106,20 +128,26 @@ struct TurnRunners {
     mutating func tick() {
         own.retireUnused()
         guarded.retireUnused()
+        guard case let now = parts.now, now >= parts.times.lease else { return }
+        for actor in desks.values.compactMap({ $0.takeTurn(begunBy: now - parts.times.lease) }).sorted() {
+            let text = "has been in one turn for more than \(parts.times.lease / 1_000_000) ms. Its messages wait"
+            parts.log(.warning, about: actor, text + ". Keep slow and blocking work out of handlers")
+        }
     }
 
     private mutating func spawn(_ isGuarded: Bool, _ context: borrowing Context<DurableOwner.Message>) throws -> Runner
     {
         let (desk, owner) = (TurnDesk(isGuarded: isGuarded, in: parts.root), context.myself)
-        let options = SpawnOptions(restart: .temporary)
+        let (options, delay) = (SpawnOptions(restart: .temporary), parts.durable.jobDelay)
         if isGuarded, guardedSystem == nil { guardedSystem = try startGuardedSystem(context) }
         let runner =
             if isGuarded, let guardedSystem {
-                try guardedSystem.spawn(options: options) { TurnRunner(desk: desk, owner: owner) }
+                try guardedSystem.spawn(options: options) { TurnRunner(desk, owner, delay) }
             } else {
-                try context.spawn(nil, options: options) { TurnRunner(desk: desk, owner: owner) }
+                try context.spawn(nil, options: options) { TurnRunner(desk, owner, delay) }
             }
         context.monitor(runner) { .runnerEnded(desk, $0) }
+        desks[ObjectIdentifier(desk)] = desk
         return (runner, desk)
     }
 
@@ -133,11 +161,26 @@ struct TurnRunners {
 }
 
 private struct TurnRunner: Behavior {
-    let desk: TurnDesk
-    let owner: ActorRef<DurableOwner.Message>
+    typealias Delay = @Sendable (_ kind: String, _ key: String) -> Duration?
 
-    func receive(_ message: consuming Void, _ context: borrowing Context<Void>) {
+    private let desk: TurnDesk
+    private let owner: ActorRef<DurableOwner.Message>
+    /// See `DurableOptions.jobDelay`.
+    private let delay: Delay?
+    private var isDelayed = false
+
+    init(_ desk: TurnDesk, _ owner: ActorRef<DurableOwner.Message>, _ delay: Delay?) {
+        (self.desk, self.owner, self.delay) = (desk, owner, delay)
+    }
+
+    mutating func receive(_ message: consuming Void, _ context: borrowing Context<Void>) {
         guard let job = desk.work.withLock({ $0.job }) else { return }
+        if let delay, !exchange(&isDelayed, with: false), let time = delay(job.actor.kind.text, job.actor.key.text) {
+            isDelayed = true
+            desk.work.withLock { $0.beganAt = context.now.nanoseconds }
+            context.after(time, send: ())
+            return
+        }
         job.activation.run(job.inputs, at: desk)
         // Its `deinit` may trap too.
         if desk.isGuarded { job.activation.passivate() }

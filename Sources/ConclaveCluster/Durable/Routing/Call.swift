@@ -7,9 +7,17 @@ struct Call: Sendable {
     let letter: Letter
     let replies: [any CallerReply]
     let type: Any.Type
+    let share: RouterRoom.Share
+    /// A caller of `sendWhenRoom` waits until it is released.
+    var ticket: (any AnyObject & Sendable)?
+    /// False if it has waited behind its key's window, and has given its room to other calls.
+    var holdsRoom = true
     var isInFlight = false
 
-    var isAbandoned: Bool { !replies.isEmpty && !replies.contains { $0.isAwaited } }
+    /// Whether the caller has stopped waiting. After a pause of the process, its timer may not have fired yet.
+    func isAbandoned(at now: UInt64) -> Bool {
+        now >= letter.expiresAt || !replies.isEmpty && !replies.contains { $0.isAwaited }
+    }
 
     func finish(_ verdict: Verdict, _ parts: ClusterParts) {
         let error: any Error
@@ -25,6 +33,9 @@ struct Call: Sendable {
             }
             return
         case .thrown(let thrown): error = thrown
+        case .failed(let failure) where failure.reason == .timeout && !replies.isEmpty:
+            for reply in replies where reply.isAwaited { reply.fail(AskError.timeout) }
+            return
         case .failed(let failure): error = failure
         case .moved: preconditionFailure("a letter that was refused must be sent again")
         }
@@ -36,6 +47,7 @@ struct Call: Sendable {
 /// A caller's `Reply`, whatever its value.
 protocol CallerReply: Sendable {
     var isAwaited: Bool { get }
+    var remainingTime: Duration { get }
     func succeed(_ bytes: [UInt8])
     func fail(_ error: any Error)
 }
@@ -47,6 +59,7 @@ private struct TypedReply<Value: Decodable>: CallerReply {
     let reply: Reply<Value>
 
     var isAwaited: Bool { reply.isAwaited }
+    var remainingTime: Duration { reply.remainingTime }
 
     func succeed(_ bytes: [UInt8]) {
         // SAFETY: the cast is to the type that `reply` has.

@@ -4,24 +4,36 @@ import ConclaveRemote
 /// The actor behind the reference that `host` returns. Encodes each message and passes it to the router.
 ///
 /// While the router is full, this actor is paused, and its own mailbox fills.
-struct DurableFront<Request: Codable & Sendable>: Behavior {
-    typealias Message = KeyedMessage<String, Request>
+struct DurableFront<Actor: DurableBehavior>: Behavior {
+    typealias Message = KeyedMessage<String, Actor.Message>
 
     let kind: ClusterName
     let parts: ClusterParts
     let router: ActorRef<DurableRouter.Message>
     let room: RouterRoom
     let directory: DurableDirectory
+    private(set) var share: RouterRoom.Share?
 
     func started(_ context: borrowing Context<Message>) { context.runAfterReadyActors() }
 
-    func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
-        message.open { key, message, requestID in
-            guard let call = encode(message, for: key, requestID: requestID) else { return }
-            guard room.take(call.letter.weight, for: ActorHandle(context.myself)) else {
-                return call.finish(.failed(.stopped), parts)
+    mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
+        let share = share ?? room.addShare()
+        self.share = share
+        // It outlives the message, so that the message's replies are destroyed where their error is known.
+        var refused: (message: Actor.Message, error: any Error)?
+        (consume message).open { key, message, requestID, ticket in
+            do {
+                var call = try makeCall(message, for: key, requestID, share)
+                call.ticket = ticket
+                guard room.take(call.letter.weight, of: share, for: ActorHandle(context.myself)) else {
+                    return call.finish(.failed(.stopped), parts)
+                }
+                router.send(.send(call))
+            } catch {
+                _ = try? encodeDurable(message, limit: ReplyRefuser.limitBytes, context: ReplyRefuser(error))
+                parts.noteDeadLetter(for: kind.text, of: Actor.Message.self, error)
+                refused = (message, error)
             }
-            router.send(.send(call))
         } keys: { reply in
             context.run { [directory, kind] in
                 // Not in `then`, which waits while this actor is paused.
@@ -33,44 +45,55 @@ struct DurableFront<Request: Codable & Sendable>: Behavior {
                 .nothing
             }
         }
+        guard let error = refused?.error else { return }
+        // This reaches the replies behind a value whose `encode(to:)` throws.
+        AskError.undeliverable(error).failAsks { refused = nil }
     }
 
-    private func encode(_ message: Request, for key: String, requestID: String?) -> Call? {
+    private func makeCall(_ message: Actor.Message, for key: String, _ id: RequestID?, _ share: RouterRoom.Share) throws
+        -> Call
+    {
         let collector = ReplyCollector()
-        do {
-            let bytes = try encodeDurable(message, limit: parts.durable.messageLimitBytes, context: collector)
-            let letter = try Letter(
-                for: ActorKey(kind: kind, key: ClusterName(key, as: "a key")),
-                requestID: requestID.map { try ClusterName($0, as: "a request id") },
-                message: bytes,
-                from: parts.own,
-                number: room.nextNumber()
+        let bytes = try encodeDurable(message, limit: parts.durable.messageLimitBytes, context: collector)
+        let (expiresAt, remaining) = expiry(of: collector.replies)
+        let request = try id.map { id in
+            let arguments = Actor.comparesRetriedArguments ? argumentDigest(of: message) : 0
+            let waited = id.timeout.nanoseconds - min(remaining, id.timeout.nanoseconds)
+            return try Letter.Request(
+                id: ClusterName(id.text, as: "a request id"),
+                digest: MessageDigest(caseName: caseDigest(of: bytes), arguments: arguments),
+                askedAt: Int64(clamping: parts.now) - Int64(min(waited, Letter.longestTime))
             )
-            return Call(letter: letter, replies: collector.replies, type: Request.self)
-        } catch {
-            for reply in collector.replies { reply.fail(error) }
-            failReplies(in: message, with: error)
-            parts.noteDeadLetter(for: kind.text, of: Request.self, error)
-            return nil
         }
+        let letter = try Letter(
+            for: ActorKey(kind: kind, key: ClusterName(key, as: "a key")),
+            request: request,
+            message: bytes,
+            expiresAt: expiresAt,
+            from: parts.own,
+            number: room.nextNumber()
+        )
+        return Call(letter: letter, replies: collector.replies, type: Actor.Message.self, share: share)
+    }
+
+    /// When the last of the asks times out, and how long that is from now.
+    private func expiry(of replies: [any CallerReply]) -> (at: UInt64, remaining: UInt64) {
+        guard !replies.isEmpty, parts.durable.plantedBug != .lateCall else { return (.max, .max) }
+        let remaining = replies.reduce(0) { max($0, $1.remainingTime.nanoseconds) }
+        return (remaining < Letter.longestTime ? parts.now + remaining : .max, remaining)
     }
 }
 
-/// Fails the replies that the encoder has not reached, near the top of `message`. Any others fail as unanswered.
-private func failReplies(in message: Any, with error: any Error) {
-    var (values, budget) = ([message][...], 1000)
-    while budget > 0, let value = values.popFirst() {
-        budget -= 1
-        if let reply = value as? any FailingReply {
-            reply.failIfAwaited(error)
-        } else {
-            values += Mirror(reflecting: value).children.prefix(32).map(\.value)
-        }
+/// Fails the replies of a message that was refused. It encodes past references and the size limit to find them.
+private final class ReplyRefuser: ReplyWriter, ReferenceSkipper {
+    static let limitBytes = 64 << 20
+
+    private let error: any Error
+
+    init(_ error: any Error) { self.error = error }
+
+    func index<Value: Codable>(of reply: Reply<Value>) -> Int {
+        if reply.isAwaited { reply(throwing: error) }
+        return 0
     }
-}
-
-private protocol FailingReply { func failIfAwaited(_ error: any Error) }
-
-extension Reply: FailingReply {
-    fileprivate func failIfAwaited(_ error: any Error) { if isAwaited { self(throwing: error) } }
 }

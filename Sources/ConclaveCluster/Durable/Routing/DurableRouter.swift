@@ -35,9 +35,13 @@ struct DurableRouter: Behavior {
     private let room: RouterRoom
     private var pace: Pace
     private var fronts: [ActorHandle] = []
+    private var keys: KeyQueues
+    /// The calls that have passed `keys`.
     private var calls: [UInt64: Call] = [:]
-    /// Of the letters that were finished in this batch.
-    private var freedWeight = 0
+    /// The room that this batch has freed, by share. Empty if it has freed none.
+    private var freedWeights: [Int] = []
+    /// Of the calls that hold no room.
+    private var sideWeight = 0
     /// The board's content at the last `check` or `tick`.
     private var content = ClusterBoard.Content()
     private var routes: [ShardID: ShardRoute] = [:]
@@ -45,10 +49,13 @@ struct DurableRouter: Behavior {
     private var changed: [ShardID] = []
     private var links: [Link] = []
     private var drained: Reply<Void>?
+    /// Set once this server stops.
+    private var drainLimit: DrainLimit?
     private var isFollowing = false
 
     init(_ parts: ClusterParts, owner: ActorRef<DurableOwner.Message>, _ room: RouterRoom, _ pace: Pace) {
         (self.parts, self.owner, self.room, self.pace) = (parts, owner, room, pace)
+        keys = KeyQueues(parts.durable)
     }
 
     func started(_ context: borrowing Context<Message>) {
@@ -60,11 +67,10 @@ struct DurableRouter: Behavior {
         switch consume message {
         case .adopt(let front): adopt(front, context)
         case .frontEnded(let front): fronts.removeAll { $0 == front }
-        case .send(var call):
-            call.isInFlight = depart(call.letter.actor.shard, with: call.letter, context)
-            calls[call.letter.number] = call
+        case .send(let call): admit(call, context)
         case .verdicts(let verdicts, let sender):
             for (number, verdict) in verdicts { land(number, verdict, from: sender) }
+            drainLimit?.noteVerdict(at: context.now.nanoseconds)
         case .farewell(let server):
             if let index = link(to: server, context) {
                 (links[index].isClosed, links[index].owesSettled) = (true, true)
@@ -74,15 +80,22 @@ struct DurableRouter: Behavior {
             giveUp(busyShards.filter { routes[$0]?.isAimed(at: server) == true })
         case .check: follow(context)
         case .tick:
-            for id in busyShards { removeAbandoned(id) }
+            let now = context.now.nanoseconds
+            for id in busyShards { removeAbandoned(id, at: now) }
+            for call in keys.removeWaiting(onlyAsks: true, where: { [parts] in parts.abandons($0, at: now) }) {
+                end(call, .timedOut)
+            }
+            checkDrain(at: now)
             follow(context)
         case .flush:
             pace.noteSignal()
+            let time = content.shards.isUpgraded ? parts.packetTime(isWriting: true) : nil
             for index in links.indices where !links[index].letters.isEmpty && links[index].queue.receiver != parts.own {
-                links[index].queue.add(.letters(exchange(&links[index].letters, with: [])), parts)
+                links[index].queue.add(.letters(exchange(&links[index].letters, with: [])), parts, at: time)
             }
         case .drain(let reply):
             drained = reply
+            beginDrain(at: context.now.nanoseconds)
             for front in fronts { front.stop(.afterMail) }
         }
     }
@@ -90,15 +103,20 @@ struct DurableRouter: Behavior {
     mutating func batchEnded(_ context: borrowing Context<Message>) {
         for id in changed where routes[id]?.hasWaitingLetters == true { _ = depart(id, with: nil, context) }
         changed.removeAll(keepingCapacity: true)
+        while case let departing = keys.takeDeparting(), !departing.isEmpty {
+            for call in departing { route(call, context) }
+        }
         for index in links.indices { flush(index, context) }
-        if freedWeight > 0 { room.free(exchange(&freedWeight, with: 0)) }
+        if !freedWeights.isEmpty {
+            room.free(freedWeights)
+            freedWeights.removeAll(keepingCapacity: true)
+        }
         if calls.isEmpty, fronts.isEmpty { drained.take()?() }
     }
 
     mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) {
         for front in fronts { front.stop(.afterMail) }
-        giveUp(busyShards)
-        for number in calls.keys.sorted() { finish(number, .failed(.stopped)) }
+        failAll(because: "the server has stopped")
     }
 
     private var busyShards: [ShardID] { Set(calls.values.map(\.letter.actor.shard)).sorted() }
@@ -128,6 +146,32 @@ struct DurableRouter: Behavior {
         giveUp(overdue)
     }
 
+    // MARK: Calls
+
+    private mutating func admit(_ call: consuming Call, _ context: borrowing Context<Message>) {
+        switch keys.admit(call) {
+        case .departs: route(call, context)
+        case .waits:
+            // If many keys are slow at once, their calls keep their room, and so slow down their kinds.
+            if sideWeight < 8 * room.weightLimit {
+                freeRoom(of: call)
+                (call.holdsRoom, sideWeight) = (false, sideWeight + call.letter.weight)
+            }
+            keys.append(call)
+        case .refused:
+            let text = "too many messages wait for \(call.letter.actor) on \(parts.id). This one has had no effect"
+            end(call, .failed(ClusterError(.limit, text + ". Try again later, or use sendWhenRoom")))
+        }
+    }
+
+    private mutating func route(_ call: consuming Call, _ context: borrowing Context<Message>) {
+        call.ticket = nil
+        guard !parts.abandons(call, at: context.now.nanoseconds) else { return finish(call, .timedOut) }
+        call.isInFlight = depart(call.letter.actor.shard, with: call.letter, context)
+        let number = call.letter.number
+        calls[number] = call
+    }
+
     /// Sends the waiting letters of a shard, and then `new`. Returns false if they all must wait.
     private mutating func depart(_ id: ShardID, with new: Letter?, _ context: borrowing Context<Message>) -> Bool {
         let shard = content.shards[id]
@@ -141,6 +185,11 @@ struct DurableRouter: Behavior {
         }
         if links[index].letters.isEmpty { links[index].letters.reserveCapacity(Packet.usualCount) }
         for number in waiting {
+            guard calls[number].map({ parts.abandons($0, at: context.now.nanoseconds) }) == false else {
+                _ = routes[id]?.land(number, wasRefused: false)
+                finish(number, .timedOut)
+                continue
+            }
             calls[number]?.isInFlight = true
             if let letter = calls[number]?.letter { links[index].letters.append((letter, shard.epoch)) }
         }
@@ -204,20 +253,70 @@ struct DurableRouter: Behavior {
         changed += ids
     }
 
-    /// An ask that has timed out here is never sent.
-    private mutating func removeAbandoned(_ id: ShardID) {
-        let abandoned = routes[id]?.removeWaiting { [calls] in calls[$0]?.isAbandoned == true }
-        for number in abandoned ?? [] { freedWeight += calls.removeValue(forKey: number)?.letter.weight ?? 0 }
+    private mutating func removeAbandoned(_ id: ShardID, at now: UInt64) {
+        let abandoned = routes[id]?.removeWaiting { [calls, parts] in
+            calls[$0].map { parts.abandons($0, at: now) } == true
+        }
+        for number in abandoned ?? [] { finish(number, .timedOut) }
     }
 
     private mutating func finish(_ number: UInt64, _ verdict: Verdict) {
         if let call = calls.removeValue(forKey: number) { finish(call, verdict) }
     }
 
+    /// For a call that has passed `keys`.
     private mutating func finish(_ call: Call, _ verdict: Verdict) {
-        freedWeight += call.letter.weight
+        keys.finish(call.letter)
+        end(call, verdict)
+    }
+
+    private mutating func end(_ call: Call, _ verdict: Verdict) {
+        if call.holdsRoom { freeRoom(of: call) } else { sideWeight -= call.letter.weight }
         call.finish(verdict, parts)
     }
+
+    private mutating func freeRoom(of call: Call) {
+        while freedWeights.count <= call.share { freedWeights.append(0) }
+        freedWeights[call.share] += call.letter.weight
+    }
+
+    // MARK: Stopping
+
+    private mutating func beginDrain(at now: UInt64) {
+        if drainLimit == nil { drainLimit = DrainLimit(parts.system.shutdownPlan, lease: parts.times.lease, at: now) }
+    }
+
+    /// A shutdown stops the fronts before it reaches the cluster. A paused front then waits for this actor.
+    private mutating func checkDrain(at now: UInt64) {
+        if parts.system.shutdownPlan != nil { beginDrain(at: now) }
+        guard drainLimit != nil, drained != nil || room.hasPausedFronts,
+            let reason = drainLimit?.reasonToGiveUp(at: now, hasMajority: parts.hasMajority, hasFailed: parts.isStopped)
+        else { return }
+        failAll(because: reason)
+    }
+
+    private mutating func failAll(because reason: String) {
+        let (count, unknown) = (calls.count + keys.waitingCount, calls.values.count { $0.isInFlight })
+        guard count > 0 else { return }
+        let text = "\(count) messages for durable actors are given up, because \(reason). "
+        parts.log(.warning, text + "\(unknown) of them may have taken effect", ["count": "\(count)"])
+        giveUp(busyShards)
+        for id in busyShards { _ = routes[id]?.removeWaiting { _ in true } }
+        for number in calls.keys.sorted() { finish(number, .failed(.stopped)) }
+        for call in keys.removeWaiting(onlyAsks: false, where: { _ in true }) { end(call, .failed(.stopped)) }
+    }
+}
+
+extension ClusterParts {
+    /// Whether the call must not be sent, or not again.
+    fileprivate func abandons(_ call: Call, at now: @autoclosure () -> UInt64) -> Bool {
+        !call.replies.isEmpty && call.isAbandoned(at: now()) && durable.plantedBug != .lateCall
+    }
+}
+
+extension Verdict {
+    /// The ask has timed out before its turn could start. The caller gets `AskError.timeout`.
+    static let timedOut = failed(ClusterError(.timeout, "the ask has timed out"))
 }
 
 extension ClusterError {

@@ -11,15 +11,34 @@ struct ServerProcess: Hashable, Sendable {
 ///
 /// A class, because it is passed on many times, and a copy would retain each field.
 final class Letter: Sendable {
+    struct Request: Sendable {
+        let id: ClusterName
+        var digest = MessageDigest()
+        /// When the ask began, on this process's clock. That may be before the clock's start.
+        let askedAt: Int64
+    }
+
+    /// About 36 years in nanoseconds. A longer timeout counts as none.
+    static let longestTime = DurableLimit.number
+
     let actor: ActorKey
-    let requestID: ClusterName?
+    let request: Request?
     let message: [UInt8]
+    /// When the ask times out, on this process's clock. No turn starts from then on. `.max` for a send.
+    let expiresAt: UInt64
     let origin: ServerProcess
     /// Counts the letters of the origin.
     let number: UInt64
 
-    init(for actor: ActorKey, requestID: ClusterName?, message: [UInt8], from origin: ServerProcess, number: UInt64) {
-        (self.actor, self.requestID, self.message) = (actor, requestID, message)
+    init(
+        for actor: ActorKey,
+        request: Request?,
+        message: [UInt8],
+        expiresAt: UInt64,
+        from origin: ServerProcess,
+        number: UInt64
+    ) {
+        (self.actor, self.request, self.message, self.expiresAt) = (actor, request, message, expiresAt)
         (self.origin, self.number) = (origin, number)
     }
 
@@ -46,92 +65,6 @@ enum Verdict: Equatable, Sendable {
     indirect case failed(ClusterError)
     /// The shard has moved. Neither this letter nor a later one for that actor and epoch has any effect.
     case moved
-}
-
-/// What routers and owners send each other. The first byte is 1, and changes with the format.
-enum Packet: Sendable {
-    case letters([RoutedLetter])
-    case verdicts([(number: UInt64, verdict: Verdict)])
-    /// The sender stops, and asks the router to send it nothing more.
-    case farewell
-    /// The router has the verdicts on all letters that it sent to the server that stops.
-    case settled
-
-    static let service: UInt8 = 1
-    /// A packet with one letter or verdict is at most this much larger than the message or the answers.
-    static let overheadBytes = 4096
-    /// Room for the letters or verdicts of a packet. It saves the first four reallocations.
-    static let usualCount = 16
-    private static let targetBytes = 32 << 10
-
-    /// Splits the packet, so that only a single letter or verdict makes one larger than `targetBytes`.
-    func encoded(from sender: ServerProcess, to process: UInt64) -> [[UInt8]] {
-        func split<Part>(_ code: UInt8, _ parts: [Part], _ put: (Part, inout FieldWriter) -> Void) -> [[UInt8]] {
-            var (packets, writer) = ([[UInt8]](), FieldWriter())
-            writer.reserve(
-                bytes: min(64 + parts.count * (code == 1 ? FieldWriter.usualRecordBytes : 16), Self.targetBytes)
-            )
-            writer.put(byte: 1)
-            writer.put(byte: code)
-            writer.put(sender.server.rawValue, sender.process, process)
-            let headerBytes = writer.bytes.count
-            for part in parts {
-                let size = writer.bytes.count
-                put(part, &writer)
-                guard size > headerBytes, writer.bytes.count > Self.targetBytes else { continue }
-                let full = exchange(&writer, with: FieldWriter()).bytes
-                packets.append(Array(full[..<size]))
-                writer.put(raw: Array(full[..<headerBytes] + full[size...]))
-            }
-            packets.append(writer.bytes)
-            return packets
-        }
-        switch self {
-        case .letters(let letters):
-            return split(1, letters) { entry, writer in
-                writer.put(entry.letter.actor)
-                writer.put(optional: entry.letter.requestID)
-                writer.put(blob: entry.letter.message)
-                writer.put(short: entry.letter.number)
-                writer.put(short: entry.epoch)
-            }
-        case .verdicts(let verdicts):
-            return split(2, verdicts) { entry, writer in
-                writer.put(short: entry.number)
-                writer.put(entry.verdict)
-            }
-        case .farewell: return split(3, [Void]()) { _, _ in }
-        case .settled: return split(4, [Void]()) { _, _ in }
-        }
-    }
-
-    /// Returns nil if the packet is for an earlier start of this server.
-    static func decode(_ bytes: [UInt8], for process: UInt64) throws(UnreadableClusterData) -> (Self, ServerProcess)? {
-        var from = FieldReader(bytes[...])
-        let (format, code) = try (from.byte(), from.byte())
-        try from.require(format == 1)
-        let sender = try ServerProcess(server: from.server(), process: from.number())
-        guard try from.number() == process else { return nil }
-        switch code {
-        case 1:
-            var letters: [RoutedLetter] = []
-            letters.reserveCapacity(usualCount)
-            while !from.isAtEnd {
-                let (actor, id, message) = try (from.actor(), from.optionalName(), from.blob())
-                let letter = Letter(for: actor, requestID: id, message: message, from: sender, number: try from.short())
-                letters.append((letter, try from.short()))
-            }
-            return (.letters(letters), sender)
-        case 2:
-            var verdicts: [(number: UInt64, verdict: Verdict)] = []
-            verdicts.reserveCapacity(usualCount)
-            while !from.isAtEnd { verdicts.append(try (from.short(), from.verdict())) }
-            return (.verdicts(verdicts), sender)
-        case 3: return (.farewell, sender)
-        case 4: return (.settled, sender)
-        default: throw UnreadableClusterData()
-        }
-    }
 }
 
 extension Done {
@@ -162,7 +95,7 @@ extension String {
 }
 
 extension FieldWriter {
-    fileprivate mutating func put(_ verdict: Verdict) {
+    mutating func put(_ verdict: Verdict) {
         switch verdict {
         case .done(let answers):
             put(byte: 1)
@@ -190,7 +123,7 @@ extension FieldWriter {
 }
 
 extension FieldReader {
-    fileprivate mutating func verdict() throws(UnreadableClusterData) -> Verdict {
+    mutating func verdict() throws(UnreadableClusterData) -> Verdict {
         switch try byte() {
         case 1:
             var answers: [Answer] = []

@@ -10,7 +10,8 @@ struct PacketPost: Behavior {
 
     func receive(_ message: consuming [UInt8], _ context: borrowing Context<[UInt8]>) {
         do {
-            guard let (packet, sender) = try Packet.decode(message, for: parts.process) else { return }
+            let time = parts.packetTime(isWriting: false)
+            guard let (packet, sender) = try Packet.decode(message, for: parts.process, at: time) else { return }
             switch packet {
             case .letters(let letters): owner.send(.letters(letters))
             case .verdicts(let verdicts): router.send(.verdicts(verdicts, from: sender))
@@ -32,8 +33,8 @@ struct PacketQueue {
 
     var isEmpty: Bool { packets.isEmpty }
 
-    mutating func add(_ packet: Packet, _ parts: ClusterParts) {
-        packets += packet.encoded(from: parts.own, to: receiver.process)
+    mutating func add(_ packet: Packet, _ parts: ClusterParts, at time: PacketTime? = nil) {
+        packets += packet.encoded(from: parts.own, to: receiver.process, at: time)
     }
 
     mutating func flush(to post: ActorRef<[UInt8]>) {
@@ -44,6 +45,13 @@ struct PacketQueue {
 
 extension ClusterParts {
     var own: ServerProcess { ServerProcess(server: id, process: process) }
+
+    /// If the process is paused between the two readings, their order makes the letters seem older, not younger.
+    func packetTime(isWriting: Bool) -> PacketTime {
+        guard isWriting else { return PacketTime(now: now, agreed: board.agreedTime) }
+        let agreed = board.agreedTime
+        return PacketTime(now: now, agreed: agreed)
+    }
 
     func post(at server: NodeID) -> ActorRef<[UInt8]> { remote.service(Packet.service, at: server, of: [UInt8].self) }
 

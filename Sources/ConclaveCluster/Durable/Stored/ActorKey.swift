@@ -56,6 +56,12 @@ enum DurableLimit {
     /// The messages, timers and set-aside messages of one actor.
     static let inboxItems = 10_000
     static let failures: UInt64 = 5
+    /// The fields that are recorded for one version of a kind.
+    static let fields = 4096
+    /// The versions of a kind whose fields are recorded.
+    static let versions = 16
+    /// The agreed clocks of two servers differ by at most this.
+    static let clockSkew: Microseconds = 1_000_000
     static let reasonBytes = 1000
     /// How many commands one server may have in flight.
     static let lanes = 4

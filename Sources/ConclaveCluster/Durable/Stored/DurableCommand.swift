@@ -4,26 +4,6 @@ struct StoredState: Equatable, Sendable {
     let bytes: [UInt8]
 }
 
-/// One change that a turn makes.
-enum CommitStep: Equatable, Sendable {
-    case save(StoredState)
-    /// Removes the state and the timers.
-    case delete
-    /// Removes an inbox item, or schedules a repeating timer again.
-    case consume(UInt64)
-    case send(ActorKey, [UInt8])
-    /// Replaces the timer with this name. An interval of 0 means once.
-    case startTimer(ClusterName, delay: Microseconds, interval: Microseconds, [UInt8])
-    case cancelTimer(ClusterName)
-    /// An empty answer is one that is too large to keep.
-    case remember(ClusterName, answer: [UInt8])
-    /// Adds to the item's failures, and delivers it again after `pause`.
-    case postpone(UInt64, failures: UInt64, pause: Microseconds)
-    case setAside(UInt64, reason: [UInt8])
-    /// The item is about to be delivered again after its owner failed.
-    case attempt(UInt64)
-}
-
 /// The steps of one or more turns of one actor. All are applied, or none.
 struct Commit: Equatable, Sendable {
     let actor: ActorKey
@@ -37,9 +17,23 @@ enum CommitResult: UInt8, Sendable {
     case applied
     /// The shard has moved.
     case stale
+    /// An inbox would exceed its limit, and waiting does not help.
     case inboxFull
     /// The cluster is short of memory or disk space, and the commit would add data.
     case noSpace
+
+    // The following results occur only after the upgrade.
+
+    /// A receiver's inbox is full. The turns can run again when it has room.
+    case noRoom
+    /// A timer is not due by the leader's time, or a send must be delivered before it.
+    case outOfOrder
+    /// A call is so old that its request id may be forgotten.
+    case tooLate
+    /// Applied, although a receiver's inbox is full, because that receiver waits for the sender.
+    case appliedInCycle
+    /// Such a cycle has used up its extra room.
+    case cycleFull
 }
 
 /// The commits that one server proposes together.
@@ -53,6 +47,8 @@ struct CommitBatch: Equatable, Sendable {
     let sequence: UInt64
     /// Set after Raft has refused the batch for lack of space. Only commits that add no data are then applied.
     var mustNotGrow = false
+    /// Whether the batch needs `machineVersion` 1.
+    var isUpgraded = false
     /// Encoded, so that a replica needs no memory for them as a list.
     let commits: ArraySlice<UInt8>
 
@@ -82,8 +78,8 @@ struct CommitBatch: Equatable, Sendable {
 
 /// A change of `DurableTable`. Stored in the log: see "Durable actors" in Formats.md.
 enum DurableCommand: Equatable, Sendable {
-    /// The tenure can run actors of this kind.
-    case host(ClusterName, tenure: UInt64)
+    /// The tenure can run actors of this kind. With fields, the command needs `machineVersion` 1 and upgrades the table.
+    case host(ClusterName, tenure: UInt64, KindFields?)
     case commit(CommitBatch)
     /// Puts a message that was set aside back into the inbox.
     case retry(ActorKey, item: UInt64)
@@ -96,7 +92,7 @@ extension DurableCommand {
     private static let stampRange = 2..<10
 
     private static func code(of bytes: some Collection<UInt8>) -> Code? {
-        bytes.first == 0 ? bytes.dropFirst().first.flatMap(Code.init) : nil
+        bytes.first ?? .max <= 1 ? bytes.dropFirst().first.flatMap(Code.init) : nil
     }
 
     static func isOne(_ bytes: some Collection<UInt8>) -> Bool { code(of: bytes) != nil }
@@ -111,19 +107,20 @@ extension DurableCommand {
 
     var encoded: [UInt8] {
         var writer = FieldWriter()
-        func begin(_ code: Code) {
-            writer.put(byte: 0)
+        func begin(_ code: Code, isUpgraded: Bool = false) {
+            writer.put(byte: isUpgraded ? 1 : 0)
             writer.put(byte: code.rawValue)
             writer.put(0)
         }
         switch self {
-        case .host(let kind, let tenure):
-            begin(.host)
+        case .host(let kind, let tenure, let fields):
+            begin(.host, isUpgraded: fields != nil)
             writer.put(kind)
             writer.put(short: tenure)
+            if let fields { writer.put(fields) }
         case .commit(let batch):
             writer.reserve(bytes: 48 + batch.commits.count)
-            begin(batch.mustNotGrow ? .commitWithoutGrowth : .commit)
+            begin(batch.mustNotGrow ? .commitWithoutGrowth : .commit, isUpgraded: batch.isUpgraded)
             writer.put(batch)
         case .retry(let actor, let item), .discard(let actor, let item):
             if case .retry = self { begin(.retry) } else { begin(.discard) }
@@ -142,11 +139,11 @@ extension DurableCommand {
     static func decode(_ bytes: ArraySlice<UInt8>) throws(UnreadableClusterData) -> (Self, time: Microseconds) {
         guard let code = code(of: bytes) else { throw UnreadableClusterData() }
         var from = FieldReader(bytes.dropFirst(2))
-        let time = try from.number()
+        let (time, isUpgraded) = (try from.number(), bytes.first == 1)
         let command: Self =
             switch code {
-            case .host: try .host(from.name(), tenure: from.short())
-            case .commit, .commitWithoutGrowth: try .commit(from.batch(mustNotGrow: code != .commit))
+            case .host: try .host(from.name(), tenure: from.short(), isUpgraded ? from.fields() : nil)
+            case .commit, .commitWithoutGrowth: try .commit(from.batch(mustNotGrow: code != .commit, isUpgraded))
             case .retry: try .retry(from.actor(), item: from.short())
             case .discard: try .discard(from.actor(), item: from.short())
             }
@@ -188,6 +185,17 @@ extension FieldWriter {
         put(blob: state.bytes)
     }
 
+    mutating func put(_ digest: MessageDigest) {
+        put(short: UInt64(digest.caseName))
+        put(short: UInt64(digest.arguments))
+    }
+
+    mutating func put(_ fields: KindFields) {
+        put(short: fields.version)
+        put(count: fields.digests.count)
+        for digest in fields.digests.sorted() { put(digest) }
+    }
+
     fileprivate mutating func put(_ batch: CommitBatch) {
         put(short: batch.tenure)
         put(count: batch.lane)
@@ -224,10 +232,14 @@ extension FieldWriter {
         case .cancelTimer(let name):
             put(byte: 6)
             put(name)
-        case .remember(let id, let answer):
-            put(byte: 7)
+        case .remember(let id, let answer, let digest, let deadline):
+            let isPlain = digest == MessageDigest() && deadline == 0
+            put(byte: isPlain ? 7 : 11)
             put(id)
             put(blob: answer)
+            guard !isPlain else { return }
+            put(digest)
+            put(short: deadline)
         case .postpone(let item, let failures, let pause):
             put(byte: 8)
             for number in [item, failures, pause] { put(short: number) }
@@ -238,6 +250,7 @@ extension FieldWriter {
         case .attempt(let item):
             put(byte: 10)
             put(short: item)
+        case .mayWait: put(byte: 12)
         }
     }
 }
@@ -270,9 +283,23 @@ extension FieldReader {
         try StoredState(version: short(), bytes: blob(atMost: DurableLimit.stateBytes))
     }
 
-    fileprivate mutating func batch(mustNotGrow: Bool) throws(UnreadableClusterData) -> CommitBatch {
+    mutating func digest() throws(UnreadableClusterData) -> MessageDigest {
+        let limit = UInt64(UInt32.max)
+        return try MessageDigest(caseName: UInt32(short(atMost: limit)), arguments: UInt32(short(atMost: limit)))
+    }
+
+    mutating func fields() throws(UnreadableClusterData) -> KindFields {
+        var fields = KindFields(version: try short(), digests: [])
+        for _ in 0..<(try count(atMost: DurableLimit.fields)) { fields.digests.insert(try number()) }
+        return fields
+    }
+
+    fileprivate mutating func batch(mustNotGrow: Bool, _ isUpgraded: Bool) throws(UnreadableClusterData) -> CommitBatch
+    {
         let (tenure, lane, sequence) = try (short(), count(atMost: DurableLimit.lanes - 1), short())
-        return CommitBatch(tenure: tenure, lane: lane, sequence: sequence, mustNotGrow: mustNotGrow, commits: rest())
+        var batch = CommitBatch(tenure: tenure, lane: lane, sequence: sequence, commits: rest())
+        (batch.mustNotGrow, batch.isUpgraded) = (mustNotGrow, isUpgraded)
+        return batch
     }
 
     fileprivate mutating func step() throws(UnreadableClusterData) -> CommitStep {
@@ -287,6 +314,14 @@ extension FieldReader {
         case 8: try .postpone(short(), failures: short(atMost: 1), pause: short())
         case 9: try .setAside(short(), reason: blob(atMost: DurableLimit.reasonBytes))
         case 10: try .attempt(short())
+        case 11:
+            try .remember(
+                name(),
+                answer: blob(atMost: RequestLog.answerLimitBytes),
+                digest: digest(),
+                deadline: short()
+            )
+        case 12: .mayWait
         default: throw UnreadableClusterData()
         }
     }

@@ -1,9 +1,10 @@
 import RaftCore
 
-// A snapshot of format 2 has the durable actors in chunks, and then a snapshot of format 1. See Formats.md.
+// A snapshot of format 2 or 3 has the durable actors in chunks, and then a snapshot of format 1. An upgraded table has
+// format 3. See Formats.md.
 
 extension DurableTable {
-    static let snapshotFormat: UInt8 = 2
+    fileprivate static let (firstFormat, upgradedFormat): (UInt8, UInt8) = (2, 3)
     /// A chunk ends with the record that reaches this size.
     private static let chunkBytes = 1 << 16
 
@@ -15,14 +16,20 @@ extension DurableTable {
             try emit(withUnsafeBytes(of: UInt32(writer.bytes.count).littleEndian, Array.init))
             if !writer.bytes.isEmpty { try emit(exchange(&writer, with: FieldWriter()).bytes) }
         }
-        func begin(_ record: UInt8, _ id: ShardID, _ key: ClusterName) throws {
+        func begin(_ record: UInt8, _ id: ShardID, _ key: ClusterName?) throws {
             if writer.bytes.count >= Self.chunkBytes { try endChunk() }
             writer.put(byte: record)
             writer.put(id.kind)
-            writer.put(key)
+            if let key { writer.put(key) }
         }
-        try emit([Self.snapshotFormat])
+        try emit([map.isUpgraded ? Self.upgradedFormat : Self.firstFormat])
         writePlacement(to: &writer)
+        for (name, kind) in map.kinds.sorted(by: { $0.key < $1.key }) {
+            for (version, digests) in kind.fields.sorted(by: { $0.key < $1.key }) {
+                try begin(9, ShardID(kind: name, index: 0), nil)
+                writer.put(KindFields(version: version, digests: digests))
+            }
+        }
         for (id, content) in shards.sorted(by: { $0.key < $1.key }) {
             for (key, state) in content.states.sorted(by: { $0.key < $1.key }) {
                 try begin(4, id, key)
@@ -31,8 +38,13 @@ extension DurableTable {
             for (key, inbox) in content.inboxes.sorted(by: { $0.key < $1.key }) {
                 for item in inbox.mail + inbox.timers + inbox.setAside {
                     try begin(5, id, key)
-                    writer.put(item)
+                    writer.put(item, isUpgraded: map.isUpgraded)
                 }
+                guard inbox.delayedThrough > 0 || inbox.waitsFor != nil else { continue }
+                try begin(7, id, key)
+                writer.put(short: inbox.delayedThrough)
+                writer.put(optional: inbox.waitsFor?.kind)
+                if let key = inbox.waitsFor?.key { writer.put(key) }
             }
             for (key, log) in content.requests.sorted(by: { $0.key < $1.key }) {
                 try log.forEach { entry, answer in
@@ -40,8 +52,13 @@ extension DurableTable {
                     writer.put(entry.id)
                     writer.put(short: entry.time)
                     writer.put(blob: answer)
+                    if map.isUpgraded { writer.put(entry.digest) }
                 }
             }
+            guard content.forgottenThrough > 0 else { continue }
+            try begin(8, id, nil)
+            writer.put(count: id.index)
+            writer.put(short: content.forgottenThrough)
         }
         try endChunk()
         // An empty chunk ends the table.
@@ -60,6 +77,7 @@ extension DurableTable {
                 for number in [shard.owner, shard.epoch, shard.suspectThrough] { writer.put(short: number) }
                 writer.put(byte: shard.failedServer == nil ? 0 : 1)
                 if let server = shard.failedServer { writer.put(server.rawValue) }
+                if map.isUpgraded { writer.put(shard.failedOwner.map { [$0] } ?? []) }
             }
         }
         for (tenure, lanes) in lanes.sorted(by: { $0.key < $1.key }) {
@@ -81,6 +99,7 @@ extension DurableTable {
             for index in kind.shards.indices {
                 kind.shards[index] = try .init(owner: from.short(), epoch: from.short(), suspectThrough: from.short())
                 if try from.count(atMost: 1) == 1 { kind.shards[index].failedServer = try from.server() }
+                if map.isUpgraded { kind.shards[index].failedOwner = try from.processes(atMost: 1).first }
             }
             map.kinds[name] = kind
             try from.require(map.kinds.count <= DurableLimit.kinds)
@@ -92,18 +111,30 @@ extension DurableTable {
             let actor = try from.actor()
             setState(try from.state(), of: actor)
         case 5:
-            let (actor, item) = try (from.actor(), from.item())
+            let (actor, item) = try (from.actor(), from.item(isUpgraded: map.isUpgraded))
             changeInbox(of: actor) { $0.add(item) }
         case 6:
-            let (actor, entry) = try (from.actor(), RequestLog.Entry(id: from.name(), time: from.short()))
+            var (actor, entry) = try (from.actor(), RequestLog.Entry(id: from.name(), time: from.short()))
             let answer = try from.blob(atMost: RequestLog.answerLimitBytes)
-            changeRequests(of: actor) { $0.remember(entry, answer: answer) }
+            if map.isUpgraded { entry.digest = try from.digest() }
+            remember(entry, answer: answer, of: actor)
+        case 7 where map.isUpgraded:
+            let (actor, delayedThrough) = try (from.actor(), from.short())
+            var waitsFor: ActorKey?
+            if let kind = try from.optionalName() { waitsFor = ActorKey(kind: kind, key: try from.name()) }
+            changeInbox(of: actor) { ($0.delayedThrough, $0.waitsFor) = (delayedThrough, waitsFor) }
+        case 8 where map.isUpgraded:
+            let shard = try ShardID(kind: from.name(), index: from.count(atMost: ShardID.count - 1))
+            noteForgotten(through: try from.short(), in: shard)
+        case 9 where map.isUpgraded:
+            let (name, fields) = try (from.name(), from.fields())
+            map.kinds[name]?.record(fields)
         default: throw UnreadableClusterData()
         }
     }
 }
 
-/// Reads a snapshot of either format piece by piece, so that the durable actors are not in memory twice.
+/// Reads a snapshot of any format piece by piece, so that the durable actors are not in memory twice.
 struct SnapshotSplitter {
     private enum Phase { case start, table, rest }
 
@@ -120,7 +151,8 @@ struct SnapshotSplitter {
         var start = 0
         defer { bytes.removeFirst(start) }
         if phase == .start, let format = bytes.first {
-            (phase, start) = format == DurableTable.snapshotFormat ? (.table, 1) : (.rest, 0)
+            table.map.isUpgraded = format == DurableTable.upgradedFormat
+            (phase, start) = format == DurableTable.firstFormat || table.map.isUpgraded ? (.table, 1) : (.rest, 0)
         }
         while phase == .table, bytes.count - start >= 4 {
             let count = bytes[start..<start + 4].reversed().reduce(0) { $0 << 8 | Int($1) }
@@ -140,21 +172,37 @@ struct SnapshotSplitter {
 }
 
 extension FieldWriter {
-    fileprivate mutating func put(_ item: InboxItem) {
+    fileprivate mutating func put(_ item: InboxItem, isUpgraded: Bool) {
         put(short: item.id)
         put(blob: item.message)
         put(optional: item.timer)
         for number in [item.due, item.interval, item.failures, item.attempts, item.since] { put(short: number) }
         put(blob: item.reason)
+        guard isUpgraded else { return }
+        put(short: item.time)
+        put(item.failedOwners)
+    }
+
+    fileprivate mutating func put(_ processes: [ServerProcess]) {
+        put(count: processes.count)
+        for one in processes { put(one.server.rawValue, one.process) }
     }
 }
 
 extension FieldReader {
-    fileprivate mutating func item() throws(UnreadableClusterData) -> InboxItem {
+    fileprivate mutating func item(isUpgraded: Bool) throws(UnreadableClusterData) -> InboxItem {
         var item = try InboxItem(id: short(), message: blob())
         (item.timer, item.due, item.interval) = try (optionalName(), short(), short())
         (item.failures, item.attempts, item.since) = try (short(), short(), short())
         item.reason = try blob(atMost: DurableLimit.reasonBytes)
+        guard isUpgraded else { return item }
+        (item.time, item.failedOwners) = try (short(), processes(atMost: InboxItem.failedOwnerLimit))
         return item
+    }
+
+    fileprivate mutating func processes(atMost limit: Int) throws(UnreadableClusterData) -> [ServerProcess] {
+        var processes: [ServerProcess] = []
+        for _ in 0..<(try count(atMost: limit)) { processes.append(try .init(server: server(), process: number())) }
+        return processes
     }
 }

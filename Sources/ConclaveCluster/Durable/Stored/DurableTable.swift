@@ -2,12 +2,16 @@
 ///
 /// It stores results, and never runs a handler. Each shard has its own dictionaries, so after a copy for a snapshot a
 /// command copies only the shards that it changes.
+///
+/// Until `map.isUpgraded`, each command does exactly what it does in release 0.2.0, whose servers may be members.
 struct DurableTable: Sendable {
     struct Content: Sendable {
         var states: [ClusterName: StoredState] = [:]
         /// Invariant: none is empty.
         var inboxes: [ClusterName: Inbox] = [:]
         var requests: [ClusterName: RequestLog] = [:]
+        /// The time of the latest request id that has expired since the upgrade, or 0.
+        var forgottenThrough: Microseconds = 0
     }
 
     /// The last batch of a lane.
@@ -18,9 +22,10 @@ struct DurableTable: Sendable {
 
     /// Not replicated. The result of a command does not depend on which request ids are kept.
     struct Settings: Sendable {
-        var requestRetention: Microseconds = 600_000_000
-        /// Plants a bug.
-        var skipsEpochCheck = false
+        var requests = RequestRetention()
+        /// Only simulations change it, for all servers alike.
+        var inboxLimit = DurableLimit.inboxItems
+        var plantedBug: DurableOptions.PlantedBug?
     }
 
     /// An actor's inbox has changed, and its next item is due at this time; `.max` if it has none.
@@ -50,7 +55,7 @@ struct DurableTable: Sendable {
 
     /// Call this after each change of the tenures.
     mutating func follow(_ ownership: Ownership) {
-        lanes = lanes.filter { ownership.tenure(epoch: $0.key) != nil || settings.skipsEpochCheck }
+        lanes = lanes.filter { ownership.tenure(epoch: $0.key) != nil || settings.plantedBug == .noEpochCheck }
         map.follow(ownership, counter: &counter)
     }
 
@@ -59,11 +64,15 @@ struct DurableTable: Sendable {
     {
         removeExpiredRequests(at: now)
         switch command {
-        case .host(let kind, let tenure):
+        case .host(let kind, let tenure, let fields):
             guard ownership.tenure(epoch: tenure)?.phase == .active else { return .stale }
             guard map.kinds[kind] != nil || map.kinds.count < DurableLimit.kinds else { return .full }
             let others = map.kinds[kind]?.hosts.filter { $0 != tenure } ?? []
             map.kinds[kind, default: ShardMap.Kind()].hosts = (others + [tenure]).sorted()
+            if let fields {
+                map.isUpgraded = true
+                map.kinds[kind]?.record(fields)
+            }
             if lanes[tenure] == nil { lanes[tenure] = Array(repeating: Lane(), count: DurableLimit.lanes) }
             follow(ownership)
             return .done
@@ -74,14 +83,16 @@ struct DurableTable: Sendable {
                 return if let last, batch.sequence == last.sequence { .committed(last.results) } else { .stale }
             }
             var results: [UInt8] = []
-            try batch.forEachCommit { results.append(apply($0, mayGrow: !batch.mustNotGrow, at: now).rawValue) }
+            try batch.forEachCommit {
+                results.append(apply($0, mayGrow: !batch.mustNotGrow, at: now, ownership).rawValue)
+            }
             lanes[batch.tenure]?[batch.lane] = Lane(sequence: batch.sequence, results: results)
             return .committed(results)
         case .retry(let actor, let id):
             guard let old = changeInbox(of: actor, { $0.removeSetAside(id) }) else { return .absent }
-            var item = InboxItem(id: next(), message: old.message)
+            var item = makeSend(old.message, at: now)
             if let name = old.timer, inbox(of: actor)?.timer(named: name) == nil {
-                (item.timer, item.interval, item.due) = (name, old.interval, now)
+                (item.timer, item.interval, item.due, item.time) = (name, old.interval, now, old.time)
             }
             changeInbox(of: actor) { $0.add(item) }
             wake(actor)
@@ -93,96 +104,112 @@ struct DurableTable: Sendable {
 
     // MARK: Commits
 
-    private mutating func apply(_ commit: Commit, mayGrow: Bool, at now: Microseconds) -> CommitResult {
-        guard map[commit.actor.shard].epoch == commit.epoch || settings.skipsEpochCheck else { return .stale }
-        // Most commits only save.
-        if mayGrow, commit.steps.count == 1, case .save(let state) = commit.steps[0] {
-            setState(state, of: commit.actor)
-            return .applied
+    private mutating func apply(_ commit: Commit, mayGrow: Bool, at now: Microseconds, _ ownership: Ownership)
+        -> CommitResult
+    {
+        let actor = commit.actor
+        guard map[actor.shard].epoch == commit.epoch || settings.plantedBug == .noEpochCheck else { return .stale }
+        guard !commit.steps.contains(where: { $0.isOverdue(at: now) }) else { return .tooLate }
+        var result = CommitResult.applied
+        // Most commits only save, and remember a request id.
+        if commit.steps.contains(where: \.changesAnInbox) {
+            guard isInOrder(commit, at: now) else { return .outOfOrder }
+            switch room(for: commit) {
+            case .enough: break
+            case .inCycle: result = .appliedInCycle
+            case .refused(let refusal): return refusal
+            case .lacking(let receiver):
+                if commit.steps.last == .mayWait { changeInbox(of: actor) { $0.waitsFor = receiver } }
+                return .noRoom
+            }
         }
-        guard fitsInboxes(commit) else { return .inboxFull }
         guard mayGrow || !grows(commit) else { return .noSpace }
-        for step in commit.steps { apply(step, to: commit.actor, at: now) }
-        if commit.steps.contains(where: \.changesOwnInbox) { wake(commit.actor) }
-        return .applied
+        for step in commit.steps { apply(step, to: actor, at: now, ownership) }
+        if commit.steps.contains(where: \.changesOwnInbox) { wake(actor) }
+        return result
     }
 
-    private mutating func apply(_ step: CommitStep, to actor: ActorKey, at now: Microseconds) {
-        func later(_ delay: Microseconds) -> Microseconds { min(now + delay, DurableLimit.number) }
+    /// The owner's clock may be wrong, and its replica may lack the latest sends. So the log decides.
+    private func isInOrder(_ commit: Commit, at now: Microseconds) -> Bool {
+        guard map.isUpgraded, let inbox = inbox(of: commit.actor), !inbox.timers.isEmpty else { return true }
+        return inbox.isInOrder(commit.steps, at: settings.plantedBug == .ownClock ? .max : now)
+    }
+
+    private mutating func apply(_ step: CommitStep, to actor: ActorKey, at now: Microseconds, _ ownership: Ownership) {
+        let isUpgraded = map.isUpgraded
         switch step {
         case .save(let state): setState(state, of: actor)
         case .delete:
             setState(nil, of: actor)
-            changeInbox(of: actor) { $0.removeTimers() }
+            changeInbox(of: actor) {
+                $0.removeTimers()
+                if isUpgraded { $0.removeSetAsideTimers(named: nil) }
+            }
             noteExpiry(of: actor)
         case .consume(let id):
             guard let old = changeInbox(of: actor, { $0.remove(id) }), old.interval > 0 else { return }
             // Keeps the rhythm, and skips the times that have passed.
-            let due = old.due > now ? old.due + old.interval : now + old.interval - (now - old.due) % old.interval
-            addTimer(old.timer, to: actor, due: min(due, DurableLimit.number), interval: old.interval, old.message)
+            let last = old.time > 0 ? old.time : old.due
+            let due = last > now ? last + old.interval : now + old.interval - (now - last) % old.interval
+            addTimer(old.timer, to: actor, due: due, interval: old.interval, old.message)
         case .send(let receiver, let message):
-            let item = InboxItem(id: next(), message: message)
+            let item = makeSend(message, at: now)
             changeInbox(of: receiver) { $0.add(item) }
             wake(receiver)
         case .startTimer(let name, let delay, let interval, let message):
-            apply(.cancelTimer(name), to: actor, at: now)
-            addTimer(name, to: actor, due: later(delay), interval: interval, message)
+            apply(.cancelTimer(name), to: actor, at: now, ownership)
+            addTimer(name, to: actor, due: now + delay, interval: interval, message)
         case .cancelTimer(let name):
-            changeInbox(of: actor) { if let id = $0.timer(named: name)?.id { $0.remove(id) } }
-        case .remember(let id, let answer):
-            changeRequests(of: actor) { $0.remember(RequestLog.Entry(id: id, time: now), answer: answer) }
-        case .postpone(let id, let failures, let pause):
-            // The handler has returned, so the item does not end the process.
+            changeInbox(of: actor) {
+                if let id = $0.timer(named: name)?.id { $0.remove(id) }
+                if isUpgraded { $0.removeSetAsideTimers(named: name) }
+            }
+        case .remember(let id, let answer, let digest, _):
+            remember(RequestLog.Entry(id: id, time: now, digest: digest), answer: answer, of: actor)
+        case .postpone(let id, let failures, let pause): postpone(id, of: actor, failures, pause: pause, at: now)
+        case .setAside(let id, let reason):
             changeInbox(of: actor) { inbox in
-                inbox.change(id) { ($0.failures, $0.due, $0.attempts) = ($0.failures + failures, later(pause), 0) }
+                if isUpgraded, inbox.mail.first?.id == id { inbox.delayedThrough = inbox.mail.last?.id ?? 0 }
+                inbox.change(id) { $0.reason = reason }
             }
-        case .setAside(let id, let reason): changeInbox(of: actor) { $0.change(id) { $0.reason = reason } }
-        case .attempt(let id):
-            let since = next()
-            changeInbox(of: actor) { $0.change(id) { ($0.attempts, $0.since) = ($0.attempts + 1, since) } }
+        case .attempt(let id): noteAttempt(id, of: actor, ownership)
+        case .mayWait: break
         }
     }
 
-    private func fitsInboxes(_ commit: Commit) -> Bool {
-        var added: [ActorKey: Int] = [:]
-        var started: Set<ClusterName> = []
-        for step in commit.steps {
-            switch step {
-            case .send(let receiver, _): added[receiver, default: 0] += 1
-            case .startTimer(let name, _, _, _) where started.insert(name).inserted:
-                if inbox(of: commit.actor)?.timer(named: name) == nil { added[commit.actor, default: 0] += 1 }
-            case .consume(let id):
-                // A repeating timer stays, and one that the commit starts again is not counted above.
-                if inbox(of: commit.actor)?.mail.contains(where: { $0.id == id }) == true {
-                    added[commit.actor, default: 0] -= 1
+    private mutating func postpone(
+        _ id: UInt64,
+        of actor: ActorKey,
+        _ failures: UInt64,
+        pause: Microseconds,
+        at now: Microseconds
+    ) {
+        let isUpgraded = map.isUpgraded
+        changeInbox(of: actor) { inbox in
+            let hasWaited = id <= inbox.delayedThrough
+            inbox.change(id) { item in
+                if isUpgraded, item.timer != nil, item.time == 0 { item.time = item.due }
+                item.due = min(now + pause, DurableLimit.number)
+                // A run of failing sends shares one wait: their pauses count from their commits. Each pause is twice
+                // the previous one, so all pauses together are twice this one, less the first.
+                if hasWaited, item.timer == nil, failures > 0 {
+                    item.due = min(item.due, item.time + 2 * pause - pause >> item.failures)
                 }
-            default: break
+                // The handler has returned, so the item does not end the process.
+                (item.failures, item.attempts, item.failedOwners) = (item.failures + failures, 0, [])
             }
-        }
-        return added.allSatisfy {
-            $0.value <= 0 || $0.value + (inbox(of: $0.key)?.count ?? 0) <= DurableLimit.inboxItems
         }
     }
 
-    /// An estimate. A commit that ends with a deletion counts as freeing space.
-    private func grows(_ commit: Commit) -> Bool {
-        let (actor, inbox) = (commit.actor, inbox(of: commit.actor))
-        let before = state(of: actor).map { Self.sizeBytes($0, actor) } ?? 0
-        if before > 0, commit.steps.last(where: \.changesState) == .delete { return false }
-        var bytes = 0
-        for step in commit.steps {
-            switch step {
-            case .save(let state): bytes += Self.sizeBytes(state, actor) - before
-            case .consume(let id): bytes -= inbox?.item(id).map { $0.interval > 0 ? 0 : $0.sizeBytes } ?? 0
-            case .send(_, let message): bytes += InboxItem.overheadBytes + message.count
-            case .startTimer(let name, _, _, let message):
-                bytes += InboxItem.overheadBytes + name.count + message.count
-                bytes -= inbox?.timer(named: name)?.sizeBytes ?? 0
-            case .remember(_, let answer): bytes += RequestLog.overheadBytes + answer.count
-            case .delete, .cancelTimer, .postpone, .setAside, .attempt: break
+    private mutating func noteAttempt(_ id: UInt64, of actor: ActorKey, _ ownership: Ownership) {
+        let (since, failed) = (next(), map[actor.shard].failedOwner)
+        changeInbox(of: actor) { inbox in
+            inbox.change(id) { item in
+                item.since = since
+                guard failed != nil else { return item.attempts += 1 }
+                item.failedOwners = item.suspectedOwners(after: failed, ownership)
             }
         }
-        return bytes > 0
     }
 
     // MARK: Contents
@@ -196,6 +223,12 @@ struct DurableTable: Sendable {
         wakes.append((actor, inbox(of: actor)?.nextDue ?? .max))
     }
 
+    private mutating func makeSend(_ message: [UInt8], at now: Microseconds) -> InboxItem {
+        var item = InboxItem(id: next(), message: message)
+        if map.isUpgraded, settings.plantedBug != .timerFirst { item.time = max(now, 1) }
+        return item
+    }
+
     private mutating func addTimer(
         _ name: ClusterName?,
         to actor: ActorKey,
@@ -204,11 +237,11 @@ struct DurableTable: Sendable {
         _ message: [UInt8]
     ) {
         var item = InboxItem(id: next(), message: message)
-        (item.timer, item.due, item.interval) = (name, due, interval)
+        (item.timer, item.due, item.interval) = (name, min(due, DurableLimit.number), interval)
         changeInbox(of: actor) { $0.add(item) }
     }
 
-    private static func sizeBytes(_ state: StoredState, _ actor: ActorKey) -> Int {
+    static func sizeBytes(_ state: StoredState, _ actor: ActorKey) -> Int {
         stateOverheadBytes + actor.key.count + state.bytes.count
     }
 
@@ -228,66 +261,52 @@ struct DurableTable: Sendable {
         return result
     }
 
-    mutating func changeRequests(of actor: ActorKey, _ change: (inout RequestLog) -> Void) {
-        var log = shards[actor.shard]?.requests.removeValue(forKey: actor.key) ?? RequestLog()
-        sizeBytes -= log.sizeBytes
-        change(&log)
-        sizeBytes += log.sizeBytes
-        if log.count > 0 { shards[actor.shard, default: Content()].requests[actor.key] = log }
-        noteExpiry(of: actor)
+    // MARK: Request ids
+
+    private var requestsKeptFor: Microseconds {
+        map.isUpgraded ? settings.requests.keptFor : settings.requests.retention
+    }
+
+    mutating func remember(_ entry: RequestLog.Entry, answer: [UInt8], of actor: ActorKey) {
+        func add(to log: inout RequestLog) -> (bytes: Int, count: Int) {
+            let before = log.sizeBytes
+            log.remember(entry, answer: answer)
+            return (log.sizeBytes - before, log.count)
+        }
+        let (bytes, count) = add(
+            to: &shards[actor.shard, default: Content()].requests[actor.key, default: RequestLog()]
+        )
+        sizeBytes += bytes
+        // No other id makes the next expiry earlier.
+        if count == 1 || count == RequestLog.keptCount + 1 { noteExpiry(of: actor) }
+    }
+
+    mutating func noteForgotten(through time: Microseconds, in shard: ShardID) {
+        guard map.isUpgraded, time > shards[shard]?.forgottenThrough ?? 0 else { return }
+        shards[shard, default: Content()].forgottenThrough = time
     }
 
     /// An actor without state also loses its last ids, all at once.
     private mutating func noteExpiry(of actor: ActorKey) {
         guard let log = requests(of: actor) else { return }
-        if let time = log.surplusSince { expiries.add(actor, at: time + settings.requestRetention) }
-        if state(of: actor) == nil { expiries.add(actor, at: log.lastTime + settings.requestRetention) }
+        if let time = log.surplusSince { expiries.add(actor, at: time + requestsKeptFor) }
+        if state(of: actor) == nil { expiries.add(actor, at: log.lastTime + requestsKeptFor) }
     }
 
     /// The result depends only on the contents, so it is the same on a server that has restored a snapshot.
     private mutating func removeExpiredRequests(at now: Microseconds) {
         while let actor = expiries.takeDue(at: now) {
-            let (end, hasState) = (now + 1 - settings.requestRetention, state(of: actor) != nil)
-            changeRequests(of: actor) {
-                if hasState || $0.lastTime >= end { $0.removeSurplus(before: end) } else { $0 = RequestLog() }
+            guard var log = shards[actor.shard]?.requests.removeValue(forKey: actor.key) else { continue }
+            let end = now + 1 - min(now + 1, requestsKeptFor)
+            sizeBytes -= log.sizeBytes
+            guard state(of: actor) != nil || log.lastTime >= end else {
+                noteForgotten(through: log.lastTime, in: actor.shard)
+                continue
             }
-        }
-    }
-}
-
-extension CommitStep {
-    var changesState: Bool {
-        switch self {
-        case .save, .delete: true
-        default: false
-        }
-    }
-
-    var changesOwnInbox: Bool {
-        switch self {
-        case .save, .send, .remember: false
-        default: true
-        }
-    }
-
-    /// Whether a timer with this name that was read before this step is no longer valid.
-    func ends(timer name: ClusterName) -> Bool {
-        switch self {
-        case .delete: true
-        case .startTimer(let other, _, _, _), .cancelTimer(let other): other == name
-        default: false
-        }
-    }
-
-    /// At least the encoded size.
-    var sizeBytes: Int {
-        switch self {
-        case .save(let state): 32 + state.bytes.count
-        case .send(let actor, let message): 32 + actor.kind.count + actor.key.count + message.count
-        case .startTimer(let name, _, _, let bytes), .remember(let name, let bytes): 32 + name.count + bytes.count
-        case .cancelTimer(let name): 32 + name.count
-        case .setAside(_, let reason): 32 + reason.count
-        case .delete, .consume, .postpone, .attempt: 32
+            noteForgotten(through: log.removeSurplus(before: end), in: actor.shard)
+            sizeBytes += log.sizeBytes
+            shards[actor.shard]?.requests[actor.key] = log
+            noteExpiry(of: actor)
         }
     }
 }

@@ -5,14 +5,19 @@ struct InboxItem: Equatable, Sendable {
     var message: [UInt8]
     /// Not delivered before this time. 0 for a send that has not failed.
     var due: Microseconds = 0
+    /// For a send, the time of its commit; 0 if that came before the upgrade. For a timer, the due time that a failure
+    /// has postponed, or 0.
+    var time: Microseconds = 0
     /// Nil for a send.
     var timer: ClusterName?
     /// 0 unless the timer repeats.
     var interval: Microseconds = 0
     var failures: UInt64 = 0
-    /// How often it was delivered again after its owner had failed.
+    /// How often it was delivered again after its owner had failed, before the upgrade.
     var attempts: UInt64 = 0
-    /// The table's counter when it was stored, or at the last of these attempts.
+    /// The owners that failed while they held it, since the upgrade. See `TurnPlan`.
+    var failedOwners: [ServerProcess] = []
+    /// The table's counter when it was stored, or at its last attempt.
     var since: UInt64
     /// Why it was set aside. Empty for other items.
     var reason: [UInt8] = []
@@ -20,11 +25,32 @@ struct InboxItem: Equatable, Sendable {
     init(id: UInt64, message: [UInt8]) { (self.id, self.message, since) = (id, message, id) }
 
     static let overheadBytes = 160
+    static let failedOwnerLimit = 16
 
     var sizeBytes: Int { Self.overheadBytes + message.count + reason.count + (timer?.count ?? 0) }
+
+    /// The failures of owners that it may have caused.
+    var suspectedCrashes: Int { Int(attempts) + failedOwners.count }
+
+    /// `failedOwners` and `latest`, without the processes that have rejoined: those were only cut off or paused.
+    func suspectedOwners(after latest: ServerProcess?, _ ownership: Ownership) -> [ServerProcess] {
+        let all = failedOwners.filter { $0 != latest } + (latest.map { [$0] } ?? [])
+        let absent = all.filter { owner in !ownership.tenures.contains { $0.holder == owner && $0.phase != .suspended }
+        }
+        return absent.suffix(Self.failedOwnerLimit)
+    }
+
+    /// Whether this timer can be delivered, if `send` is the first one that is not handled.
+    func mayFire(before send: InboxItem?, at now: Microseconds) -> Bool {
+        guard let send, send.time > 0 else { return due <= now }
+        // If the timer existed when the send was committed, the send's time proves that the timer is due.
+        return (due, id) < (send.time, send.id) && (due <= now || id < send.id)
+    }
 }
 
 /// The stored messages of one actor. A pure value.
+///
+/// Sends and timers are delivered in one order: that of the sends' commits and the timers' due times.
 struct Inbox: Sendable {
     /// In the order of their commits. Only the first can be delivered.
     private(set) var mail: ArraySlice<InboxItem> = []
@@ -32,13 +58,47 @@ struct Inbox: Sendable {
     private(set) var timers: [InboxItem] = []
     private(set) var setAside: [InboxItem] = []
     private(set) var sizeBytes = 0
+    /// The sends up to this id have waited behind one that was set aside.
+    var delayedThrough: UInt64 = 0
+    /// The actor whose full inbox has refused the turn of this one's next item.
+    var waitsFor: ActorKey?
 
     var count: Int { mail.count + timers.count + setAside.count }
 
     /// When the next item can be delivered.
     var nextDue: Microseconds? {
-        guard let first = mail.first else { return timers.first?.due }
-        return min(first.due, timers.first?.due ?? .max)
+        guard let send = mail.first else { return timers.first?.due }
+        guard let timer = timers.first, timer.mayFire(before: send, at: .max) else { return send.due }
+        return min(send.due, timer.due)
+    }
+
+    /// The first items that can be delivered, in order.
+    func due(at now: Microseconds, limit: Int) -> [InboxItem] {
+        var (items, mail, timers) = ([InboxItem](), mail, timers[...])
+        while items.count < limit {
+            if timers.first?.mayFire(before: mail.first, at: now) == true {
+                items.append(timers.removeFirst())
+            } else if let send = mail.popFirst(), send.due <= now {
+                items.append(send)
+            } else {
+                break
+            }
+        }
+        return items
+    }
+
+    /// Whether the steps deliver no timer early, and none before an earlier send.
+    func isInOrder(_ steps: [CommitStep], at now: Microseconds) -> Bool {
+        var mail = mail
+        for step in steps {
+            guard let id = step.deliveredItem else { continue }
+            if mail.first?.id == id {
+                mail.removeFirst()
+            } else if timers.first(where: { $0.id == id })?.mayFire(before: mail.first, at: now) == false {
+                return false
+            }
+        }
+        return true
     }
 
     func item(_ id: UInt64) -> InboxItem? { mail.first { $0.id == id } ?? timers.first { $0.id == id } }
@@ -56,6 +116,7 @@ struct Inbox: Sendable {
     /// Removes an item that is not set aside.
     @discardableResult
     mutating func remove(_ id: UInt64) -> InboxItem? {
+        waitsFor = nil
         guard let index = mail.firstIndex(where: { $0.id == id }) else {
             return timers.firstIndex { $0.id == id }.map { removed(timers.remove(at: $0)) }
         }
@@ -71,12 +132,23 @@ struct Inbox: Sendable {
         setAside.firstIndex { $0.id == id }.map { removed(setAside.remove(at: $0)) }
     }
 
-    mutating func removeTimers() { for timer in exchange(&timers, with: []) { _ = removed(timer) } }
+    /// Removes the timers with this name that are set aside, or all of them.
+    mutating func removeSetAsideTimers(named name: ClusterName?) {
+        func matches(_ item: InboxItem) -> Bool { item.timer != nil && item.timer == name ?? item.timer }
+        for item in setAside where matches(item) { _ = removed(item) }
+        setAside.removeAll(where: matches)
+    }
+
+    mutating func removeTimers() {
+        if !timers.isEmpty { waitsFor = nil }
+        for timer in exchange(&timers, with: []) { _ = removed(timer) }
+    }
 
     /// Changes an item. A send keeps its place, unless the change sets it aside.
     mutating func change(_ id: UInt64, _ change: (inout InboxItem) -> Void) {
         guard var item = item(id) else { return }
         change(&item)
+        waitsFor = nil
         if item.reason.isEmpty, let index = mail.firstIndex(where: { $0.id == id }) { return mail[index] = item }
         remove(id)
         add(item)

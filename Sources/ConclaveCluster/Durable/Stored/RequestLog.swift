@@ -1,3 +1,16 @@
+/// Tells a retry from another message with the same request id. A part is 0 if it is unknown or not compared.
+struct MessageDigest: Equatable, Sendable {
+    var caseName: UInt32 = 0
+    var arguments: UInt32 = 0
+
+    /// What differs, in words. Nil if both may be the same message.
+    func difference(to other: Self) -> String? {
+        func differ(_ a: UInt32, _ b: UInt32) -> Bool { a != b && a != 0 && b != 0 }
+        if differ(caseName, other.caseName) { return "another case" }
+        return differ(arguments, other.arguments) ? "other arguments" : nil
+    }
+}
+
 /// The request ids that one actor has handled. A pure value.
 ///
 /// The latest `keptCount` ids stay with their answers. An older id stays without them until it expires, so that a retry
@@ -6,32 +19,38 @@ struct RequestLog: Sendable {
     struct Entry: Sendable {
         let id: ClusterName
         let time: Microseconds
+        var digest = MessageDigest()
     }
+
+    /// A request that was done. The answer is an encoded `Verdict`, or empty if only the id is kept.
+    typealias Done = (digest: MessageDigest, answer: [UInt8])
 
     static let keptCount = 64
     static let answerLimitBytes = 4096
     static let overheadBytes = 160
+    /// A longer log has a hash table.
+    private static let scannedCount = 256
 
     private(set) var count = 0
     private(set) var sizeBytes = 0
     /// When the latest id was added.
     private(set) var lastTime: Microseconds = 0
-    /// Each id with its time, oldest first. Those before `start` were removed.
+    /// The `tag` of each id, oldest first. It may begin with those of removed ids.
+    private(set) var tags: [UInt16] = []
+    /// Each entry, oldest first. Those before `start` were removed.
     private var records = FieldWriter()
     private var start = 0
-    /// The encoded `Verdict` of the latest ids, with their places in `records`. Empty if it was too large.
+    /// The answers of the latest ids, with their places in `records`.
     private var answers: [(place: Int, answer: [UInt8])] = []
-    /// A hash table of places in `records`, with linear probing and -1 for a free slot. A short log has none.
+    /// A hash table of places in `records`, with linear probing and -1 for a free slot. It keeps removed ids.
     private var slots: [Int] = []
-    /// Includes the slots of removed ids.
-    private var usedSlots = 0
 
     /// The time of the oldest id, if it is not among the last `keptCount`.
     var surplusSince: Microseconds? { count > Self.keptCount ? entry(at: start).entry.time : nil }
 
-    /// Nil for an unknown id. Empty if only the id is kept.
-    func answer(to id: ClusterName) -> [UInt8]? {
-        place(of: id).map { place in answers.first { $0.place == place }?.answer ?? [] }
+    func find(_ id: ClusterName) -> Done? {
+        place(of: id).map { place in (entry(at: place).entry.digest, answers.first { $0.place == place }?.answer ?? [])
+        }
     }
 
     /// Passes each id with its answer to `body`, oldest first.
@@ -50,33 +69,48 @@ struct RequestLog: Sendable {
         if answers.count == Self.keptCount { sizeBytes -= answers.removeFirst().answer.count }
         let place = records.bytes.count
         answers.append((place, answer))
+        tags.append(entry.id.tag)
         records.put(entry.id)
         records.put(short: entry.time)
+        records.put(entry.digest)
         (count, lastTime) = (count + 1, entry.time)
         sizeBytes += Self.overheadBytes + entry.id.count + answer.count
-        guard count > Self.keptCount || !slots.isEmpty else { return }
-        if 4 * usedSlots < 3 * slots.count { index(entry.id, at: place) } else { compact() }
+        guard count > Self.scannedCount || !slots.isEmpty else { return }
+        if 4 * tags.count <= 3 * slots.count { index(entry.id, at: place) } else { compact() }
     }
 
     /// Removes the oldest ids while they are older than `time` and not among the last `keptCount`.
-    mutating func removeSurplus(before time: Microseconds) {
+    ///
+    /// - Returns: the latest time of a removed id, or 0.
+    @discardableResult
+    mutating func removeSurplus(before time: Microseconds) -> Microseconds {
+        var latest: Microseconds = 0
         while count > Self.keptCount, case (let first, let end) = entry(at: start), first.time < time {
-            (start, count) = (end, count - 1)
+            (start, count, latest) = (end, count - 1, max(latest, first.time))
             sizeBytes -= Self.overheadBytes + first.id.count
         }
         if start > records.bytes.count / 2 { compact() }
+        return latest
     }
 
     private func entry(at place: Int) -> (entry: Entry, end: Int) {
         var from = FieldReader(records.bytes[place...])
-        guard let entry = try? Entry(id: from.name(), time: from.short()) else {
+        guard let entry = try? Entry(id: from.name(), time: from.short(), digest: from.digest()) else {
             preconditionFailure("no request id begins at \(place)")
         }
         return (entry, from.position)
     }
 
     private func place(of id: ClusterName) -> Int? {
-        guard !slots.isEmpty else { return answers.first { entry(at: $0.place).entry.id == id }?.place }
+        guard !slots.isEmpty else {
+            var place = tags.hasTag(id.tag) ? start : records.bytes.count
+            while place < records.bytes.count {
+                let (entry, end) = entry(at: place)
+                if entry.id == id { return place }
+                place = end
+            }
+            return nil
+        }
         var slot = id.hashValue & (slots.count - 1)
         while case let place = slots[slot], place >= 0 {
             if place >= start, entry(at: place).entry.id == id { return place }
@@ -89,7 +123,6 @@ struct RequestLog: Sendable {
         var slot = id.hashValue & (slots.count - 1)
         while slots[slot] >= 0 { slot = (slot + 1) & (slots.count - 1) }
         slots[slot] = place
-        usedSlots += 1
     }
 
     /// Frees the memory of removed ids, and makes a hash table that is at most half full.
@@ -98,10 +131,11 @@ struct RequestLog: Sendable {
             let kept = Array(records.bytes[start...])
             records = FieldWriter()
             records.put(raw: kept)
+            tags = Array(tags.suffix(count))
             for index in answers.indices { answers[index].place -= start }
         }
-        (start, slots, usedSlots) = (0, [], 0)
-        guard count > Self.keptCount else { return }
+        (start, slots) = (0, [])
+        guard count > Self.scannedCount else { return }
         slots = Array(repeating: -1, count: 1 << (Int.bitWidth - (2 * count - 1).leadingZeroBitCount))
         var place = 0
         while place < records.bytes.count {
@@ -109,5 +143,14 @@ struct RequestLog: Sendable {
             index(entry.id, at: place)
             place = end
         }
+    }
+}
+
+extension [UInt16] {
+    /// Like `contains`. The loop has no early exit, so the compiler uses vector instructions.
+    func hasTag(_ tag: UInt16) -> Bool {
+        var found: UInt16 = 0
+        for other in self { found |= other == tag ? 1 : 0 }
+        return found != 0
     }
 }

@@ -1,5 +1,11 @@
 import RaftCore
 
+/// The fields of a durable actor's state in one build. See `OpenedState`.
+struct KindFields: Equatable, Sendable {
+    let version: UInt64
+    var digests: Set<UInt64>
+}
+
 /// Which server owns which durable actors. A pure value, small and cheap to copy.
 ///
 /// A shard belongs to the active host with the highest score for it (rendezvous hashing). So a change moves only the
@@ -17,15 +23,28 @@ struct ShardMap: Equatable, Sendable {
         var suspectThrough: UInt64 = 0
         /// That owner, until it hosts the kind again.
         var failedServer: NodeID?
+        /// That owner's process. Nil if it failed before the upgrade.
+        var failedOwner: ServerProcess?
     }
 
     struct Kind: Equatable, Sendable {
         /// The epochs of the tenures that host this kind, ascending.
         var hosts: [UInt64] = []
         var shards = Array(repeating: Shard(), count: ShardID.count)
+        /// For each `DurableBehavior.version`, the fields that any build of it has had.
+        var fields: [UInt64: Set<UInt64>] = [:]
+
+        /// Beyond the limits, it forgets the lowest version, and records no further fields.
+        mutating func record(_ new: KindFields) {
+            let all = fields[new.version, default: []].union(new.digests)
+            if all.count <= DurableLimit.fields { fields[new.version] = all }
+            if fields.count > DurableLimit.versions, let lowest = fields.keys.min() { fields[lowest] = nil }
+        }
     }
 
     var kinds: [ClusterName: Kind] = [:]
+    /// Whether a `host` command of `machineVersion` 1 was applied, so that no member runs release 0.2.0.
+    var isUpgraded = false
 
     subscript(id: ShardID) -> Shard { kinds[id.kind]?.shards[id.index] ?? Shard() }
 
@@ -39,6 +58,7 @@ struct ShardMap: Equatable, Sendable {
                 var shard = kind.shards[index]
                 if let owner = ownership.tenure(epoch: shard.owner), owner.phase == .suspended {
                     (shard.suspectThrough, shard.failedServer) = (counter, owner.server)
+                    if isUpgraded { shard.failedOwner = owner.holder }
                 } else if let failed = shard.failedServer, active.contains(where: { $0.server == failed }) {
                     shard.failedServer = nil
                 }

@@ -1,0 +1,157 @@
+import Conclave
+import ConclaveText
+
+// From held turns through the log to their release.
+extension DurableOwner {
+    mutating func enqueue(_ slot: Gates.Slot) {
+        gates.markChanged(slot)
+        guard let commits = gates[slot].enqueue() else { return }
+        if commits { toCommit.append(slot) } else { toCheck.append(slot) }
+    }
+
+    mutating func startFlights(_ myself: ActorRef<Message>) {
+        if !toCheck.isEmpty, flights.canCheck {
+            var ready: [(slot: Gates.Slot, id: GateID)] = []
+            for slot in exchange(&toCheck, with: []) {
+                // Later turns have changed something.
+                guard !gates[slot].nextFlightCommits else {
+                    toCommit.append(slot)
+                    continue
+                }
+                _ = gates[slot].beginFlight()
+                ready.append((slot, gates.id(of: slot)))
+            }
+            if !ready.isEmpty { flights.check(ready, myself) }
+        }
+        let isUpgraded = owned.content.shards.isUpgraded
+        while !toCommit.isEmpty, flights.canCommit {
+            var (commits, slots) = (FieldWriter(), [Gates.Slot]())
+            commits.reserve(bytes: min(toCommit.count * FieldWriter.usualRecordBytes, Gate.flightBytes))
+            slots.reserveCapacity(toCommit.count)
+            while commits.bytes.count < Gate.flightBytes, let slot = toCommit.popFirst() {
+                var steps = gates[slot].beginFlight()
+                if parts.durable.plantedBug == .sendOutsideCommit { steps = deferringSends(steps, of: slot) }
+                if !isUpgraded { steps = steps.compactMap(\.beforeUpgrade) }
+                let id = gates.id(of: slot)
+                commits.put(Commit(actor: id.actor, epoch: id.epoch, steps: steps))
+                slots.append(slot)
+            }
+            flights.commit(commits.bytes, of: slots, tenure: owned.tenure?.epoch ?? 0, isUpgraded: isUpgraded, myself)
+        }
+    }
+
+    /// Plants a bug: the sends follow in the next commit.
+    private mutating func deferringSends(_ steps: [CommitStep], of slot: Gates.Slot) -> [CommitStep] {
+        func isSend(_ step: CommitStep) -> Bool { step.receiver != nil }
+        guard steps.contains(where: isSend), steps.contains(where: \.changesState) else { return steps }
+        gates[slot].append([HeldTurn(steps: steps.filter(isSend))])
+        return steps.filter { !isSend($0) }
+    }
+
+    mutating func land(_ slot: Gates.Slot, _ result: CommitResult?) {
+        switch result {
+        case .applied, .appliedInCycle:
+            let (turns, actor) = (gates[slot].release(), gates.id(of: slot).actor)
+            if result == .appliedInCycle { reportCycle(at: actor) }
+            // If the batch was repeated, the replica's own wake came while these turns still hid their items.
+            var mayHaveMail = !loners.isEmpty && loners[0] == gates.id(of: slot)
+            for turn in turns {
+                release(turn, in: slot)
+                guard turn.steps.contains(where: \.changesOwnInbox) else { continue }
+                mayHaveMail = true
+                if turn.letter != nil { waits.releaseInbox(of: actor) }
+            }
+            // An actor that always has mail must give its gate to those that wait for one.
+            if mayHaveMail { if ready.isEmpty { gates[slot].hasMail = true } else { ready.add(actor) } }
+            if hasMoved(slot) { return land(slot, .stale) }
+        case .inboxFull:
+            let text = "an inbox holds at most \(parts.durable.inboxLimit) messages and timers, and the turn needs more"
+            refuse(slot, ClusterError(.limit, text + ". Nothing has changed. Try again later"), .ordinary)
+        case .cycleFull:
+            let text = "the turn sends into a cycle of full inboxes, which has used up its extra room"
+            refuse(slot, ClusterError(.limit, text + ". Nothing has changed. Send fewer messages"), .ordinary)
+        case .tooLate: refuse(slot, .tooOld, .ordinary)
+        case .noRoom, .outOfOrder: postpone(slot, needsRoom: result == .noRoom)
+        case .noSpace:
+            let text = "the cluster's memory limit is reached or its disks are full. Nothing has changed"
+            refuse(slot, ClusterError(.limit, text + ". Delete actors, or give the servers more room"), .obstacle)
+        case .stale, nil:
+            let (letters, inFlight) = gates[slot].close()
+            gates.passivate(slot)
+            for (index, letter) in letters.enumerated() {
+                finish(letter, result == nil && index < inFlight ? .failed(.outcomeUnknown) : .moved)
+            }
+            removeLoner(gates.id(of: slot))
+        }
+        enqueue(slot)
+    }
+
+    private mutating func refuse(_ slot: Gates.Slot, _ error: ClusterError, _ failure: HeldTurn.Failure) {
+        gates[slot].refuse { HeldTurn(letter: $0.letter, item: $0.item, failed: .failed(error), failure) }
+        gates.passivate(slot)
+    }
+
+    private mutating func release(_ turn: HeldTurn, in slot: Gates.Slot) {
+        if let letter = turn.letter, let verdict = turn.verdict { finish(letter, verdict) }
+        for var notice in turn.notices {
+            notice.releasedAt = parts.now
+            courier.send(notice)
+        }
+        guard let warning = turn.warning else { return }
+        let actor = gates.id(of: slot).actor
+        let isSetAside = if case .setAside? = turn.steps.first { true } else { false }
+        let text = String(decoding: warning.shortened, as: UTF8.self).jsonQuoted.dropFirst().dropLast()
+        parts.log(isSetAside ? .error : .warning, about: actor, String(text))
+    }
+
+    // MARK: Turns that wait
+
+    private mutating func postpone(_ slot: Gates.Slot, needsRoom: Bool) {
+        let (id, turn) = (gates.id(of: slot), gates[slot].postpone(findsCause: needsRoom))
+        gates.passivate(slot)
+        guard needsRoom else { return waits.add(.init(id, isItem: true, receivers: [], retriesAt: 0)) }
+        guard let turn else { return }
+        let (receivers, retriesAt) = (turn.steps.compactMap(\.receiver), parts.now + 15 * parts.times.lease)
+        waits.add(.init(id, isItem: turn.letter == nil, receivers: receivers, retriesAt: retriesAt))
+        if turn.letter != nil { gates[slot].waitsForRoom = true }
+    }
+
+    mutating func endWaits(_ rooms: [ActorKey: WaitingTurns.Room]) {
+        let now = parts.now
+        for wait in waits.takeEnded(rooms, at: now) {
+            if wait.isItem {
+                ready.add(wait.id.actor)
+            } else if let slot = gates.find(wait.id) {
+                gates[slot].waitsForRoom = false
+                gates.markChanged(slot)
+            }
+            guard let receiver = wait.needs.first?.receiver, now >= reportsAt.fullInbox else { continue }
+            reportsAt.fullInbox = now + 15 * parts.times.lease
+            parts.log(
+                .warning,
+                about: receiver,
+                "has a full inbox. \(wait.id.actor) and its other senders wait for room"
+            )
+        }
+    }
+
+    private mutating func reportCycle(at actor: ActorKey) {
+        guard parts.now >= reportsAt.cycle else { return }
+        reportsAt.cycle = parts.now + 15 * parts.times.lease
+        let text = "is in a cycle of full inboxes, whose actors wait for each other. They continue in extra room"
+        parts.log(.warning, about: actor, text + ". If that fills too, their messages are set aside")
+    }
+}
+
+extension ClusterParts {
+    func log(_ level: LogLine.Level, about actor: ActorKey, _ text: String) {
+        log(level, "the durable actor \(actor) \(text)", ["kind": actor.kind.text, "key": actor.key.text])
+    }
+}
+
+extension ClusterError {
+    static let receiverFull = ClusterError(
+        .limit,
+        "a turn of this actor waits for room in a full inbox. This message has had no effect. Try again later"
+    )
+}

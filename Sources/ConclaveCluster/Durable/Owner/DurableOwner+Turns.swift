@@ -1,0 +1,133 @@
+import Conclave
+import ConclaveRaft
+
+// From a gate with work to its held turns.
+extension DurableOwner {
+    mutating func wake(_ id: GateID) { gates[gates.open(id)].hasMail = true }
+
+    mutating func advanceGates(at now: Microseconds, _ context: borrowing Context<Message>) {
+        gates.settleIdle()
+        while let actor = owned.agenda.takeDue(at: now) { ready.add(actor) }
+        let limit = max(parts.durable.gateLimit + waits.letterCount, gates.busyCount + 1)
+        while gates.busyCount < limit, let actor = ready.take() {
+            if let shard = owned.shards[actor.shard] { wake(GateID(actor: actor, epoch: shard.epoch)) }
+        }
+        var loads: [(Gates.Slot, ActorKey, Gate.NextLetters)] = []
+        let changed = gates.takeChanged()
+        for slot in changed {
+            guard let letters = gates[slot].beginJob() else { continue }
+            // A letter does not overtake mail that waits in the queue.
+            let needsLoad = letters.mayFollowMail || !ready.isEmpty && ready.contains(gates.id(of: slot).actor)
+            if !needsLoad, areNew(letters.requests, in: slot), let activation = gates[activation: slot].take() {
+                runWithoutLoad(slot, activation, letterCount: letters.count, context)
+                continue
+            }
+            loads.reserveCapacity(changed.count)
+            loads.append((slot, gates.id(of: slot).actor, letters))
+        }
+        guard !loads.isEmpty else { return }
+        parts.readReplica(
+            DurableQuery { [loads, myself = context.myself] table in
+                myself.send(.loaded(loads.map { ($0, LoadedActor($1, for: $2, at: now, from: table)) }))
+            }
+        )
+    }
+
+    /// Whether the requests are known to be no retries. Adds their ids to the actor's filter.
+    private func areNew(_ requests: [Letter.Request], in slot: Gates.Slot) -> Bool {
+        guard !requests.isEmpty else { return true }
+        guard let activation = gates[activation: slot], var filter = activation.requests.take() else { return false }
+        defer { activation.requests = filter.isFull ? nil : filter }
+        return requests.allSatisfy {
+            filter.insert($0.id) && !parts.isTooOld($0, forgottenThrough: filter.forgottenThrough)
+        }
+    }
+
+    /// Covers a time before the next tick.
+    mutating func setAlarm(at now: Microseconds, _ context: borrowing Context<Message>) {
+        guard let due = owned.agenda.next, due > now, due - now < parts.times.tick / 1000, due < alarmAt ?? .max else {
+            return
+        }
+        alarmAt = due
+        context.after(.microseconds(due - now), send: .alarm)
+    }
+
+    private mutating func runWithoutLoad(
+        _ slot: Gates.Slot,
+        _ activation: Activation,
+        letterCount: Int,
+        _ context: borrowing Context<Message>
+    ) {
+        let (id, inputs) = (gates.id(of: slot), (0..<letterCount).map { TurnInput.letter(gates[slot].waiting[$0]) })
+        let needsIsolation = owned.content.shards[id.actor.shard].mayRepeatCrash(inEpoch: id.epoch, owned.members)
+        let job = TurnJob(gate: slot, actor: id.actor, activation: activation, inputs: inputs)
+        runners.start(job, needsIsolation: needsIsolation, context)
+    }
+
+    mutating func run(
+        _ slot: Gates.Slot,
+        _ loaded: LoadedActor,
+        at now: Microseconds,
+        _ context: borrowing Context<Message>
+    ) {
+        let id = gates.id(of: slot)
+        gates.markChanged(slot)
+        guard gates[slot].endLoad(), let kind = kinds[id.actor.kind] else { return }
+        let situation = TurnPlan.Situation(
+            now: now,
+            ownedFor: (parts.now - (owned.shards[id.actor.shard]?.since ?? 0)) / 1000,
+            lease: parts.times.lease / 1000,
+            mayRunAlone: loners.first ?? id == id,
+            holdsInbox: waits.holdsInbox(of: id.actor),
+            members: owned.members
+        )
+        let plan = TurnPlan(gates[slot], loaded, situation) {
+            parts.isTooOld($0, forgottenThrough: loaded.forgottenThrough)
+        }
+        if let time = plan.wakesAt { owned.agenda.add(id.actor, at: time) }
+        if plan.needsToRunAlone {
+            if !loners.contains(id) { loners.append(id) }
+        } else if !loners.isEmpty, !gates[slot].held.contains(where: { $0.item != nil }) {
+            removeLoner(id)
+        }
+        guard !plan.inputs.isEmpty else { return hold([], in: slot) }
+        let activation =
+            gates[activation: slot].take()
+            ?? kind.activate(
+                id.actor,
+                gates[slot].state(over: loaded.state),
+                owned.content.shards.kinds[id.actor.kind]?.fields[kind.fields.version] ?? []
+            )
+        if loaded.hasRequests {
+            activation.requests = loaded.filter
+            for letter in gates[slot].held.compactMap(\.letter) + plan.inputs.compactMap(\.letter) {
+                if let id = letter.request?.id { activation.requests?.insert(id) }
+            }
+        }
+        let job = TurnJob(gate: slot, actor: id.actor, activation: activation, inputs: plan.inputs)
+        let needsIsolation = loaded.mayRepeatCrash(inEpoch: id.epoch, owned.members)
+        runners.start(job, needsIsolation: needsIsolation, context)
+    }
+
+    mutating func removeLoner(_ id: GateID) {
+        guard let index = loners.firstIndex(of: id) else { return }
+        loners.remove(at: index)
+        if index == 0, let next = loners.first { wake(next) }
+    }
+
+    mutating func hold(_ result: TurnRunners.Result) {
+        gates[activation: result.gate] = result.activation
+        hold(result.turns, in: result.gate)
+    }
+
+    mutating func hold(_ turns: [HeldTurn], in slot: Gates.Slot) {
+        let isHeld = gates[slot].hold(turns)
+        if !isHeld { gates.passivate(slot) }
+        if isHeld, parts.durable.plantedBug == .earlyReply {
+            for case (let letter?, let verdict?) in turns.map({ ($0.letter, $0.verdict) }) {
+                outboxes.add(verdict, on: letter)
+            }
+        }
+        enqueue(slot)
+    }
+}

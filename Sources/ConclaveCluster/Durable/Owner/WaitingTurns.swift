@@ -1,0 +1,75 @@
+/// The turns that the log has refused for now, and that run again later. A pure value; times are nanoseconds.
+///
+/// Most wait for room in a full inbox, and get it in the order of their arrival. The turn of an inbox item holds back
+/// the rest of that inbox, and the turn of a letter holds back the later letters.
+struct WaitingTurns {
+    /// What the replica says about a receiver's inbox.
+    struct Room: Sendable {
+        var free: Int
+        /// Whether it has sends, whose turns will make more room.
+        let isDraining: Bool
+    }
+
+    struct Wait {
+        let id: GateID
+        let isItem: Bool
+        /// The messages that the turn sends, by receiver. Empty if it only waits for the next tick.
+        var needs: [(receiver: ActorKey, count: Int)]
+        /// When it runs again, even without room. That run finds a cycle that has formed meanwhile.
+        let retriesAt: UInt64
+
+        init(_ id: GateID, isItem: Bool, receivers: [ActorKey], retriesAt: UInt64) {
+            (self.id, self.isItem, self.retriesAt) = (id, isItem, retriesAt)
+            needs = Dictionary(receivers.map { ($0, 1) }, uniquingKeysWith: +).sorted { $0.key < $1.key }.map {
+                ($0, $1)
+            }
+        }
+    }
+
+    /// May include turns that have run or timed out since. Ending their wait is harmless.
+    private var waits: [Wait] = []
+    private var heldInboxes: Set<ActorKey> = []
+    private(set) var letterCount = 0
+
+    var isEmpty: Bool { waits.isEmpty }
+
+    var receivers: Set<ActorKey> { Set(waits.lazy.flatMap(\.needs).map(\.receiver)) }
+
+    func holdsInbox(of actor: ActorKey) -> Bool { !heldInboxes.isEmpty && heldInboxes.contains(actor) }
+
+    mutating func add(_ wait: Wait) {
+        waits.append(wait)
+        if wait.isItem { heldInboxes.insert(wait.id.actor) } else { letterCount += 1 }
+    }
+
+    /// Call this when a letter's turn has changed the inbox, because it may have removed the item that waits.
+    mutating func releaseInbox(of actor: ActorKey) { if !heldInboxes.isEmpty { heldInboxes.remove(actor) } }
+
+    /// Removes and returns the waits that are over. Those that have only reached `retriesAt` keep the need that lacks.
+    mutating func takeEnded(_ rooms: [ActorKey: Room], at now: UInt64) -> [Wait] {
+        var (rooms, ended) = (rooms, [Wait]())
+        for var wait in exchange(&waits, with: []) {
+            // Only the first full inbox counts, as in the table's search for cycles.
+            if let lacking = wait.needs.first(where: { $0.count > rooms[$0.receiver]?.free ?? 0 }) {
+                if rooms[lacking.receiver] != nil { wait.needs = [lacking] }
+                if rooms[lacking.receiver]?.isDraining == true { rooms[lacking.receiver]?.free = 0 }
+                guard now >= wait.retriesAt else {
+                    waits.append(wait)
+                    continue
+                }
+            } else {
+                for need in exchange(&wait.needs, with: []) { rooms[need.receiver]?.free -= need.count }
+            }
+            if wait.isItem { heldInboxes.remove(wait.id.actor) } else { letterCount -= 1 }
+            ended.append(wait)
+        }
+        return ended
+    }
+}
+
+extension DurableTable {
+    func room(of receiver: ActorKey) -> WaitingTurns.Room {
+        let inbox = inbox(of: receiver)
+        return .init(free: settings.inboxLimit - (inbox?.count ?? 0), isDraining: inbox?.mail.isEmpty == false)
+    }
+}

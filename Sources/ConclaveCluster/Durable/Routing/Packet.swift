@@ -1,0 +1,133 @@
+/// A server's two clocks at the moment when it writes or reads a packet.
+struct PacketTime {
+    /// In nanoseconds of the process's clock.
+    let now: UInt64
+    /// Nil until the server has compared its clock with a majority.
+    let agreed: Microseconds?
+}
+
+/// What routers and owners send each other. The first byte is 1, and changes with the format.
+///
+/// After the upgrade, letters travel with their times: how long the ask has waited, and how long it still will.
+enum Packet: Sendable {
+    case letters([RoutedLetter])
+    case verdicts([(number: UInt64, verdict: Verdict)])
+    /// The sender stops, and asks the router to send it nothing more.
+    case farewell
+    /// The router has the verdicts on all letters that it sent to the server that stops.
+    case settled
+
+    static let service: UInt8 = 1
+    /// A packet with one letter or verdict is at most this much larger than the message or the answers.
+    static let overheadBytes = 4096
+    /// Room for the letters or verdicts of a packet. It saves the first four reallocations.
+    static let usualCount = 16
+    private static let targetBytes = 32 << 10
+
+    /// Splits the packet, so that only a single letter or verdict makes one larger than `targetBytes`.
+    ///
+    /// - Parameter time: nil before the upgrade, when the receiver may run release 0.2.0.
+    func encoded(from sender: ServerProcess, to process: UInt64, at time: PacketTime? = nil) -> [[UInt8]] {
+        func split<Part>(_ code: UInt8, _ parts: [Part], _ put: (Part, inout FieldWriter) -> Void) -> [[UInt8]] {
+            var (packets, writer) = ([[UInt8]](), FieldWriter())
+            writer.reserve(
+                bytes: min(64 + parts.count * (code == 2 ? 16 : FieldWriter.usualRecordBytes), Self.targetBytes)
+            )
+            writer.put(byte: 1)
+            writer.put(byte: code)
+            writer.put(sender.server.rawValue, sender.process, process)
+            if code == 5 { writer.put(short: time?.agreed ?? 0) }
+            let headerBytes = writer.bytes.count
+            for part in parts {
+                let size = writer.bytes.count
+                put(part, &writer)
+                guard size > headerBytes, writer.bytes.count > Self.targetBytes else { continue }
+                let full = exchange(&writer, with: FieldWriter()).bytes
+                packets.append(Array(full[..<size]))
+                writer.put(raw: Array(full[..<headerBytes] + full[size...]))
+            }
+            packets.append(writer.bytes)
+            return packets
+        }
+        switch self {
+        case .letters(let letters):
+            return split(time == nil ? 1 : 5, letters) { entry, writer in
+                writer.put(entry.letter.actor)
+                writer.put(optional: entry.letter.request?.id)
+                writer.put(blob: entry.letter.message)
+                writer.put(short: entry.letter.number)
+                writer.put(short: entry.epoch)
+                if let time { writer.putTimes(of: entry.letter, at: time.now) }
+            }
+        case .verdicts(let verdicts):
+            return split(2, verdicts) { entry, writer in
+                writer.put(short: entry.number)
+                writer.put(entry.verdict)
+            }
+        case .farewell: return split(3, [Void]()) { _, _ in }
+        case .settled: return split(4, [Void]()) { _, _ in }
+        }
+    }
+
+    /// Returns nil if the packet is for an earlier start of this server.
+    static func decode(_ bytes: [UInt8], for process: UInt64, at time: PacketTime)
+        throws(UnreadableClusterData) -> (Self, ServerProcess)?
+    {
+        var from = FieldReader(bytes[...])
+        let (format, code) = try (from.byte(), from.byte())
+        try from.require(format == 1)
+        let sender = try ServerProcess(server: from.server(), process: from.number())
+        guard try from.number() == process else { return nil }
+        switch code {
+        case 1, 5:
+            let sentAt = code == 5 ? try from.short() : 0
+            var letters: [RoutedLetter] = []
+            letters.reserveCapacity(usualCount)
+            // By the agreed clocks. It includes a pause of either process.
+            let transit = sentAt > 0 ? min((time.agreed ?? 0) - min(time.agreed ?? 0, sentAt), 1 << 50) : 0
+            while !from.isAtEnd {
+                letters.append(try from.letter(of: sender, hasTimes: code == 5, transit: transit, at: time.now))
+            }
+            return (.letters(letters), sender)
+        case 2:
+            var verdicts: [(number: UInt64, verdict: Verdict)] = []
+            verdicts.reserveCapacity(usualCount)
+            while !from.isAtEnd { verdicts.append(try (from.short(), from.verdict())) }
+            return (.verdicts(verdicts), sender)
+        case 3: return (.farewell, sender)
+        case 4: return (.settled, sender)
+        default: throw UnreadableClusterData()
+        }
+    }
+}
+
+extension FieldWriter {
+    /// In nanoseconds. The remaining time is written plus one, and 0 means no limit.
+    fileprivate mutating func putTimes(of letter: Letter, at now: UInt64) {
+        let remaining = letter.expiresAt - min(letter.expiresAt, now)
+        put(short: remaining < Letter.longestTime ? remaining + 1 : 0)
+        guard let request = letter.request else { return }
+        put(request.digest)
+        put(short: min(UInt64(clamping: Int64(clamping: now) - request.askedAt), Letter.longestTime))
+    }
+}
+
+extension FieldReader {
+    fileprivate mutating func letter(of sender: ServerProcess, hasTimes: Bool, transit: Microseconds, at now: UInt64)
+        throws(UnreadableClusterData) -> RoutedLetter
+    {
+        let (actor, id, message, number, epoch) = try (actor(), optionalName(), blob(), short(), short())
+        var (expiresAt, digest, waited) = (UInt64.max, MessageDigest(), transit * 1000)
+        if hasTimes, case let remaining = try short(), remaining > 0 {
+            // A difference of the clocks must not expire a call that is still awaited.
+            let certainTransit = (transit - min(transit, DurableLimit.clockSkew)) * 1000
+            expiresAt = now + (remaining - 1) - min(remaining - 1, certainTransit)
+        }
+        if hasTimes, id != nil { (digest, waited) = try (self.digest(), waited + short()) }
+        let request = id.map { Letter.Request(id: $0, digest: digest, askedAt: Int64(clamping: now) - Int64(waited)) }
+        return (
+            Letter(for: actor, request: request, message: message, expiresAt: expiresAt, from: sender, number: number),
+            epoch
+        )
+    }
+}

@@ -1,0 +1,84 @@
+/// One change that a turn makes.
+enum CommitStep: Equatable, Sendable {
+    case save(StoredState)
+    /// Removes the state and the timers.
+    case delete
+    /// Removes an inbox item, or schedules a repeating timer again.
+    case consume(UInt64)
+    case send(ActorKey, [UInt8])
+    /// Replaces the timer with this name. An interval of 0 means once.
+    case startTimer(ClusterName, delay: Microseconds, interval: Microseconds, [UInt8])
+    case cancelTimer(ClusterName)
+    /// An empty answer is one that is too large to keep. Unless `deadline` is 0, the commit is refused from then on.
+    case remember(ClusterName, answer: [UInt8], digest: MessageDigest = .init(), deadline: Microseconds = 0)
+    /// Adds to the item's failures, and delivers it again after `pause`.
+    case postpone(UInt64, failures: UInt64, pause: Microseconds)
+    case setAside(UInt64, reason: [UInt8])
+    /// The item is about to be delivered again after its owner failed.
+    case attempt(UInt64)
+    /// The last step of a commit that has only one item's turn. If a receiver is full, the whole inbox waits for it.
+    case mayWait
+}
+
+extension CommitStep {
+    var changesState: Bool {
+        switch self {
+        case .save, .delete: true
+        default: false
+        }
+    }
+
+    var changesOwnInbox: Bool {
+        switch self {
+        case .save, .send, .remember, .mayWait: false
+        default: true
+        }
+    }
+
+    var changesAnInbox: Bool { receiver != nil || changesOwnInbox }
+
+    var receiver: ActorKey? { if case .send(let receiver, _) = self { receiver } else { nil } }
+
+    /// The item whose turn this step ends.
+    var deliveredItem: UInt64? {
+        switch self {
+        case .consume(let id), .postpone(let id, _, _), .setAside(let id, _): id
+        default: nil
+        }
+    }
+
+    func isOverdue(at now: Microseconds) -> Bool {
+        if case .remember(_, _, _, let deadline) = self { deadline > 0 && now >= deadline } else { false }
+    }
+
+    /// The step without what release 0.2.0 cannot read.
+    var beforeUpgrade: CommitStep? {
+        switch self {
+        case .remember(let id, let answer, _, _): .remember(id, answer: answer)
+        case .mayWait: nil
+        default: self
+        }
+    }
+
+    /// Whether a timer with this name that was read before this step is no longer valid.
+    func ends(timer name: ClusterName) -> Bool {
+        switch self {
+        case .delete: true
+        case .startTimer(let other, _, _, _), .cancelTimer(let other): other == name
+        default: false
+        }
+    }
+
+    /// At least the encoded size.
+    var sizeBytes: Int {
+        switch self {
+        case .save(let state): 32 + state.bytes.count
+        case .send(let actor, let message): 32 + actor.kind.count + actor.key.count + message.count
+        case .startTimer(let name, _, _, let message): 32 + name.count + message.count
+        case .remember(let id, let answer, _, _): 32 + id.count + answer.count
+        case .cancelTimer(let name): 32 + name.count
+        case .setAside(_, let reason): 32 + reason.count
+        case .delete, .consume, .postpone, .attempt, .mayWait: 32
+        }
+    }
+}

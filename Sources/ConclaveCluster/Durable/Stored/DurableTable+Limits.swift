@@ -1,0 +1,88 @@
+// Whether a commit fits the inboxes and the cluster's space.
+
+extension DurableTable {
+    /// What the inboxes say to a commit.
+    enum Room: Equatable {
+        case enough
+        /// It fits only because a cycle of full inboxes has extra room.
+        case inCycle
+        /// It fits once this receiver has handled messages.
+        case lacking(ActorKey)
+        case refused(CommitResult)
+    }
+
+    /// A sender waits while its receiver's inbox is full. Where that wait would never end, because the receiver waits
+    /// for the sender or is the sender, the inbox takes up to twice its limit.
+    func room(for commit: Commit) -> Room {
+        let (actor, limit) = (commit.actor, settings.inboxLimit)
+        let (added, newTimers) = additions(of: commit)
+        let exceeding = added.filter { $0.value > 0 && $0.value + (inbox(of: $0.key)?.count ?? 0) > limit }
+        guard !exceeding.isEmpty else { return .enough }
+        guard map.isUpgraded, exceeding.values.allSatisfy({ $0 <= limit }) else { return .refused(.inboxFull) }
+        let isDelivery = commit.steps.contains { $0.deliveredItem != nil }
+        var room = Room.enough
+        for (receiver, count) in exceeding.sorted(by: { $0.key < $1.key }) {
+            let inbox = inbox(of: receiver) ?? Inbox()
+            if receiver == actor, isDelivery || count == newTimers {
+                let hasTooManyTimers = newTimers > 0 && newTimers + inbox.count - inbox.mail.count > limit
+                if hasTooManyTimers || count + inbox.count > 2 * limit { return .refused(.inboxFull) }
+            } else if isDelivery, waits(receiver, for: actor) {
+                guard count + inbox.count <= 2 * limit else { return .refused(.cycleFull) }
+                room = .inCycle
+            } else {
+                return .lacking(receiver)
+            }
+        }
+        return room
+    }
+
+    private func waits(_ first: ActorKey, for last: ActorKey) -> Bool {
+        var (actor, seen) = (first, Set<ActorKey>())
+        while let next = inbox(of: actor)?.waitsFor, seen.insert(next).inserted {
+            if next == last { return true }
+            actor = next
+        }
+        return false
+    }
+
+    /// How many items the commit adds to each inbox, and how many of them are timers.
+    private func additions(of commit: Commit) -> (added: [ActorKey: Int], newTimers: Int) {
+        var (added, started, newTimers) = ([ActorKey: Int](), Set<ClusterName>(), 0)
+        for step in commit.steps {
+            switch step {
+            case .send(let receiver, _): added[receiver, default: 0] += 1
+            case .startTimer(let name, _, _, _) where started.insert(name).inserted:
+                if inbox(of: commit.actor)?.timer(named: name) == nil { newTimers += 1 }
+            case .consume(let id):
+                // A repeating timer stays, and one that the commit starts again is not counted above.
+                if inbox(of: commit.actor)?.mail.contains(where: { $0.id == id }) == true {
+                    added[commit.actor, default: 0] -= 1
+                }
+            default: break
+            }
+        }
+        if newTimers > 0 { added[commit.actor, default: 0] += newTimers }
+        return (added, newTimers)
+    }
+
+    /// An estimate. A commit that ends with a deletion counts as freeing space.
+    func grows(_ commit: Commit) -> Bool {
+        let (actor, inbox) = (commit.actor, inbox(of: commit.actor))
+        let before = state(of: actor).map { Self.sizeBytes($0, actor) } ?? 0
+        if before > 0, commit.steps.last(where: \.changesState) == .delete { return false }
+        var bytes = 0
+        for step in commit.steps {
+            switch step {
+            case .save(let state): bytes += Self.sizeBytes(state, actor) - before
+            case .consume(let id): bytes -= inbox?.item(id).map { $0.interval > 0 ? 0 : $0.sizeBytes } ?? 0
+            case .send(_, let message): bytes += InboxItem.overheadBytes + message.count
+            case .startTimer(let name, _, _, let message):
+                bytes += InboxItem.overheadBytes + name.count + message.count
+                bytes -= inbox?.timer(named: name)?.sizeBytes ?? 0
+            case .remember(_, let answer, _, _): bytes += RequestLog.overheadBytes + answer.count
+            case .delete, .cancelTimer, .postpone, .setAside, .attempt, .mayWait: break
+            }
+        }
+        return bytes > 0
+    }
+}

@@ -1,0 +1,99 @@
+import ConclaveSimulation
+import Synchronization
+import Testing
+
+@testable import ConclaveCluster
+
+/// Always has mail from itself.
+private struct Spinner: DurableBehavior {
+    static let kind = "spinner"
+
+    mutating func receive(_ message: consuming Int, _ turn: inout Turn<Self>) throws {
+        try turn.send(0, to: Self.self, key: turn.key)
+    }
+}
+
+/// One key hurts no other.
+@Suite struct DurableFairnessTests {
+    private static let first = NodeID(1)
+
+    /// The keys that start with "hung" take 100 s for each job. A key's window is 5 messages.
+    private func makeWorld(_ bug: DurableOptions.PlantedBug? = nil) throws -> DurableWorld {
+        try DurableWorld(servers: 1) {
+            ($0.durable.routerLimit, $0.durable.plantedBug) = (100, bug)
+            $0.durable.jobDelay = { _, key in key.hasPrefix("hung") ? .seconds(100) : nil }
+        }
+    }
+
+    @Test("a hung key stops no other, and is logged", arguments: [nil, DurableOptions.PlantedBug.sharedRoom])
+    func hungKey(bug: DurableOptions.PlantedBug?) throws {
+        let world = try makeWorld(bug)
+        for number in 0..<150 { try world.send("hung", .append(number)) }
+        try world.simulation.advance(by: .seconds(3))
+        #expect((try? world.ask("other", .append(1))) == (bug == nil ? [1] : nil))
+        #expect(world.ledger.now.lines.count { $0.contains(#""journal" "hung" has been in one turn"#) } == 1)
+    }
+
+    @Test("asks beyond a key's limit are refused, and those that time out free their places")
+    func keyLimit() throws {
+        let world = try makeWorld()
+        let journals = try world.journals()
+        for _ in 0..<2 {
+            let refusals = try world.simulation.run {
+                await withTaskGroup { group in
+                    for _ in 0..<120 {
+                        group.addTask {
+                            do { _ = try await journals.ask("hung") { .init(steps: [], reply: $0) } } catch {
+                                return (error as? ClusterError)?.reason == .limit ? 1 : 0
+                            }
+                            return 0
+                        }
+                    }
+                    return await group.reduce(0, +)
+                }
+            }
+            // 100 wait, and up to six fit the window.
+            #expect((14...20).contains(refusals))
+            try world.simulation.advance(by: .milliseconds(300))
+        }
+    }
+
+    @Test("sendWhenRoom waits for its own key, and loses nothing")
+    func sendWhenRoom() throws {
+        let world = try DurableWorld(servers: 1) { $0.durable.routerLimit = 20 }
+        let journals = try world.journals()
+        world.servers.machine(of: Self.first).slowDisk(by: .milliseconds(5))
+        try world.simulation.run {
+            for number in 0..<100 { try await journals.sendWhenRoom(.to("a", .init(steps: [.append(number)]))) }
+        }
+        #expect(try world.ask("a") == Array(0..<100))
+    }
+
+    @Test("a kind whose keys fill the router leaves the others their shares")
+    func kindShare() throws {
+        let world = try makeWorld()
+        let sums = try world.cluster(Self.first).host(DurableSum.self)
+        for number in 0..<150 { try world.send("hung\(number)", .append(1)) }
+        for total in 1...3 { #expect(try world.simulation.run { try await sums.ask("a") { .add(1, $0) } } == total) }
+    }
+
+    @Test("actors that keep sending to themselves stop no timer")
+    func selfSends() throws {
+        let world = try DurableWorld(servers: 1) { $0.durable.gateLimit = 8 }
+        let spinners = try world.cluster(Self.first).host(Spinner.self)
+        world.servers.machine(of: Self.first).slowDisk(by: .milliseconds(20))
+        try world.simulation.run { for key in 0..<100 { spinners.send(0, to: "\(key)") } }
+        try world.ask("a", .start("t", milliseconds: 500, repeats: false, [.append(1)]))
+        try world.simulation.advance(by: .seconds(1))
+        #expect(try world.directory { try await $0.actor("a", of: Journal.kind) }.timers == [])
+    }
+
+    @Test("ready kinds take turns, and their actors keep their order")
+    func readyQueue() throws {
+        var queue = ReadyQueue()
+        for name in ["a1", "a2", "a1", "a3", "b1", "b2"] {
+            queue.add(try ActorKey(kind: String(name.prefix(1)), key: name))
+        }
+        #expect((0..<6).map { _ in queue.take()?.key.text } == ["a1", "b1", "a2", "b2", "a3", nil])
+    }
+}
