@@ -71,13 +71,14 @@ struct Failure: Error, CustomStringConvertible {
         case ("register", 1):
             return try await cluster.system.onWorkers { try await remote.register(milliseconds: numbers[0]) }
         case ("host", 0): return try await durable.host()
-        case ("write", 4):
+        case ("write", 4), ("write-with-ids", 4):
             return try await cluster.system.onWorkers {
                 try await durable.write(
                     milliseconds: numbers[0],
                     callers: numbers[1],
                     keys: numbers[2],
-                    sizeBytes: numbers[3]
+                    sizeBytes: numbers[3],
+                    usesIDs: command == "write-with-ids"
                 )
             }
         case ("transfer", 3):

@@ -16,8 +16,8 @@ struct DurableLoad {
         return ["shards": Double(shares.min() ?? 0), "stored": Double(kinds.reduce(0) { $0 + $1.actorCount })]
     }
 
-    /// Replaces the values of random keys, like `SET`.
-    func write(milliseconds: Int, callers: Int, keys: Int, sizeBytes: Int) async throws -> Figures {
+    /// Replaces the values of random keys, like `SET`. With `usesIDs`, each call has a new request id.
+    func write(milliseconds: Int, callers: Int, keys: Int, sizeBytes: Int, usesIDs: Bool) async throws -> Figures {
         let cells = try cluster.host(Cell.self)
         return try await rate(milliseconds: milliseconds) { end in
             try await repeating(callers, until: end) { random in
@@ -25,7 +25,13 @@ struct DurableLoad {
                 var value = [UInt8](repeating: 7, count: sizeBytes)
                 withUnsafeBytes(of: random.next()) { value.replaceSubrange(0..<8, with: $0) }
                 let key = "key:\(Int.random(in: 0..<keys, using: &random))"
-                _ = try await cells.ask(key, timeout: Self.timeout) { .set(value, $0) }
+                if usesIDs {
+                    // 128 random bits, like a UUID.
+                    let id = String(random.next(), radix: 16) + String(random.next(), radix: 16)
+                    _ = try await cells.ask(key, requestID: id, timeout: Self.timeout) { .set(value, $0) }
+                } else {
+                    _ = try await cells.ask(key, timeout: Self.timeout) { .set(value, $0) }
+                }
             }
         }
     }
