@@ -3,12 +3,14 @@
 import bisect
 import itertools
 import json
+import subprocess
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
+from pathlib import Path
 from typing import NamedTuple
 
-from cluster import check
+from cluster import check, say
 
 SECOND = 1_000_000_000
 
@@ -99,3 +101,23 @@ class History:
         yield '{"conclave-history":1,"model":"counter"}\n'
         for client, call in enumerate(sorted(self.calls, key=lambda call: call.invoked)):
             yield json.dumps({"client": client, **vars(call)}) + "\n"
+
+
+def read_journals(folder: Path, servers: Iterable[int]) -> History:
+    history = History()
+    for number in servers:
+        with (folder / f"server-{number}.journal").open() as lines:
+            history.read(number, lines)
+    return history
+
+
+def check_bank(audit: dict[str, float], history: History, binary: str, file: Path) -> None:
+    say(", ".join(f"{name} {count:.0f}" for name, count in sorted(audit.items())))
+    check(audit["sends"] > 0, "no transfer succeeded")
+    check(not any(count for name, count in audit.items() if name not in ("sends", "timers")),
+          "money, sends or timers were lost or repeated")
+    with file.open("w") as output:
+        output.writelines(history.for_checker())
+    done = subprocess.run([binary, "check", file], capture_output=True, text=True)
+    check(done.returncode == 0, f"conclave check ends with code {done.returncode}: {done.stdout}{done.stderr}")
+    say(done.stdout.strip())

@@ -1,6 +1,7 @@
-// One server of an `ActorCluster`, for the scripts bench-cluster, bench-durable, bench-machine and cluster-hosts.
+// One server of an `ActorCluster`, for the scripts that measure or check such a cluster on real processes.
 //
-// It uses only the public API. It reads one command from each line of its input, and answers with one line of JSON.
+// It must also compile with release 0.2.0, because Scripts/durable-upgrade builds it with that release.
+// It reads one command from each line of its input, and answers with one line of JSON.
 // Its log goes to standard error. The variable LOAD_WORKERS sets its number of workers, and LOAD_RETENTION the seconds
 // for which it keeps request ids. If LOAD_MACHINE is set, it is a `RaftNode` with a state machine of its own instead.
 
@@ -16,6 +17,7 @@ struct Failure: Error, CustomStringConvertible {
 
 @main struct ClusterLoad {
     let cluster: ActorCluster
+    let directory: String
     let journal: Journal
     let bank: BankLoad
 
@@ -42,7 +44,7 @@ struct Failure: Error, CustomStringConvertible {
         } else {
             let (journal, cluster) = try await (Journal(words[1] + ".journal"), ActorCluster(options, in: system))
             let bank = BankLoad(cluster: cluster, journal: journal)
-            try await serve(ClusterLoad(cluster: cluster, journal: journal, bank: bank).run)
+            try await serve(ClusterLoad(cluster: cluster, directory: words[1], journal: journal, bank: bank).run)
         }
         await system.shutdown()
     }
@@ -91,6 +93,10 @@ struct Failure: Error, CustomStringConvertible {
             }
         case ("use-tokens", 0): try TokenLoad(cluster: cluster, journal: journal).start()
         case ("use-bank", 0): try bank.start()
+        case ("use-bank-with-timers", 0): try bank.start(usesTimers: true)
+        case ("ticks", 0): return try await bank.ticks()
+        case ("receipts", 1): try await bank.receipts(through: numbers[0])
+        case ("snapshot", 0): try await cluster.saveBackup(to: directory + ".backup", timeout: DurableLoad.timeout)
         case ("stop-bank", 0): await bank.stop()
         case ("audit", 0): return try await bank.audit()
         default: throw Failure(description: "there is no command '\(command)' with \(numbers.count) numbers")

@@ -1,0 +1,52 @@
+"""What the rolling upgrades share: the programs of releases, and a folder for their servers."""
+
+import contextlib
+import shutil
+import subprocess
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+
+from cluster import ROOT, ToolMissing, check, require_tool, say
+
+COMMITS = {"0.1.0": "24722d5", "0.2.0": "714f3e8"}
+
+
+def sources(release: str) -> Path:
+    """Extracts a release from the repository's history, once."""
+    commit = COMMITS[release]
+    folder = Path(ROOT, ".build-check", f"release-{commit}")
+    if not folder.exists():
+        archive = subprocess.run(["git", "-C", ROOT, "archive", commit], capture_output=True, check=False)
+        if archive.returncode != 0:
+            raise ToolMissing(f"commit {commit}; fetch the whole history or pass --old")
+        draft = folder.with_suffix(".draft")
+        draft.mkdir(parents=True, exist_ok=True)
+        subprocess.run(["tar", "-x", "-C", str(draft)], input=archive.stdout, check=True)
+        draft.rename(folder)
+    return folder
+
+
+def build_release(release: str, product: str, own_folder: str | None = None) -> str:
+    """Builds a product of a release. The sources in `own_folder` come from this checkout instead."""
+    folder = sources(release)
+    if own_folder:
+        shutil.rmtree(folder / own_folder)
+        shutil.copytree(Path(ROOT, own_folder), folder / own_folder)
+    say(f"building {product} with release {release}")
+    command = [require_tool("swift"), "build", "-c", "release", "-debug-info-format", "none", "--product", product]
+    done = subprocess.run(command, cwd=folder, stdout=subprocess.PIPE, text=True, check=False)
+    check(done.returncode == 0, f"{product} does not build with release {release}:\n{done.stdout[-2000:]}")
+    return str(folder / ".build" / "release" / product)
+
+
+@contextlib.contextmanager
+def work_folder(keep: bool) -> Iterator[Path]:
+    folder = Path(tempfile.mkdtemp(prefix="conclave-upgrade-"))
+    try:
+        yield folder
+    finally:
+        if keep:
+            say(f"data kept in {folder}")
+        else:
+            shutil.rmtree(folder)
