@@ -58,7 +58,7 @@ extension Draft {
         return found ?? nil
     }
 
-    /// Calls `body` with each name that a child of a record has from byte `start` on, and with the part, or nil for nil.
+    /// Calls `body` with each name in a child of a record from byte `start` on, and with the part unless it is nil.
     private func forEachField(in part: Int, from start: Int, _ body: (UnsafeRawBufferPointer, Int?) -> Void) {
         guard parts[part].kind != .dropped else { return }
         // SAFETY: the draft has written these names and scalars. The end of a `kept` array is computed, but not read.

@@ -63,13 +63,13 @@ enum Payloads {
 
     /// Whether a nil is written for an optional, if it is a payload without a label. Other builds need it to count.
     ///
-    /// A nil one is written if the case has another such payload. A set one follows a nil if a later one exists.
-    /// Only the first 16 payloads are searched.
+    /// A nil one is written if the case has another such payload among its first 16. A set one follows a nil if there
+    /// is another among the next 4. Each step of this search compares strings, so it is short.
     static func needsNil<Key: CodingKey>(for key: Key, isSet: Bool) -> Bool {
         var name = key.stringValue
         guard let own = name.withUTF8({ position(named: UnsafeRawBufferPointer($0)) }) else { return false }
-        let hasOther = (0..<16).contains { (isSet ? $0 > own : $0 != own) && Key(stringValue: names[$0]) != nil }
-        return hasOther && !Key.takesAnyName
+        let others = isSet ? own + 1..<min(own + 5, names.count) : 0..<16
+        return others.contains { $0 != own && Key(stringValue: names[$0]) != nil } && !Key.takesAnyName
     }
 }
 

@@ -71,7 +71,10 @@ package struct StoredForm<Value: Codable> {
     ///     changes such a value only if the bytes have the size of its own.
     package mutating func rewrite(_ bytes: [UInt8], limit: Int, notesDerivedFields: Bool) throws -> [UInt8] {
         let log = ReadLog(findsPairs: false)
-        if try Self.check(bytes, log) && log.absences.isEmpty && kept == nil { return bytes }
+        if try Self.check(bytes, log) && kept == nil && log.absences.allSatisfy({ $0.record == 0 }) {
+            return log.absences.isEmpty
+                ? bytes : WriterNote(absentAtTop: log.absences).attached(to: bytes, limit: limit)
+        }
         let survey = Survey(bytes, log)
         var (result, note) = (bytes, WriterNote(survey))
         if let old = kept {
@@ -90,8 +93,7 @@ package struct StoredForm<Value: Codable> {
         {
             return bytes
         }
-        let noted = note.attached(to: result)
-        return noted.count <= limit ? noted : result
+        return note.attached(to: result, limit: limit)
     }
 
     /// The paths of the fields that the type reads or writes for `value`, sorted. Dictionary keys are not fields.

@@ -42,7 +42,7 @@ struct Survey {
     private(set) var marks: [Marks]
     /// In the order of the bytes.
     private(set) var unread: [Unread] = []
-    /// The paths of the fields that the type asked for in vain. They may repeat.
+    /// The paths of the fields that the type asked for and did not find. They may repeat.
     private(set) var absent: [UInt64] = []
     private var dictionaryPaths: Set<UInt64> = []
 

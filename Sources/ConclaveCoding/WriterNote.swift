@@ -12,7 +12,11 @@ struct WriterNote {
 
     var isEmpty: Bool { entries.isEmpty }
 
-    init() {}
+    /// For a value whose type has read everything, and has found only fields of the top record absent.
+    init(absentAtTop absences: [ReadLog.Absence]) {
+        entries.reserveCapacity(absences.count)
+        for absence in absences { insert(Self.entry(Digest.join(Digest.root, absence.name), isDerived: false)) }
+    }
 
     /// `survey` comes from the writer's own type and bytes.
     init(_ survey: Survey) {
@@ -43,8 +47,8 @@ struct WriterNote {
         for entry in other.entries where entry & 1 == 0 { insert(entry) }
     }
 
-    /// `bytes` with this note. A value without fields needs none.
-    func attached(to bytes: [UInt8]) -> [UInt8] {
+    /// `bytes` with this note, if that fits into `limit`. A value without fields needs none.
+    func attached(to bytes: [UInt8], limit: Int) -> [UInt8] {
         if isEmpty { return bytes }
         return bytes.withUnsafeBytes { raw in
             let input = WireBytes(checked: raw)
@@ -74,7 +78,7 @@ struct WriterNote {
             }
             var output: [UInt8] = []
             rewrite(0, into: &output)
-            return output
+            return output.count <= limit ? output : bytes
         }
     }
 

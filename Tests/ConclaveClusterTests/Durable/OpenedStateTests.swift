@@ -80,7 +80,7 @@ private struct StampedLine: Codable {
 
     private let lines = [ColouredLine(name: "a", colour: "red"), ColouredLine(name: "b", colour: "blue")]
 
-    @Test("unchanged elements keep their unknown fields when they move, or others come and go")
+    @Test("unchanged elements keep their unknown fields when the list changes")
     func elements() throws {
         #expect(try rollBack(lines, to: [Line].self) { $0.reverse() } == lines.reversed())
         #expect(try rollBack(lines, to: [Line].self) { $0.removeFirst() } == [lines[1]])
@@ -117,7 +117,7 @@ private struct StampedLine: Codable {
         #expect(result == table)
     }
 
-    @Test("an enum keeps unknown payloads while its case stays, and a compact value its last values")
+    @Test("an enum keeps unknown payloads, and a compact value its last values")
     func payloads() throws {
         enum Old: Codable { case open(Int), closed }
         enum New: Codable, Equatable { case open(by: String?, Int), closed }
@@ -212,7 +212,7 @@ private struct StampedLine: Codable {
         #expect(declaredFields(of: Small.self) == paths)
     }
 
-    @Test("the writer's note is invisible to a decoder, and absent where release 0.2.0 would refuse it")
+    @Test("the writer's note is invisible to a decoder, and never locks out release 0.2.0")
     func note() throws {
         let stored = try store(ColouredLine(name: "a"))
         #expect(stored.bytes != (try Coding.encode(Holding(value: ColouredLine(name: "a")))))
@@ -236,7 +236,7 @@ private struct StampedLine: Codable {
         #expect(caseDigest(of: [0xFF]) == 1)
     }
 
-    @Test("the digest of arguments ignores the order of sets and dictionaries, and nil fields")
+    @Test("the digest of arguments ignores nil fields and the order of hashed collections")
     func arguments() {
         enum Old: Codable { case put(Set<Int>, [Double: Int], [String: Int], [Int], Reply<Int>?) }
         enum New: Codable { case put(note: String?, Set<Int>, [Double: Int], [String: Int], [Int], Reply<Int>?) }
