@@ -42,18 +42,25 @@ final class ReadLog {
 
     /// Whether the type has read each value of `input` in order, as most do. This check takes no memory.
     func isPlainlyComplete(for input: WireBytes) -> Bool {
-        var next = 0
-        func isRead(_ offset: Int) -> Bool {
-            guard next < reads.count && reads[next] == offset else { return false }
-            next += 1
-            var all = true
-            if input[offset] == Tag.record {
-                input.forEachWrittenField(at: offset) { all = all && isRead(Int($0.value)) }
-            } else if input[offset] == Tag.list {
-                input.forEachElement(at: offset) { all = all && isRead($0) }
-            }
-            return all
+        var (cursor, index) = (0, 0)
+        return Self.follow(reads, &index, input, &cursor)
+    }
+
+    /// Moves `cursor` past a value and `index` past its reads. Returns false if a read is missing.
+    private static func follow(_ reads: [Int32], _ index: inout Int, _ input: WireBytes, _ cursor: inout Int) -> Bool {
+        guard index < reads.count && reads[index] == cursor else { return false }
+        index += 1
+        let tag = input[cursor]
+        guard tag >= Tag.list else {
+            cursor = input.end(at: cursor)
+            return true
         }
-        return isRead(0)
+        let content = input.content(at: cursor)
+        cursor = content.lowerBound
+        while cursor < content.upperBound {
+            if tag == Tag.record { cursor = Int(input.field(at: cursor).value) }
+            guard follow(reads, &index, input, &cursor) else { return false }
+        }
+        return true
     }
 }
