@@ -55,8 +55,8 @@ public struct ActorClusterOptions: Sendable {
 
     /// How long a durable actor keeps a request id beyond its last 64: 1 s to a day, and ten minutes by default.
     ///
-    /// A retry is safe if it begins within this time of the first attempt. Each id takes memory on every server. Use the
-    /// same value on all servers.
+    /// A retry is safe if it begins within this time of the first attempt. Each id takes memory on every server. Use
+    /// the same value on all servers.
     public var requestIDRetention = Duration.seconds(600)
 
     package var remote = RemoteOptions()

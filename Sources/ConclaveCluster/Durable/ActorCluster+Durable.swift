@@ -92,6 +92,8 @@ extension ActorRef {
         timeout: Duration = .seconds(5),
         _ request: (Reply<Value>) -> sending ChildMessage
     ) async throws -> sending Value where Message == KeyedMessage<String, ChildMessage> {
-        try await ask(timeout: timeout) { .to(key, request($0), requestID: requestID, timeout: timeout) }
+        // A deadline that overflows would not tell when the ask began.
+        let timeout = min(timeout, .nanoseconds(Letter.longestTime))
+        return try await ask(timeout: timeout) { .to(key, request($0), requestID: requestID, timeout: timeout) }
     }
 }

@@ -7,7 +7,7 @@ struct RequestRetention: Sendable {
     var retention: Microseconds = 600_000_000
 
     /// How long an id is kept.
-    var keptFor: Microseconds { retention + max(retention / 10, 5_000_000) }
+    var keptFor: Microseconds { retention + max(retention / 10, 7_000_000) }
 }
 
 extension ClusterParts {

@@ -98,7 +98,7 @@ private struct Lobby: DurableBehavior {
                 async let late = pay(cutOff)
                 if !isRetry { _ = try await pay(other) }
                 for id in 0..<70 { _ = try await other.ask(key, requestID: "\(id)") { .init(steps: [], reply: $0) } }
-                await world.simulation.sleep(for: .seconds(isRetry ? 6 : 20))
+                await world.simulation.sleep(for: .seconds(isRetry ? 9 : 20))
                 // Ids expire with the next commit.
                 _ = try await other.ask(key, requestID: "last") { .init(steps: [], reply: $0) }
                 world.servers.heal()
@@ -123,6 +123,13 @@ private struct Lobby: DurableBehavior {
             return try await entries
         }
         #expect(entries == [1])
+    }
+
+    @Test("a request id works with an endless timeout on a server that has run for long")
+    func endlessTimeout() throws {
+        let world = try DurableWorld(servers: 1) { $0.requestIDRetention = .seconds(1) }
+        try world.simulation.advance(by: .seconds(20))
+        #expect(try world.ask("a", .append(1), id: "1", timeout: .seconds(Int.max)) == [1])
     }
 
     @Test("a request id refuses another case, and other arguments if the kind asks")
@@ -186,7 +193,7 @@ private struct Lobby: DurableBehavior {
             for number in 0..<100 { journals.send(.init(steps: [.append(number)]), to: "a") }
             await system.shutdownAfterMail(within: .seconds(seconds))
         }
-        let warnings = world.ledger.now.lines.filter { $0.contains("are given up, because the time of the shutdown") }
+        let warnings = world.ledger.now.lines.filter { $0.contains("are discarded, because the shutdown's time") }
         world.servers.kill(Self.first)
         try world.servers.restart(Self.first)
         try world.settle()
@@ -203,7 +210,7 @@ private struct Lobby: DurableBehavior {
         let start = world.simulation.time
         try world.simulation.run { await world.servers.stop(Self.first) }
         #expect(world.simulation.time - start < Duration.seconds(8))
-        #expect(world.ledger.now.lines.contains { $0.contains("1 messages for durable actors are given up") })
+        #expect(world.ledger.now.lines.contains { $0.contains("1 messages for durable actors are discarded") })
     }
 
     @Test("a packet carries how long its asks have waited and will wait")

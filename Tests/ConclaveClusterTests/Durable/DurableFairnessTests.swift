@@ -58,6 +58,22 @@ private struct Spinner: DurableBehavior {
         }
     }
 
+    @Test("large messages for one key are refused at its limit of bytes")
+    func keyBytes() throws {
+        var keys = KeyQueues(DurableOptions())
+        let letter = try Letter(
+            for: ActorKey(kind: "k", key: "a"),
+            request: nil,
+            message: Array(repeating: 0, count: 1 << 20),
+            expiresAt: .max,
+            from: ServerProcess(server: Self.first, process: 1),
+            number: 1
+        )
+        let call = Call(letter: letter, replies: [], type: Int.self, share: 0)
+        for _ in 0..<200 where keys.admit(call) == .waits { keys.append(call) }
+        #expect(keys.waitingCount == 128)
+    }
+
     @Test("sendWhenRoom waits for its own key, and loses nothing")
     func sendWhenRoom() throws {
         let world = try DurableWorld(servers: 1) { $0.durable.routerLimit = 20 }

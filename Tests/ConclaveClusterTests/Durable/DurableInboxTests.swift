@@ -166,6 +166,28 @@ import Testing
         #expect(clusterFailure { try world.ask("b", timer("x", 900), timer("y", 900), timer("z", 900)) } == .limit)
     }
 
+    @Test("an inbox that is full of timers holds back no sender")
+    func fullOfTimers() throws {
+        let world = try DurableWorld(servers: 1) { $0.durable.inboxLimit = 2 }
+        try world.ask("a", timer("x", 900_000), timer("y", 900_000))
+        try world.ask("a", .send([.append(1)], to: "a"))
+        try world.ask("b", .send([.append(2)], to: "a"))
+        try world.simulation.advance(by: .milliseconds(300))
+        #expect(try world.ask("a") == [1, 2])
+    }
+
+    @Test("a turn that also sends to itself continues as soon as its receiver has room")
+    func waitsOnlyForOthers() throws {
+        let world = try DurableWorld(servers: 1) {
+            $0.durable.inboxLimit = 1
+            $0.durable.jobDelay = { _, key in key == "slow" ? .milliseconds(50) : nil }
+        }
+        let relay = Journal.Step.send([.send([.append(1)], to: "b"), .send([], to: "slow")], to: "b")
+        try world.ask("a", .send([], to: "slow"), relay)
+        try world.simulation.advance(by: .seconds(1))
+        #expect(try world.ask("b") == [1])
+    }
+
     @Test("room goes to the turns that have waited longest")
     func waitingOrder() throws {
         var waits = WaitingTurns()

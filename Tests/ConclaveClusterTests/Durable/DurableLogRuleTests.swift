@@ -109,7 +109,7 @@ import Testing
     }
 
     // Never change these bytes: logs and snapshots hold them.
-    @Test("the commands of version 1 and the snapshot of format 3 open, and are written alike")
+    @Test("commands of version 1 and snapshots of format 3 open, and are written alike")
     func storedFormat() throws {
         func bytes(_ hex: String) -> [UInt8] {
             let digits = hex.compactMap(\.hexDigitValue)

@@ -52,7 +52,11 @@ extension DurableOwner {
         switch result {
         case .applied, .appliedInCycle:
             let (turns, actor) = (gates[slot].release(), gates.id(of: slot).actor)
-            if result == .appliedInCycle { reportCycle(at: actor) }
+            if result == .appliedInCycle {
+                let text =
+                    "is in a cycle of full inboxes, whose actors wait for each other. They continue in extra room"
+                report(.cycle, about: actor, text + ". If that fills too, their messages are set aside")
+            }
             // If the batch was repeated, the replica's own wake came while these turns still hid their items.
             var mayHaveMail = !loners.isEmpty && loners[0] == gates.id(of: slot)
             for turn in turns {
@@ -107,16 +111,17 @@ extension DurableOwner {
     // MARK: Turns that wait
 
     private mutating func postpone(_ slot: Gates.Slot, needsRoom: Bool) {
-        let (id, turn) = (gates.id(of: slot), gates[slot].postpone(findsCause: needsRoom))
+        let (id, turn) = (gates.id(of: slot), gates[slot].postpone())
         gates.passivate(slot)
-        guard needsRoom else { return waits.add(.init(id, isItem: true, receivers: [], retriesAt: 0)) }
         guard let turn else { return }
-        let (receivers, retriesAt) = (turn.steps.compactMap(\.receiver), parts.now + 15 * parts.times.lease)
+        // An item's turn never waits for its own inbox.
+        let receivers = turn.steps.compactMap(\.receiver).filter { needsRoom && (turn.letter != nil || $0 != id.actor) }
+        let retriesAt = parts.now + 15 * parts.times.lease
         waits.add(.init(id, isItem: turn.letter == nil, receivers: receivers, retriesAt: retriesAt))
         if turn.letter != nil { gates[slot].waitsForRoom = true }
     }
 
-    mutating func endWaits(_ rooms: [ActorKey: WaitingTurns.Room]) {
+    mutating func endWaits(_ rooms: [ActorKey: InboxRoom]) {
         let now = parts.now
         for wait in waits.takeEnded(rooms, at: now) {
             if wait.isItem {
@@ -125,21 +130,23 @@ extension DurableOwner {
                 gates[slot].waitsForRoom = false
                 gates.markChanged(slot)
             }
-            guard let receiver = wait.needs.first?.receiver, now >= reportsAt.fullInbox else { continue }
-            reportsAt.fullInbox = now + 15 * parts.times.lease
-            parts.log(
-                .warning,
+            guard let receiver = wait.needs.first?.receiver else { continue }
+            report(
+                .fullInbox,
                 about: receiver,
                 "has a full inbox. \(wait.id.actor) and its other senders wait for room"
             )
         }
     }
 
-    private mutating func reportCycle(at actor: ActorKey) {
-        guard parts.now >= reportsAt.cycle else { return }
-        reportsAt.cycle = parts.now + 15 * parts.times.lease
-        let text = "is in a cycle of full inboxes, whose actors wait for each other. They continue in extra room"
-        parts.log(.warning, about: actor, text + ". If that fills too, their messages are set aside")
+    /// What may affect many actors at once, or one for a long time.
+    enum Trouble { case fullInbox, cycle, failedServer }
+
+    /// Logs each kind of trouble at most once in 15 leases.
+    mutating func report(_ trouble: Trouble, about actor: ActorKey, _ text: @autoclosure () -> String) {
+        guard parts.now >= reportsAt[trouble] ?? 0 else { return }
+        reportsAt[trouble] = parts.now + 15 * parts.times.lease
+        parts.log(.warning, about: actor, text())
     }
 }
 

@@ -85,6 +85,11 @@ extension DurableOwner {
             parts.isTooOld($0, forgottenThrough: loaded.forgottenThrough)
         }
         if let time = plan.wakesAt { owned.agenda.add(id.actor, at: time) }
+        if plan.waitsForFailedServer {
+            let text =
+                "has a message that three failed servers have held. Its inbox waits until each is back or removed"
+            report(.failedServer, about: id.actor, text)
+        }
         if plan.needsToRunAlone {
             if !loners.contains(id) { loners.append(id) }
         } else if !loners.isEmpty, !gates[slot].held.contains(where: { $0.item != nil }) {

@@ -15,7 +15,7 @@ struct DurableOwner: Behavior {
         case letters([RoutedLetter])
         case wakes([DurableTable.Wake])
         case loaded([(Gates.Slot, LoadedActor)])
-        case rooms([ActorKey: WaitingTurns.Room])
+        case rooms([ActorKey: InboxRoom])
         case ran(ActorRef<Void>, TurnDesk)
         case runnerEnded(TurnDesk, ExitReason)
         case proposed(Int, Result<ClusterAnswer, RaftError>)
@@ -44,8 +44,8 @@ struct DurableOwner: Behavior {
     var gates = Gates()
     var ready = ReadyQueue()
     var waits = WaitingTurns()
-    /// When the log may report the next full inbox, and the next cycle of them.
-    var reportsAt: (fullInbox: UInt64, cycle: UInt64) = (0, 0)
+    /// When the log may report each trouble again.
+    var reportsAt: [Trouble: UInt64] = [:]
     /// Gates that wait for a flight. Each is listed once, and keeps its slot because it holds turns.
     var toCommit: ArraySlice<Gates.Slot> = []
     var toCheck: [Gates.Slot] = []

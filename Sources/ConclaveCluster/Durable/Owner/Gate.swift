@@ -154,10 +154,11 @@ struct Gate: Sendable {
         if let failed { append([failing(failed)]) } else { singles = count }
     }
 
-    /// The flight must wait. Its turns and all later ones run again. Returns its turn if it had only one.
-    mutating func postpone(findsCause: Bool) -> HeldTurn? {
+    /// The flight must wait. Its turns and all later ones run again. Returns its turn if it had only one. Otherwise
+    /// they fly alone, to find the one that must wait.
+    mutating func postpone() -> HeldTurn? {
         let only = flying == 1 ? held[0] : nil
-        if findsCause, only == nil { singles = flying }
+        if only == nil { singles = flying }
         rollBack()
         return only
     }

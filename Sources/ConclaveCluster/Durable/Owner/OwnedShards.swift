@@ -30,10 +30,10 @@ struct OwnedShards {
     /// A replayed log also has tenures of earlier starts, which name another process.
     var tenure: Tenure? { content.ownership.tenures.first { $0.server == parts.id && $0.process == parts.process } }
 
-    /// The time by which inbox items are due. Until this server's clock is compared, only the log can confirm it.
+    /// The time by which inbox items are due. This server hosts nothing until it has compared its clock.
     var timeOfDay: Microseconds {
         if parts.durable.plantedBug == .ownClock { return Microseconds(clamping: parts.board.clock.timeOfDay()) }
-        return content.shards.isUpgraded ? parts.board.timeOfDay : parts.board.agreedTime ?? 0
+        return parts.board.timeOfDay
     }
 
     mutating func add(_ kind: ClusterName, _ fields: KindFields) {
@@ -99,7 +99,8 @@ struct OwnedShards {
     }
 
     private mutating func offer(_ kind: ClusterName, _ owner: ActorRef<DurableOwner.Message>) {
-        guard let tenure, tenure.phase == .active, recorded[kind] != tenure.epoch, parts.now >= offersAt[kind] ?? 0
+        guard let tenure, tenure.phase == .active, recorded[kind] != tenure.epoch, parts.now >= offersAt[kind] ?? 0,
+            parts.board.agreedTime != nil
         else { return }
         guard content.shards.kinds[kind] != nil || content.shards.kinds.count < DurableLimit.kinds else {
             offersAt[kind] = parts.now + 30 * parts.times.lease

@@ -68,8 +68,8 @@ struct Attendance {
 /// 2. After a second failure, one item at a time on the whole server.
 /// 3. After a third failure, that item is set aside.
 ///
-/// An owner that rejoins with the same process was only cut off or paused, so its failure no longer counts. Step 3 waits
-/// until three processes are known to have ended.
+/// An owner that rejoins with the same process was only cut off or paused, so its failure no longer counts. Step 3
+/// waits until three processes are known to have ended.
 ///
 /// A substitute first waits for the failed server, which gets its shards back when it rejoins. So the failures hit one
 /// server, and the cluster keeps its majority. If that server stays away, trap isolation protects the substitute.
@@ -92,6 +92,8 @@ struct TurnPlan {
     private(set) var wakesAt: Microseconds?
     /// Whether the actor is in step 2, or waits to enter it.
     private(set) var needsToRunAlone = false
+    /// Whether step 3 waits for a server to rejoin or be removed.
+    private(set) var waitsForFailedServer = false
 
     /// - Parameter isTooOld: whether the request may repeat one whose id is forgotten.
     init(_ gate: Gate, _ loaded: LoadedActor, _ situation: Situation, isTooOld: (Letter.Request) -> Bool) {
@@ -165,7 +167,7 @@ struct TurnPlan {
             let error = ClusterError(.stopped, "its server failed three times while it was delivered")
             inputs = [.decided(HeldTurn(.item(first), failed: .failed(error), .fatal))]
         } else if isSuspect(first), suspected >= 3 {
-            wakesAt = situation.now + situation.lease / 4
+            (wakesAt, waitsForFailedServer) = (situation.now + situation.lease / 4, true)
         } else if isSuspect(first), shard.failedServer != nil, situation.ownedFor < patience {
             wakesAt = situation.now + patience - situation.ownedFor
         } else if suspected < 2 {

@@ -3,13 +3,6 @@
 /// Most wait for room in a full inbox, and get it in the order of their arrival. The turn of an inbox item holds back
 /// the rest of that inbox, and the turn of a letter holds back the later letters.
 struct WaitingTurns {
-    /// What the replica says about a receiver's inbox.
-    struct Room: Sendable {
-        var free: Int
-        /// Whether it has sends, whose turns will make more room.
-        let isDraining: Bool
-    }
-
     struct Wait {
         let id: GateID
         let isItem: Bool
@@ -46,7 +39,7 @@ struct WaitingTurns {
     mutating func releaseInbox(of actor: ActorKey) { if !heldInboxes.isEmpty { heldInboxes.remove(actor) } }
 
     /// Removes and returns the waits that are over. Those that have only reached `retriesAt` keep the need that lacks.
-    mutating func takeEnded(_ rooms: [ActorKey: Room], at now: UInt64) -> [Wait] {
+    mutating func takeEnded(_ rooms: [ActorKey: InboxRoom], at now: UInt64) -> [Wait] {
         var (rooms, ended) = (rooms, [Wait]())
         for var wait in exchange(&waits, with: []) {
             // Only the first full inbox counts, as in the table's search for cycles.
@@ -64,12 +57,5 @@ struct WaitingTurns {
             ended.append(wait)
         }
         return ended
-    }
-}
-
-extension DurableTable {
-    func room(of receiver: ActorKey) -> WaitingTurns.Room {
-        let inbox = inbox(of: receiver)
-        return .init(free: settings.inboxLimit - (inbox?.count ?? 0), isDraining: inbox?.mail.isEmpty == false)
     }
 }

@@ -14,6 +14,9 @@ struct Call: Sendable {
     var holdsRoom = true
     var isInFlight = false
 
+    /// An estimate of its memory.
+    var sizeBytes: Int { 300 + letter.message.count }
+
     /// Whether the caller has stopped waiting. After a pause of the process, its timer may not have fired yet.
     func isAbandoned(at now: UInt64) -> Bool {
         now >= letter.expiresAt || !replies.isEmpty && !replies.contains { $0.isAwaited }

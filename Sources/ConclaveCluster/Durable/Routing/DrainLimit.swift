@@ -25,7 +25,7 @@ struct DrainLimit {
     func reasonToGiveUp(at now: UInt64, hasMajority: Bool, hasFailed: Bool) -> String? {
         if hasFailed { return "the server has failed" }
         if !waitsForMajority, !hasMajority, now >= beganAt + lease { return "the server reaches no majority" }
-        guard let deadline else { return now >= lastVerdictAt + Self.stallNanoseconds ? "none was done in 30 s" : nil }
-        return now >= deadline ? "the time of the shutdown is over" : nil
+        if let deadline { return now >= deadline ? "the shutdown's time limit is near" : nil }
+        return now >= lastVerdictAt + Self.stallNanoseconds ? "no message has finished in 30 s" : nil
     }
 }

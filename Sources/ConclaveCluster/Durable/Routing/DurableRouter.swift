@@ -41,7 +41,7 @@ struct DurableRouter: Behavior {
     /// The room that this batch has freed, by share. Empty if it has freed none.
     private var freedWeights: [Int] = []
     /// Of the calls that hold no room.
-    private var sideWeight = 0
+    private var sideBytes = 0
     /// The board's content at the last `check` or `tick`.
     private var content = ClusterBoard.Content()
     private var routes: [ShardID: ShardRoute] = [:]
@@ -153,9 +153,9 @@ struct DurableRouter: Behavior {
         case .departs: route(call, context)
         case .waits:
             // If many keys are slow at once, their calls keep their room, and so slow down their kinds.
-            if sideWeight < 8 * room.weightLimit {
+            if sideBytes < 3 * KeyQueues.limitBytes {
                 freeRoom(of: call)
-                (call.holdsRoom, sideWeight) = (false, sideWeight + call.letter.weight)
+                (call.holdsRoom, sideBytes) = (false, sideBytes + call.sizeBytes)
             }
             keys.append(call)
         case .refused:
@@ -271,7 +271,7 @@ struct DurableRouter: Behavior {
     }
 
     private mutating func end(_ call: Call, _ verdict: Verdict) {
-        if call.holdsRoom { freeRoom(of: call) } else { sideWeight -= call.letter.weight }
+        if call.holdsRoom { freeRoom(of: call) } else { sideBytes -= call.sizeBytes }
         call.finish(verdict, parts)
     }
 
@@ -298,7 +298,7 @@ struct DurableRouter: Behavior {
     private mutating func failAll(because reason: String) {
         let (count, unknown) = (calls.count + keys.waitingCount, calls.values.count { $0.isInFlight })
         guard count > 0 else { return }
-        let text = "\(count) messages for durable actors are given up, because \(reason). "
+        let text = "\(count) messages for durable actors are discarded, because \(reason). "
         parts.log(.warning, text + "\(unknown) of them may have taken effect", ["count": "\(count)"])
         giveUp(busyShards)
         for id in busyShards { _ = routes[id]?.removeWaiting { _ in true } }

@@ -11,7 +11,11 @@ struct KeyQueues {
         var departedWeight = 0
         var waiting: ArraySlice<Call> = []
         var askCount = 0
+        var waitingBytes = 0
     }
+
+    /// Of the calls that wait for one key.
+    static let limitBytes = 128 << 20
 
     private let windowWeight: Int
     private let askLimit: Int
@@ -32,9 +36,11 @@ struct KeyQueues {
                 queue.departedWeight += call.letter.weight
                 return .departs
             }
-            guard call.replies.isEmpty else { return queue.askCount < askLimit ? .waits : .refused }
             // A sender that waits for room sends no more until then.
-            return call.ticket != nil || queue.waiting.count - queue.askCount < 2 * askLimit ? .waits : .refused
+            guard call.ticket == nil else { return .waits }
+            let sendCount = queue.waiting.count - queue.askCount
+            let hasPlace = call.replies.isEmpty ? sendCount < 2 * askLimit : queue.askCount < askLimit
+            return hasPlace && queue.waitingBytes < Self.limitBytes ? .waits : .refused
         }
         return admit(to: &queues[call.letter.actor, default: Queue()], windowWeight, askLimit)
     }
@@ -42,6 +48,7 @@ struct KeyQueues {
     mutating func append(_ call: Call) {
         queues[call.letter.actor]?.waiting.append(call)
         if !call.replies.isEmpty { queues[call.letter.actor]?.askCount += 1 }
+        queues[call.letter.actor]?.waitingBytes += call.sizeBytes
         waitingCount += 1
     }
 
@@ -66,6 +73,7 @@ struct KeyQueues {
                 queue.waiting.removeFirst()
                 queue.departedWeight += call.letter.weight
                 if !call.replies.isEmpty { queue.askCount -= 1 }
+                queue.waitingBytes -= call.sizeBytes
                 calls.append(call)
             }
             if queue.waiting.startIndex > queue.waiting.count { queue.waiting = Array(queue.waiting)[...] }
@@ -85,6 +93,7 @@ struct KeyQueues {
                 if isRemoved(call) { removed.append(call) } else { queue.waiting.append(call) }
             }
             queue.askCount = queue.waiting.count { !$0.replies.isEmpty }
+            queue.waitingBytes = queue.waiting.reduce(0) { $0 + $1.sizeBytes }
             if queue.departedWeight > 0 || !queue.waiting.isEmpty { queues[actor] = queue }
         }
         waitingCount -= removed.count

@@ -48,7 +48,8 @@ extension ClusterParts {
 
     /// If the process is paused between the two readings, their order makes the letters seem older, not younger.
     func packetTime(isWriting: Bool) -> PacketTime {
-        guard isWriting else { return PacketTime(now: now, agreed: board.agreedTime) }
+        // A server that gets letters has compared its clock before.
+        guard isWriting else { return PacketTime(now: now, agreed: board.timeOfDay) }
         let agreed = board.agreedTime
         return PacketTime(now: now, agreed: agreed)
     }

@@ -78,7 +78,7 @@ struct CommitBatch: Equatable, Sendable {
 
 /// A change of `DurableTable`. Stored in the log: see "Durable actors" in Formats.md.
 enum DurableCommand: Equatable, Sendable {
-    /// The tenure can run actors of this kind. With fields, the command needs `machineVersion` 1 and upgrades the table.
+    /// The tenure can run actors of this kind. With fields, it needs `machineVersion` 1 and upgrades the table.
     case host(ClusterName, tenure: UInt64, KindFields?)
     case commit(CommitBatch)
     /// Puts a message that was set aside back into the inbox.

@@ -1,5 +1,11 @@
 // Whether a commit fits the inboxes and the cluster's space.
 
+struct InboxRoom: Sendable {
+    var free: Int
+    /// Whether the inbox has sends, whose turns will make more room.
+    let isDraining: Bool
+}
+
 extension DurableTable {
     /// What the inboxes say to a commit.
     enum Room: Equatable {
@@ -11,8 +17,8 @@ extension DurableTable {
         case refused(CommitResult)
     }
 
-    /// A sender waits while its receiver's inbox is full. Where that wait would never end, because the receiver waits
-    /// for the sender or is the sender, the inbox takes up to twice its limit.
+    /// A sender waits while its receiver's inbox is full. Where that wait would not end, the inbox takes up to twice
+    /// its limit: if the receiver is the sender, waits for the sender, or has no sends to handle.
     func room(for commit: Commit) -> Room {
         let (actor, limit) = (commit.actor, settings.inboxLimit)
         let (added, newTimers) = additions(of: commit)
@@ -23,17 +29,24 @@ extension DurableTable {
         var room = Room.enough
         for (receiver, count) in exceeding.sorted(by: { $0.key < $1.key }) {
             let inbox = inbox(of: receiver) ?? Inbox()
-            if receiver == actor, isDelivery || count == newTimers {
+            if receiver == actor, isDelivery || count == newTimers || inbox.mail.isEmpty {
                 let hasTooManyTimers = newTimers > 0 && newTimers + inbox.count - inbox.mail.count > limit
                 if hasTooManyTimers || count + inbox.count > 2 * limit { return .refused(.inboxFull) }
             } else if isDelivery, waits(receiver, for: actor) {
                 guard count + inbox.count <= 2 * limit else { return .refused(.cycleFull) }
                 room = .inCycle
-            } else {
+            } else if count > self.room(of: receiver).free {
                 return .lacking(receiver)
             }
         }
         return room
+    }
+
+    /// How many messages a sender may add, unless it is in a cycle.
+    func room(of receiver: ActorKey) -> InboxRoom {
+        let (inbox, limit) = (inbox(of: receiver) ?? Inbox(), settings.inboxLimit)
+        let free = inbox.mail.isEmpty ? min(limit, 2 * limit - inbox.count) : limit - inbox.count
+        return InboxRoom(free: free, isDraining: !inbox.mail.isEmpty)
     }
 
     private func waits(_ first: ActorKey, for last: ActorKey) -> Bool {

@@ -169,7 +169,9 @@ struct DurableTable: Sendable {
         case .postpone(let id, let failures, let pause): postpone(id, of: actor, failures, pause: pause, at: now)
         case .setAside(let id, let reason):
             changeInbox(of: actor) { inbox in
-                if isUpgraded, inbox.mail.first?.id == id { inbox.delayedThrough = inbox.mail.last?.id ?? 0 }
+                if isUpgraded, inbox.mail.first?.id == id {
+                    inbox.delayedThrough = inbox.mail.prefix(100).last?.id ?? 0
+                }
                 inbox.change(id) { $0.reason = reason }
             }
         case .attempt(let id): noteAttempt(id, of: actor, ownership)
@@ -268,17 +270,16 @@ struct DurableTable: Sendable {
     }
 
     mutating func remember(_ entry: RequestLog.Entry, answer: [UInt8], of actor: ActorKey) {
-        func add(to log: inout RequestLog) -> (bytes: Int, count: Int) {
-            let before = log.sizeBytes
+        func add(to log: inout RequestLog) -> (bytes: Int, mayExpireEarlier: Bool) {
+            let (before, wentBack) = (log.sizeBytes, entry.time < log.lastTime)
             log.remember(entry, answer: answer)
-            return (log.sizeBytes - before, log.count)
+            return (log.sizeBytes - before, wentBack || log.count == 1 || log.count == RequestLog.keptCount + 1)
         }
-        let (bytes, count) = add(
+        let (bytes, mayExpireEarlier) = add(
             to: &shards[actor.shard, default: Content()].requests[actor.key, default: RequestLog()]
         )
         sizeBytes += bytes
-        // No other id makes the next expiry earlier.
-        if count == 1 || count == RequestLog.keptCount + 1 { noteExpiry(of: actor) }
+        if mayExpireEarlier { noteExpiry(of: actor) }
     }
 
     mutating func noteForgotten(through time: Microseconds, in shard: ShardID) {

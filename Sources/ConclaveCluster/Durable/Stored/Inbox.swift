@@ -58,7 +58,7 @@ struct Inbox: Sendable {
     private(set) var timers: [InboxItem] = []
     private(set) var setAside: [InboxItem] = []
     private(set) var sizeBytes = 0
-    /// The sends up to this id have waited behind one that was set aside.
+    /// The sends up to this id have waited closely behind one that was set aside.
     var delayedThrough: UInt64 = 0
     /// The actor whose full inbox has refused the turn of this one's next item.
     var waitsFor: ActorKey?
