@@ -8,8 +8,8 @@ extension ActorRef {
     ///   - timeout: how long to wait.
     ///   - request: makes the message with the token that the actor replies through.
     /// - Throws: what the actor replied with `reply(throwing:)`; `AskError`; `AskCycle` if handlers await each
-    ///   other; `CancellationError` if the task is cancelled. After `timeout`, `restarted` or a cancellation the
-    ///   outcome is unknown: the actor may have handled the request, or may still do so.
+    ///   other; `CancellationError` if the task is cancelled. After `timeout`, `restarted`, `AskCycle` or a
+    ///   cancellation the outcome is unknown: the actor may have handled the request, or may still do so.
     @inlinable
     nonisolated(nonsending) public func ask<Value>(
         timeout: Duration = .seconds(5),

@@ -1,7 +1,8 @@
-/// The error of an ask that can never be answered, because asynchronous handlers await each other.
+/// The error of an ask whose handler is part of a cycle of asynchronous handlers that await each other.
 ///
-/// Only the ask that closes the cycle fails, and its request is not delivered. An actor that asks its own reference
-/// gets `AskError.selfCall` instead. <doc:Blocking> says which cycles are found.
+/// If all requests of the cycle wait in mailboxes, the ask that closes it fails at once, and its request is not
+/// delivered. Any other ask in a cycle throws this error in place of `AskError.timeout`, and its outcome is unknown.
+/// An actor that asks its own reference gets `AskError.selfCall`. <doc:Blocking> has the rules.
 public struct AskCycle: Error, Hashable {
     /// The paths of the actors, starting with the one whose ask failed. Each awaits the next, and the last the first.
     public let actors: [String]

@@ -32,7 +32,6 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
     /// Delivers `event` to all current subscribers.
     public func publish(_ event: Event) {
         guard hasSubscribers, !ThreadState.current.isDiscarding else { return }
-        ThreadState.current.noteHandOff()
         lock.lock()
         let all = entries.all
         lock.unlock()

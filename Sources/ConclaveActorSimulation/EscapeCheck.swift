@@ -17,7 +17,7 @@ enum EscapeCheck {
     /// Relaxed, because it guards no other data.
     private static let hasWarned = Atomic(false)
 
-    /// Starts the check, and tries it with an empty task. Warns once per process if the task goes unseen.
+    /// Tries the check with an empty task. Warns once per process if the task goes unseen.
     static func start() {
         let isWorking = simulation_watch_tasks { Task.detached {} } != 0
         guard !isWorking, !hasWarned.exchange(true, ordering: .relaxed) else { return }

@@ -2,7 +2,7 @@
 
 #include "SimulationPlatform.h"
 
-#include <ConclaveTasks.h>
+#include <dlfcn.h>
 #include <pthread.h>
 #include <signal.h>
 #include <string.h>
@@ -22,8 +22,8 @@ static struct {
 
 // This thread's slot, counted from 1. 0: it runs no simulation. -1: it runs one without a slot, because all were taken.
 static _Thread_local int own_slot;
-// The part of `conclave_global_jobs` that is no escape, or has been reported.
-static _Thread_local unsigned long known_jobs;
+// Whether this thread has given a job to Swift's global threads since `simulation_take_escape`.
+static _Thread_local int has_escaped;
 static _Thread_local void *alternate_stack;
 
 // MARK: The notice before a crash
@@ -100,12 +100,62 @@ static void install(void) {
     }
 }
 
+// MARK: The hook of Swift's global executor
+
+// The Swift runtime calls this hook for each job that it gives to the global threads (see its ConcurrencyHooks).
+#define SWIFT_CALL __attribute__((swiftcall))
+typedef SWIFT_CALL void (*enqueue_function)(void *job);
+typedef SWIFT_CALL void (*enqueue_hook)(void *job, enqueue_function original);
+
+// Returns null if the runtime has no hook.
+#if defined(__APPLE__)
+static enqueue_hook *find_hook(void) { return dlsym(RTLD_DEFAULT, "swift_task_enqueueGlobal_hook"); }
+#else
+// A weak reference, because `dlsym` does not find the symbols of a runtime that is linked statically.
+extern enqueue_hook swift_task_enqueueGlobal_hook __attribute__((weak));
+static enqueue_hook *find_hook(void) { return &swift_task_enqueueGlobal_hook; }
+#endif
+
+// Atomic.
+static enqueue_hook previous_hook;
+// Both are guarded by `installing`. Our hook stays in the chain if the program has set its own in the meantime.
+static int hook_users, is_in_chain;
+
+static SWIFT_CALL void note_job(void *job, enqueue_function original) {
+    has_escaped = 1;
+    // Acquire: pairs with `use_hook`.
+    enqueue_hook previous = __atomic_load_n(&previous_hook, __ATOMIC_ACQUIRE);
+    if (previous) previous(job, original);
+    else original(job);
+}
+
+// Sets the hook for the first thread that enters a simulation, and restores it after the last one.
+static void use_hook(int change) {
+    enqueue_hook *hook = find_hook();
+    if (!hook) return;
+    pthread_mutex_lock(&installing);
+    hook_users += change;
+    // Relaxed: the program orders its own changes of the hook before a simulation.
+    enqueue_hook found = __atomic_load_n(hook, __ATOMIC_RELAXED);
+    if (hook_users == 0 && found == note_job) {
+        __atomic_store_n(hook, __atomic_load_n(&previous_hook, __ATOMIC_RELAXED), __ATOMIC_RELAXED);
+        is_in_chain = 0;
+    } else if (hook_users > 0 && found != note_job && (!is_in_chain || !found)) {
+        // Release: a thread that calls our hook finds the previous one.
+        __atomic_store_n(&previous_hook, found, __ATOMIC_RELEASE);
+        __atomic_store_n(hook, note_job, __ATOMIC_RELEASE);
+        is_in_chain = 1;
+    }
+    pthread_mutex_unlock(&installing);
+}
+
 // MARK: Starting and ending a simulation
 
 int simulation_enter(const char *text) {
     if (own_slot != 0) return 0;
     install();
-    known_jobs = conclave_global_jobs();
+    use_hook(1);
+    has_escaped = 0;
     own_slot = -1;
     for (int slot = 0; slot < SLOTS; slot++) {
         int free_state = 0;
@@ -132,6 +182,7 @@ void simulation_leave(void) {
     // Release: the next owner writes the text after we have finished with it.
     if (own_slot > 0) __atomic_store_n(&slots[own_slot - 1].state, 0, __ATOMIC_RELEASE);
     own_slot = 0;
+    use_hook(-1);
     if (!alternate_stack) return;
     stack_t none = {.ss_flags = SS_DISABLE, .ss_size = ALTERNATE_STACK_BYTES};
     sigaltstack(&none, NULL);
@@ -142,16 +193,18 @@ void simulation_leave(void) {
 // MARK: Tasks outside of the simulation
 
 int simulation_watch_tasks(void (*start_task)(void)) {
-    conclave_count_global_jobs();
-    unsigned long before = conclave_global_jobs();
+    int had_escaped = has_escaped;
+    use_hook(1);
+    has_escaped = 0;
     start_task();
-    unsigned long added = conclave_global_jobs() - before;
-    known_jobs += added;
-    return added != 0;
+    int is_seen = has_escaped;
+    use_hook(-1);
+    has_escaped = had_escaped;
+    return is_seen;
 }
 
 int simulation_take_escape(void) {
-    unsigned long before = known_jobs;
-    known_jobs = conclave_global_jobs();
-    return own_slot != 0 && known_jobs != before;
+    int result = own_slot != 0 && has_escaped;
+    has_escaped = 0;
+    return result;
 }

@@ -5,12 +5,27 @@ import Testing
 #if os(Linux)
     /// `Scripts/static-runtime` checks a program that links the Swift runtime statically.
     @Suite struct EscapeCheckTests {
+        private typealias Hook = @convention(thin) (UnownedJob, @convention(thin) (UnownedJob) -> Void) -> Void
+
+        private static var hook: UnsafeMutablePointer<Hook?> {
+            dlsym(nil, "swift_task_enqueueGlobal_hook").assumingMemoryBound(to: Hook?.self)
+        }
+
+        @Test("the hook of the global executor is set only while a simulation runs")
+        func restoredHook() async {
+            await #expect(processExitsWith: .success) {
+                let simulation = Simulation(seed: 1)
+                #expect(Self.hook.pointee == nil)
+                #expect(try simulation.run { Self.hook.pointee != nil })
+                #expect(Self.hook.pointee == nil)
+            }
+        }
+
         @Test("a simulation that cannot see tasks says so, once")
         func replacedHook() async {
             let result = await #expect(processExitsWith: .success, observing: [\.standardErrorContent]) {
-                _ = Simulation(seed: 1)
+                try Simulation(seed: 1).run { Self.hook.pointee = { job, original in original(job) } }
                 FileHandle.standardError.write(Data("replaced\n".utf8))
-                dlsym(nil, "swift_task_enqueueGlobal_hook").storeBytes(of: 0, as: Int.self)
                 _ = Simulation(seed: 2)
                 _ = Simulation(seed: 3)
             }

@@ -13,7 +13,9 @@ extension ActorRef<AsyncPuppet.Message> {
         }
     }
 
-    fileprivate func call() async -> String { await call { $0(1) } }
+    fileprivate func call(timeout: Duration = .seconds(600)) async -> String {
+        await outcome { try await ask(timeout: timeout) { (reply: Reply<Int>) in .act { _ in reply(1) } } }
+    }
 }
 
 private func outcome(_ body: () async throws -> Int) async -> String {
@@ -52,10 +54,61 @@ private func outcome(_ body: () async throws -> Int) async -> String {
         }
     }
 
-    @Test("a handler that holds a token and awaits its asker fails at once, with the cycle")
+    @Test("a handler that holds a token and awaits its asker gets the cycle at its timeout")
     func nested() async {
-        askBack { _ in }
+        a.act { _ in
+            let result = await b.call { reply in
+                results.note(await a.call(timeout: .seconds(5)))
+                reply(2)
+            }
+            results.note(result)
+        }
+        world.settle()
+        #expect(results.entries == [])
+        world.advance(by: .seconds(5))
         await expect(["/b /a", "2"])
+    }
+
+    @Test("asks of one cycle that time out together all get the cycle")
+    func together() async {
+        askBack { _ in }
+        world.settle()
+        world.advance(by: .seconds(600))
+        #expect(results.entries.sorted() == ["/a /b", "/b /a"])
+        await world.shutdown()
+    }
+
+    @Test("a handler that has stored its token in shared memory can await its asker")
+    func stored() async {
+        let tokens = Journal<Reply<Int>>()
+        askBack { tokens.note($0) }
+        world.settle()
+        tokens.entries.first?(7)
+        await expect(["7", "1"])
+    }
+
+    @Test("an ask that times out in a cycle through a child task gets the cycle")
+    func throughChild() async {
+        a.act { _ in
+            async let result = b.call { reply in
+                results.note(await a.call(timeout: .seconds(5)))
+                reply(2)
+            }
+            results.note(await result)
+        }
+        world.settle()
+        world.advance(by: .seconds(5))
+        await expect(["/b /a", "2"])
+    }
+
+    @Test("an ask that only waits behind a cycle times out as usual")
+    func behindCycle() async throws {
+        askBack { _ in }
+        world.settle()
+        try world.system.spawn { AsyncPuppet() }.act { _ in results.note(await a.call(timeout: .seconds(5))) }
+        world.settle()
+        world.advance(by: .seconds(5))
+        await expect(["timeout"])
     }
 
     @Test("a handler's ask of an ended actor fails with noProcess, as a task's does")
@@ -91,19 +144,25 @@ private func outcome(_ body: () async throws -> Int) async -> String {
 
     @Test("a longer cycle is named in order, also through another system")
     func longer() async throws {
-        let other = ActorSystem("other")
-        let c = try other.spawn("c") { AsyncPuppet() }
+        let (other, errors) = (SteppedWorld(), Journal<String>())
+        let c = try other.system.spawn("c") { AsyncPuppet() }
         a.act { _ in
             _ = await b.call { held in
-                _ = await c.call { last in
+                let error = await c.call { last in
                     results.note(await a.call())
                     last(0)
                 }
+                errors.note(error)
                 held(0)
             }
         }
         world.settle()
-        #expect(await results.first(1) == ["/c /a /b"])
+        other.settle()
+        world.settle()
+        // An ask's timer belongs to the system of its target, so only that of `b` times out.
+        other.advance(by: .seconds(600))
+        world.settle()
+        #expect(errors.entries == ["/b /c /a"])
         await other.shutdown()
         await world.shutdown()
     }
@@ -116,6 +175,8 @@ private func outcome(_ body: () async throws -> Int) async -> String {
                 held(0)
             }
         }
+        world.settle()
+        world.advance(by: .seconds(45))
         let text = "/b awaits /a, which awaits /b. Use context.ask, which does not wait"
         await expect(["the ask can never be answered: \(text)"])
     }
@@ -131,11 +192,13 @@ private func outcome(_ body: () async throws -> Int) async -> String {
     func hook() async throws {
         let greet: @Sendable (Awaiting) async -> Void = { myself in
             _ = await b.call { held in
-                results.note(await myself.call())
+                results.note(await myself.call(timeout: .seconds(5)))
                 held(0)
             }
         }
         try world.system.spawn("new") { Greeting(greet: greet) }
+        world.settle()
+        world.advance(by: .seconds(5))
         await expect(["/b /new"])
     }
 
@@ -162,7 +225,7 @@ private func outcome(_ body: () async throws -> Int) async -> String {
         await expect(["/keyed/1", "/keyed/1", "2"])
     }
 
-    @Test("a cycle of keyed actors fails at once")
+    @Test("a cycle of keyed actors is named at the timeout")
     func keyedCycle() async throws {
         let keyed = try spawnKeyed()
         let askBack: @Sendable (Reply<Int>) async -> Void = { reply in
@@ -170,9 +233,15 @@ private func outcome(_ body: () async throws -> Int) async -> String {
             reply(2)
         }
         let act: AsyncPuppet.Act = { _ in
-            results.note(await outcome { try await keyed.ask(2) { reply in .act { _ in await askBack(reply) } } })
+            results.note(
+                await outcome {
+                    try await keyed.ask(2, timeout: .seconds(9)) { reply in .act { _ in await askBack(reply) } }
+                }
+            )
         }
         keyed.send(.act(act), to: 1)
+        world.settle()
+        world.advance(by: .seconds(5))
         await expect(["/keyed/2 /keyed/1", "2"])
     }
 
@@ -215,7 +284,7 @@ private func outcome(_ body: () async throws -> Int) async -> String {
         await expect(["7", "1"])
     }
 
-    @Test("an ask in a child task is no part of a cycle: its handler may cancel it")
+    @Test("an ask in a child task makes no cycle certain: its handler may cancel it")
     func childAsks() async {
         a.act { context in
             async let _ = b.call { reply in

@@ -117,7 +117,6 @@ extension Channel {
     @inlinable @inline(never)
     func sendAtOnce(_ value: Element) throws(ChannelError) -> Bool {
         if ThreadState.current.isDiscarding { throw .closed }
-        ThreadState.current.noteHandOff()
         lock.lockPatiently()
         let action = offer(value)
         lock.unlock()

@@ -3,7 +3,7 @@
 internal import ConclavePlatform
 internal import Synchronization
 
-/// What a thread of Swift's global executor remembers about the asks of its tasks.
+/// What a thread remembers about the asks of its tasks.
 struct AskSpin {
     /// Nanoseconds that one ask may spin: about what a suspension costs.
     fileprivate static var limit: UInt64 { 3_000 }
@@ -29,7 +29,6 @@ struct AskSpin {
 // Never inlined: the task may resume on another thread, and the compiler must not reuse this thread's state.
 extension AwaitedAsk {
     /// Whether the reply may come within `AskSpin.limit`, and the calling task may keep its thread until then.
-    /// Only for tasks on the global executor.
     @inline(never)
     func maySpin(at now: UInt64) -> Bool {
         let thread = ThreadState.current
@@ -39,8 +38,6 @@ extension AwaitedAsk {
         guard thread.pointee.worker == nil, asked.isPlain.load(ordering: .relaxed),
             asked.owningSystem._withUnsafeGuaranteedRef({ $0.hasAwakeWorker }), ActorSystem.processorCount > 1
         else { return false }
-        // Answered tasks can use this thread meanwhile.
-        if couriers?._withUnsafeGuaranteedRef({ $0.hasWaitingTasks }) == true { return false }
         var spin = thread.pointee.askSpin
         defer { thread.pointee.askSpin = spin }
         return spin.allowsSpin(at: now)

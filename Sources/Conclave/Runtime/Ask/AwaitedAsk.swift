@@ -1,16 +1,14 @@
-internal import ConclavePlatform
 internal import Synchronization
 
 /// A task's ask. If the task lends its thread or spins, the ask can be settled without suspending it.
 @usableFromInline
 final class AwaitedAsk: AskPromise, @unchecked Sendable {
-    // SAFETY: `continuation` and `couriers` are written before `beginAwaiting` and read by the thread that settles the
-    // ask. That thread writes `value` and `error` before it concludes, and the asking task reads them after that.
-    // `request` belongs to the asking task until it is suspended, then to the thread that settles. Only the asking task
-    // uses `isFromActor` and `handlerWait`. It writes `timeoutBeforeTimer` before it sends the request. No two accesses
-    // overlap, so none needs an exclusivity check.
+    // SAFETY: `continuation` is written before `beginAwaiting` and read by the thread that settles the ask. That thread
+    // writes `value` and `error` before it concludes, and the asking task reads them after that. `request` belongs to
+    // the asking task until it is suspended, then to the thread that settles. Only the asking task uses `handlerWait`.
+    // It writes `isFromActor` and `timeoutBeforeTimer` before another thread knows the ask. No two accesses overlap, so
+    // none needs an exclusivity check.
     @exclusivity(unchecked) private var continuation: UnsafeContinuation<Void, Never>?
-    @exclusivity(unchecked) private(set) var couriers: Unmanaged<Couriers>?
     @exclusivity(unchecked) private var value: NodePointer?
     @exclusivity(unchecked) private var error: (any Error)?
     /// The request, if it may have to wait for room in a bounded mailbox.
@@ -18,6 +16,8 @@ final class AwaitedAsk: AskPromise, @unchecked Sendable {
     /// The asking task runs as an actor's code.
     @exclusivity(unchecked) @usableFromInline private(set) var isFromActor = false
     @exclusivity(unchecked) var handlerWait: HandlerWait?
+    /// The same, for the timer's thread. Guarded by the lock of `HandlerWait`'s table.
+    @exclusivity(unchecked) var listedWait: HandlerWait?
     /// The timeout. Its timer is added only when the task is suspended.
     @exclusivity(unchecked) @usableFromInline var timeoutBeforeTimer = Duration.zero
 
@@ -33,6 +33,8 @@ final class AwaitedAsk: AskPromise, @unchecked Sendable {
         return promise
     }
 
+    override func fire() { end(throwing: (isFromActor ? HandlerWait.cycle(at: self) : nil) ?? AskError.timeout) }
+
     override func conclude(_ outcome: AskOutcome, isAwaited: Bool) {
         switch outcome {
         case .value(let node): value = node
@@ -41,42 +43,37 @@ final class AwaitedAsk: AskPromise, @unchecked Sendable {
         // A task that is not suspended yet withdraws its request itself.
         guard isAwaited, let continuation else { return noteConclusion() }
         request?.withdraw()
-        let couriers = couriers
         // `resume` also makes the outcome visible to the task, but the thread sanitizer cannot see that ordering.
         noteConclusion()
-        guard let couriers, ThreadState.current.pointee.worker != nil else { return continuation.resume() }
-        couriers._withUnsafeGuaranteedRef { $0.resume(continuation) }
+        continuation.resume()
     }
 
     /// Returns when the ask is settled.
     ///
     /// - Parameters:
     ///   - isSent: the request was sent during a loan.
-    ///   - send: sends the request, unless the ask is already settled. The cancellation handler is in place by then.
-    ///     So are the timer and `request`, unless the task spins.
+    ///   - send: sends the request, unless the ask is already settled. Unless the task spins, the cancellation
+    ///     handler, the timer and `request` are in place by then.
     @usableFromInline @inline(never)
     nonisolated(nonsending) func wait(isSent: Bool, _ send: (AwaitedAsk) -> Void) async {
-        // SAFETY: the caller keeps this object alive, and the removal waits for a handler that is running.
-        let handler = conclave_add_cancellation_handler(Unmanaged.passUnretained(self).toOpaque()) {
-            Unmanaged<AwaitedAsk>.fromOpaque($0).takeUnretainedValue().end(throwing: CancellationError())
-        }
-        defer { conclave_remove_cancellation_handler(handler) }
         let start = asked.owningSystem._withUnsafeGuaranteedRef { $0.timers.now }
-        let priority = isFromActor ? -1 : conclave_priority_on_global_executor()
-        couriers = Couriers.of(priority: priority)
-        let spins = !isSent && priority >= 0 && isPending && maySpin(at: start)
+        let spins = !isSent && !isFromActor && maySpin(at: start)
         if spins {
             send(self)
             if spin(since: start) { return }
         }
         prepareSuspension(since: start, hasSpun: spins)
-        await withUnsafeContinuation { continuation in
-            self.continuation = continuation
-            if beginAwaiting() { return spins ? () : send(self) }
-            var pause = Pause()
-            while !isConcluded { pause.wait() }
-            request?.withdraw()
-            continuation.resume()
+        await withTaskCancellationHandler {
+            await withUnsafeContinuation { continuation in
+                self.continuation = continuation
+                if beginAwaiting() { return spins ? () : send(self) }
+                var pause = Pause()
+                while !isConcluded { pause.wait() }
+                request?.withdraw()
+                continuation.resume()
+            }
+        } onCancel: {
+            end(throwing: CancellationError())
         }
         // Not where the ask is settled: the timers' memory then stays with the processors of the askers.
         cancelTimer()

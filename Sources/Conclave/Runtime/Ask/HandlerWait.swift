@@ -1,51 +1,52 @@
-// Finds asks that can never be answered, because asynchronous handlers await each other.
+// Finds asynchronous handlers that await each other.
 //
-// An actor receives nothing while its handler awaits an ask. So ask 1 depends on ask 2 if the handler of ask 1's target
-// awaits ask 2, and the token of ask 1 is in that target's mailbox or still in that handler. A cycle can close only
-// when a request is put into a mailbox, so the search starts there.
+// An actor receives nothing while its handler awaits an ask. So a cycle is certain if each of its requests is still in a
+// mailbox. A handler that has received a request may have passed its token on, and such a cycle counts only at a timeout.
 
 internal import Synchronization
 
 /// An ask by an asynchronous handler or hook, or by one of its child tasks.
 @usableFromInline
 final class HandlerWait: @unchecked Sendable {
-    // SAFETY: the lock of `waits` guards `target`. The target writes `receipt` once, before it sets `isReceived`.
+    // SAFETY: the lock of `table` guards the variables.
+    private struct Table {
+        /// By actor: the ask that its handler awaits.
+        var ofHandlers: [ObjectIdentifier: HandlerWait] = [:]
+        /// By actor. The handler may cancel a child task and return, so these asks make no cycle certain.
+        var ofChildTasks: [ObjectIdentifier: WaitingLine<HandlerWait>] = [:]
+    }
+
     private let asker: ActorCell
     private let promise: AwaitedAsk
-    /// False in a child task. The handler may cancel that task and return, so it does not depend on the ask.
-    private let blocksAsker: Bool
-    private let start: HandlerProgress
+    private let isInChildTask: Bool
     /// The actor that has the request. Nil while the request is on its way to a keyed actor.
     private var target: ActorCell?
-    private var receipt: HandlerProgress?
+    private var place: WaitingLine<HandlerWait>.Ticket = 0
+    /// The ask has timed out in a cycle. It stays a part of it for others that time out before its task resumes.
+    private var hasTimedOut = false
+    /// Relaxed: the target sets the flag before it takes the lock for an ask of its own, and only then does it matter.
     private let isReceived = Atomic<Bool>(false)
 
-    /// The ask that each actor's handler awaits. One table for the process, because a cycle may span systems.
-    private static let waits = Guarded<[ObjectIdentifier: HandlerWait]>([:])
+    /// One table for the process, because a cycle may span systems.
+    private static let table = Guarded(Table())
 
-    /// Called before the request is made. Nil unless the calling task is a handler's own task or a child of it, and
-    /// the request can reach an asynchronous actor.
+    /// Nil unless the calling task is a handler's own task or a child of it, and the request can reach an
+    /// asynchronous actor.
     @usableFromInline
     static func begin(_ promise: AwaitedAsk) -> HandlerWait? {
         guard promise.asked.isAsynchronous || promise.asked.forwardedKind != nil else { return nil }
         ThreadState.current.pointee.current?.call { cell in
             guard let role = cell.roleOfCurrentTask else { return }
-            promise.handlerWait = HandlerWait(cell, promise, blocksAsker: role == .handler)
+            promise.handlerWait = HandlerWait(cell, promise, isInChildTask: role == .child)
         }
         return promise.handlerWait
     }
 
-    private init(_ asker: ActorCell, _ promise: AwaitedAsk, blocksAsker: Bool) {
+    private init(_ asker: ActorCell, _ promise: AwaitedAsk, isInChildTask: Bool) {
         self.asker = asker
         self.promise = promise
-        self.blocksAsker = blocksAsker
-        HandlerProgress.watchTasks(of: asker)
-        start = HandlerProgress(of: asker)
+        self.isInChildTask = isInChildTask
     }
-
-    /// Called after the request is made. Nil if the code that made it may have passed the token to another party.
-    @usableFromInline
-    func confirmed() -> HandlerWait? { start.isLastHandOff ? self : nil }
 
     /// Sends the request, unless it closes a cycle. A supervisor that forwards it checks that instead.
     @usableFromInline
@@ -54,54 +55,72 @@ final class HandlerWait: @unchecked Sendable {
         if !request.dropIfInCycle(at: promise.asked) { promise.send(request) }
     }
 
-    /// Notes that the request goes to `cell`. Returns true if that closes a cycle, and the ask has failed.
+    /// Notes that the request goes to `cell`. Returns true if that closes a certain cycle, and the ask has failed.
     fileprivate func failIfInCycle(at cell: ActorCell) -> Bool {
-        let cycle: [HandlerWait]? = Self.waits.withLock { waits in
+        let cycle: [HandlerWait]? = Self.table.withLock { table in
             // The asker settles the ask before it takes this lock in `end`, so no entry stays behind.
             guard promise.isPending else { return nil }
-            target = cell
-            if cell === asker { return [self] }
-            guard blocksAsker else { return nil }
-            waits[ObjectIdentifier(asker)] = self
-            return findCycle(in: waits)
+            (target, promise.listedWait) = (cell, self)
+if cell === asker { return [self] }
+            guard isInChildTask else {
+                table.ofHandlers[ObjectIdentifier(asker)] = self
+                return certainCycle(in: table)
+            }
+            if place == 0 { place = table.ofChildTasks[ObjectIdentifier(asker), default: WaitingLine()].join(self) }
+            return nil
         }
-        guard let cycle, cycle.allSatisfy({ $0.isInMailbox || HandlerProgress.seesTasks(of: $0.asker) }) else {
-            return false
-        }
-        return promise.end(throwing: AskCycle(actors: cycle.map(\.asker.path)))
+        return cycle.map { promise.end(throwing: AskCycle(actors: $0.map(\.asker.path))) } ?? false
     }
 
     /// Called by the target, just before its handler gets the request.
-    func noteReceipt() {
-        receipt = ThreadState.current.pointee.current.map { HandlerProgress(of: $0.pointee.cell) }
-        // Releasing: see `isInMailbox`.
-        isReceived.store(true, ordering: .releasing)
-    }
+    func noteReceipt() { isReceived.store(true, ordering: .relaxed) }
 
     /// Called by the asker after the ask is settled.
     func end() {
-        guard blocksAsker else { return }
-        Self.waits.withLock { if $0[ObjectIdentifier(asker)] === self { $0[ObjectIdentifier(asker)] = nil } }
+        let id = ObjectIdentifier(asker)
+        Self.table.withLock { table in
+            promise.listedWait = nil
+if table.ofHandlers[id] === self { table.ofHandlers[id] = nil }
+            if place != 0, table.ofChildTasks[id]?.leave(place) != nil, table.ofChildTasks[id]?.isEmpty == true {
+                table.ofChildTasks[id] = nil
+            }
+        }
     }
 
-    /// Acquiring: the reader sees `receipt`.
-    private var isInMailbox: Bool { !isReceived.load(ordering: .acquiring) }
-
-    /// Asks can be settled and received meanwhile, but never the reverse. So a cycle that is found was whole when the
-    /// lock was taken.
-    private func findCycle(in waits: [ObjectIdentifier: HandlerWait]) -> [HandlerWait]? {
+    /// Asks can be settled meanwhile, but never the reverse. So a cycle that is found was whole when the lock was taken.
+    private func certainCycle(in table: Table) -> [HandlerWait]? {
         var cycle: [HandlerWait] = []
         var wait = self
-        // The path may lead into another cycle, whose ask is about to fail.
-        while cycle.count < waits.count {
-            guard let target = wait.target, let next = waits[ObjectIdentifier(target)], next.promise.isPending,
-                wait.isInMailbox || wait.receipt?.isSame(as: next.start) == true
+        // The path may lead into another cycle.
+        while cycle.count < table.ofHandlers.count {
+            guard !wait.isReceived.load(ordering: .relaxed), let target = wait.target,
+                let next = table.ofHandlers[ObjectIdentifier(target)], next.promise.isPending
             else { return nil }
             cycle.append(wait)
             if next === self { return cycle }
             wait = next
         }
         return nil
+    }
+
+    /// The error for an ask that is timing out, if its target awaits its asker, directly or through other handlers.
+    static func cycle(at promise: AwaitedAsk) -> AskCycle? {
+        let cycle: [HandlerWait]? = table.withLock { table in
+            guard promise.isPending, let first = promise.listedWait else { return nil }
+            // A breadth-first search. `from` is the position of the wait that leads to this one.
+            var (found, seen, next) = ([(wait: first, from: -1)], Set<ObjectIdentifier>(), 0)
+            while next < found.count, found[next].wait.target !== first.asker {
+                if let id = found[next].wait.target.map(ObjectIdentifier.init), seen.insert(id).inserted {
+                    let waits = [table.ofHandlers[id]].compactMap(\.self) + (table.ofChildTasks[id]?.all ?? [])
+                    found += waits.filter { $0.promise.isPending || $0.hasTimedOut }.map { ($0, next) }
+                }
+                next += 1
+            }
+            guard next < found.count else { return nil }
+            first.hasTimedOut = true
+            return sequence(first: next) { $0 == 0 ? nil : found[$0].from }.map { found[$0].wait }.reversed()
+        }
+        return cycle.map { AskCycle(actors: $0.map(\.asker.path)) }
     }
 }
 
@@ -120,10 +139,8 @@ extension ActorRef {
         _ promise: AwaitedAsk,
         _ request: (Reply<Value>) -> sending Message
     ) -> (NodePointer, HandlerWait?) {
-        let begun = HandlerWait.begin(promise)
-        let message = request(Reply(promise))
-        let wait = begun?.confirmed()
-        return (makeNode(message, awaitedBy: wait), wait)
+        let wait = HandlerWait.begin(promise)
+return (makeNode(request(Reply(promise)), awaitedBy: wait), wait)
     }
 
     /// Like `makeNode`, for a request that may be part of a cycle.

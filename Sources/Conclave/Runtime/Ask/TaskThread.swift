@@ -65,7 +65,7 @@ extension ActorCell {
     /// would wait for a handler that gets little processor time.
     func canBorrowTaskThread(_ thread: ThreadPointer) -> Bool {
         TaskThreads.limit > 0 && !thread.pointee.loanSeries.isOver
-            && conclave_priority_on_global_executor() > TaskPriority.background.rawValue
+            && conclave_is_on_global_executor() != 0 && Task.currentPriority > .background
     }
 
     /// Handles one message on the calling task's thread. The actor was idle, and the caller has the scheduling right.

@@ -9,8 +9,6 @@ final class HandlerExecutor: TaskExecutor, @unchecked Sendable {
     let abandoned = AtomicLazyReference<AbandonedCode>()
     @exclusivity(unchecked) private var keepsFirstJob: Bool
     private var firstJob: UnownedJob?
-    /// Counts the jobs. See `HandlerProgress`, also for the ordering.
-    let jobs = Atomic<UInt>(0)
 
     /// - Parameter keepsFirstJob: the first job is not posted, but waits for `runFirstJob`.
     init(_ header: CellPointer, keepsFirstJob: Bool = false) {
@@ -25,8 +23,6 @@ final class HandlerExecutor: TaskExecutor, @unchecked Sendable {
 
     func enqueue(_ job: consuming ExecutorJob) {
         let job = HandlerJob(job: UnownedJob(job), executor: self)
-        jobs.wrappingAdd(1, ordering: .relaxed)
-        ThreadState.current.noteHandOff()
         if keepsFirstJob {
             keepsFirstJob = false
             firstJob = job.job

@@ -42,7 +42,6 @@ enum NodePool {
         let node = NodePointer.at(list.pointee.first)
         list.pointee.first = node.pointee.next.load(ordering: .relaxed)
         list.pointee.count &-= 1
-        thread.noteHandOff()
         node.pointee.next.store(0, ordering: .relaxed)
         return node
     }
@@ -64,7 +63,6 @@ enum NodePool {
     @usableFromInline
     static func allocateUnpooled(payloadBytes: Int, in envelope: Envelope? = nil) -> NodePointer {
         unpooled.add(1, ThreadState.current)
-        ThreadState.current.noteHandOff()
         let prefix = envelope == nil ? 0 : Envelope.prefixBytes
         let memory = UnsafeMutableRawPointer.allocate(
             byteCount: prefix + NodeHeader.payloadOffset + payloadBytes,

@@ -18,9 +18,8 @@ extension DispatchScheduler {
             let time = MonotonicClock.now - start
             if hasFound || time > Self.spinLimit {
                 // Work that is found late is a failure too: this thread has lost its processor, and a sleeping thread
-                // would have got it back sooner. But a courier uses that time to make many requests.
-                let isLate = time > Self.spinLimit && (time > BatchLimit.nanoseconds || !Couriers.areRunning)
-                backoff.note(hasPaid: hasFound && !isLate)
+                // would have got it back sooner.
+                backoff.note(hasPaid: time <= Self.spinLimit)
                 return hasFound
             }
             guard isOnlyOneAwake else { return false }

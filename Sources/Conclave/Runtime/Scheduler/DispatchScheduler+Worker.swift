@@ -115,10 +115,7 @@ extension DispatchScheduler {
             searching.add(1, ordering: .sequentiallyConsistent)
         }
         if let time = lastSteal.take() {
-            while MonotonicClock.now < time + Self.stealInterval {
-                // With couriers, threads outnumber processors. The thread that makes the work may need this one.
-                if Couriers.areRunning { Pause.offerProcessor() } else { conclave_cpu_relax() }
-            }
+            while MonotonicClock.now < time + Self.stealInterval { conclave_cpu_relax() }
         }
         for _ in 0..<Self.searchRounds {
             if let item = takeShared() { return item }

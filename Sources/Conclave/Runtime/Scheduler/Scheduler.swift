@@ -40,7 +40,6 @@ extension Scheduler {
     package func runningCells() -> [UInt] { [] }
 
     package func enqueue(_ job: consuming ExecutorJob) {
-        ThreadState.current.noteHandOff()
         schedule(RunnableJob(UnownedJob(job), on: self))
     }
 }

@@ -27,8 +27,6 @@ struct ThreadState: ~Copyable {
     let senderSlot = conclave_own_sender_slot()!
     /// `SizeClass.count` lists of free mailbox nodes.
     @usableFromInline let freeLists: UnsafeMutablePointer<FreeList>
-    /// See `HandlerProgress`.
-    @usableFromInline var handOffs: UInt = 0
     @usableFromInline var worker: WorkerPointer?
     /// The incarnation whose handler runs on this thread, if any.
     @usableFromInline var current: IncarnationPointer?
@@ -48,8 +46,6 @@ struct ThreadState: ~Copyable {
     /// Recent loans of this thread by tasks on Swift's global executor.
     var loanSeries = LoanSeries.none
     var askSpin = AskSpin()
-    /// See `Couriers`.
-    var courierSpin = SpinBackoff()
     var breather = Breather()
     /// When the current asynchronous handler first took a message since it began or resumed. 0 before that.
     @usableFromInline var jobStart: UInt64 = 0
