@@ -16,23 +16,30 @@ public struct ActorRef<Message>: Sendable {
     @inlinable @inline(__always)
     public func send(_ message: consuming sending Message) {
         // Relaxed: a hint, see `ActorCell.hasEnded`.
-        guard let thread = ThreadState.sender, cell.isPlain.load(ordering: .relaxed) else {
-            return sendSpecially(message)
+        guard let thread = ThreadState.sender, cell.isPlain.load(ordering: .relaxed), thread.pointee.trail.ask == nil else {
+return sendSpecially(message)
         }
         cell.enqueue(Self.makeNode(message, thread), thread)
     }
 
     /// The slow path of `send`: the mailbox is bounded, the actor is starting or has ended, the system has an
-    /// instrument, or the caller's thread is cut off.
+    /// instrument, an ask is followed, or the caller's thread is cut off.
     @inlinable @inline(never)
     func sendSpecially(_ message: consuming sending Message) { cell.send(makeNode(message)) }
 
-    /// Makes a node with `message`, and with a mark and baggage if the system has an instrument.
-    @inlinable
-    func makeNode(_ message: consuming sending Message) -> NodePointer {
-        guard cell.header.pointee.isInstrumented else { return Self.makeNode(message, ThreadState.current) }
-        return makeNode(message, in: Envelope(baggage: cell.packBaggage()))
-    }
+    /// Makes a node with `message`, and with a mark and an envelope if it needs them.
+///
+/// - Parameters:
+///   - ask: set if the message is a request that is followed.
+///   - wait: set if the request may be part of a cycle.
+@inlinable
+func makeNode(_ message: consuming sending Message, for ask: OpenAsk? = nil, awaitedBy wait: HandlerWait? = nil) -> NodePointer {
+let (thread, header) = (ThreadState.current, cell.header)
+guard header.pointee.isInstrumented || header.pointee.keyedRole != .none || ask != nil || wait != nil || thread.pointee.trail.ask != nil
+else { return Self.makeNode(message, thread) }
+let wait = wait != nil && cell.isAsynchronous ? wait : nil
+return makeNode(message, in: Envelope(baggage: cell.packBaggage(), wait: wait, trail: cell.makeTrail(for: ask)))
+}
 
     @inlinable @inline(never)
     static func makeNode(_ message: consuming Message, _ thread: ThreadPointer, mark: UInt64, _ envelope: Envelope)

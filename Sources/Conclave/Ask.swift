@@ -18,11 +18,15 @@ extension ActorRef {
         let promise = try AwaitedAsk.begin(asking: cell)
         promise.timeoutBeforeTimer = timeout
         if cell.canBorrowThread {
-            cell.sendLendingThread(Self.makeNode(request(Reply(promise)), ThreadState.current))
+            cell.sendLendingThread(makeNode(request(Reply(promise)), for: promise.open))
             if !promise.isConcluded { await promise.wait(isSent: true) { _ in } }
         } else {
             await promise.wait(isSent: false) {
-                if $0.isFromActor { sendFromHandler($0, request) } else { $0.send(makeNode(request(Reply($0)))) }
+                if $0.isFromActor {
+                    sendFromHandler($0, request)
+                } else {
+                    $0.send(makeNode(request(Reply($0)), for: $0.open))
+                }
             }
         }
         return Transferred(try promise.take(Value.self)).value
@@ -55,7 +59,7 @@ extension Context {
             return PendingAsk(promise: promise)
         }
         promise.begin(timeout: timeout)
-        let node = target.makeNode(request(Reply(promise)))
+        let node = target.makeNode(request(Reply(promise)), for: promise.open)
         if let waiting = promise.request { waiting.send(node) } else { target.cell.send(node) }
         return PendingAsk(promise: promise)
     }

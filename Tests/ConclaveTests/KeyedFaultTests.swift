@@ -21,7 +21,7 @@ import Testing
             withExtendedLifetime(owner) {}
         }
 
-        var customMirror: Mirror { fatalError("the search ran a user's code") }
+        var customMirror: Mirror { fatalError("the check ran a user's code") }
     }
 
     private struct Holder: Behavior {
@@ -35,7 +35,7 @@ import Testing
         mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Reply<Int>>) { journal.note("end") }
     }
 
-    @Test("the search for a Reply reads no unowned property and calls no customMirror")
+    @Test("the idle check reads no unowned property and calls no customMirror")
     func staleReferences() async throws {
         let actors = try world.system.spawn { [journal] in
             KeyedActors(idleTime: .seconds(10)) { (_: Int) in Holder(journal: journal) }

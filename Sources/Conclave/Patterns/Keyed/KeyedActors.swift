@@ -97,7 +97,8 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
     /// Makes the actor that starts and stops the others, and runs at most `limit` of them.
     ///
     /// At the limit, a new key waits until the least recently used actor has stopped. Actors that would not be stopped
-    /// as idle are passed over. The other initialiser describes the other parameters.
+    /// as idle are passed over. A key that a running actor waits for may start beyond the limit: see
+    /// <doc:NamesGroupsPools>. The other initialiser describes the other parameters.
     @inlinable
     public init(
         idleTime: Duration,
@@ -138,6 +139,10 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
 
     /// Sets up supervision. Actors start on demand.
     public mutating func started(_ context: borrowing Context<Message>) throws {
+        // Relaxed: a thread that gets this actor's reference also sees the flag.
+        OpenAsk.areFollowed.store(true, ordering: .relaxed)
+        // Senders read the role during a restart.
+        if context.header.pointee.keyedRole == .none { context.header.pointee.keyedRole = .parent }
         context.superviseDynamically()
         context.call { $0.children.pace = StopPace(width: Self.stopsAtOnce.shutdown) }
     }
@@ -155,8 +160,9 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
             }
             let node = ActorRef(entry.actor).makeNode(Transferred(consume message).value, awaitedBy: wait)
             schedule.use(entry, at: now)
+            let isAwaited = node.pointee.hasEnvelope && noteDemand(for: entry, by: node, context)
             entry.send(node, ticket: ticket)
-            if known == nil { performSteps(at: now, context) }
+            if known == nil || isAwaited { performSteps(at: now, context) }
         case .deliverOnce(let key, let message, _):
             context.refuse(consume message, to: "\(key)", .failed(RequestIDUnsupported()))
         case .keys(let reply): reply(keys)
@@ -168,6 +174,18 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
 
     /// Does nothing. Undelivered messages become dead letters when this value is destroyed.
     public mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) {}
+
+    /// Returns true if the key waits for a place, and one of the running actors waits for this message.
+    @usableFromInline
+    mutating func noteDemand(for entry: KeyedChild, by node: NodePointer, _ context: borrowing Context<Message>) -> Bool
+    {
+        guard entry.stage == .waitsForPlace, node.pointee.hasEnvelope,
+            let origin = node.envelope.pointee.trail.ask?.origin,
+            origin.parent == ObjectIdentifier(context.cell)
+        else { return false }
+        schedule.noteDemand(for: entry, isUrgent: origin.isStopping)
+        return true
+    }
 
     @usableFromInline var keys: [Key] { table.inOrder { $0.stage != .waitsForPlace }.map(\.key) }
 
@@ -194,7 +212,9 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
 
     @usableFromInline
     mutating func reconsider(at now: UInt64, _ context: borrowing Context<Message>) {
-        if placementsAtTimer.take() == schedule.placements, schedule.isStuck { warn(at: now, context) }
+        if placementsAtTimer.take() == schedule.placements, schedule.isStuck, !schedule.breakStall() {
+            warn(at: now, context)
+        }
         schedule.reconsiderDeclined()
         performSteps(at: now, context)
     }
@@ -223,7 +243,10 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
             return
         }
         schedule.use(next, at: now)
-        for parcel in ended.takeLeftovers() { next.send(parcel) }
+        for parcel in ended.takeLeftovers() {
+            _ = noteDemand(for: next, by: parcel.node, context)
+            next.send(parcel)
+        }
     }
 
     @usableFromInline
@@ -245,7 +268,9 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
     }
 
     private func question(_ entry: KeyedChild, stops: Bool) {
-        if let cell = entry.cell { cell.deliver(KeyedQuestion<Child>(entry, cell, stops: stops)) }
+        if let cell = entry.cell {
+            cell.deliver(KeyedQuestion(entry, cell, stops: stops, isPressing: schedule.hasStalled))
+        }
     }
 
     private mutating func warn(at now: UInt64, _ context: borrowing Context<Message>) {

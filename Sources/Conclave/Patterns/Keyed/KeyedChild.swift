@@ -13,6 +13,8 @@ class KeyedChild: MailboxKeeper, @unchecked Sendable {
     /// Where the child is in `KeyedSchedule`.
     final var stage = KeyedStage.waitsForPlace
     @exclusivity(unchecked) final var inquiry = KeyedInquiry.none
+    /// The child runs beyond the limit: see `KeyedSchedule.noteDemand`.
+    final var isGuest = false
     /// The actor was killed after its parent's order to stop.
     private var hasMissedDeadline = false
     /// While the parent ends: how many more actors may start for this key's mail. See `KeyedActors.startSuccessors`.
@@ -167,16 +169,20 @@ struct KeyedParcel {
 }
 
 /// A question of the parent, which the actor answers after the messages before it.
-final class KeyedQuestion<Child: ActorBehavior>: Signal {
+final class KeyedQuestion: Signal {
     private let child: KeyedChild
     private let cell: ActorCell
     private let stops: Bool
+    private let isPressing: Bool
 
-    /// - Parameter stops: the actor ends, unless it has or expects more work. If false, it only answers.
-    init(_ child: KeyedChild, _ cell: ActorCell, stops: Bool) {
+    /// - Parameters:
+    ///   - stops: the actor ends, unless it has or expects more work. If false, it only answers.
+    ///   - isPressing: an ask that has reached another key first does not count as work.
+    init(_ child: KeyedChild, _ cell: ActorCell, stops: Bool, isPressing: Bool) {
         self.child = child
         self.cell = cell
         self.stops = stops
+        self.isPressing = isPressing
     }
 
     override func makeMessage(at destination: UnsafeMutableRawPointer) -> Bool {
@@ -191,9 +197,8 @@ final class KeyedQuestion<Child: ActorBehavior>: Signal {
     }
 
     private var isBusy: Bool {
-        // SAFETY: the behaviour exists and no handler runs while its actor receives a signal.
         cell.relations?.isBusy == true || !cell.bounded.isQuiet
-            || holdsAwaitedReply(cell.incarnation.behavior(Child.self).pointee)
+            || cell.relations?.keptAsks.hasOpenAsk(firstAt: isPressing ? cell.header : nil) == true
     }
 }
 

@@ -59,6 +59,13 @@ struct KeyedSchedule {
     /// that a message does not have to move its child.
     private var byUse = TimerHeap()
     private var declined: [Child] = []
+    /// Children without a place that a running actor waits for. They get one at once, or after a stall.
+    private var (urgent, awaited) = (Ring<Child>(), Ring<Child>())
+    /// Children beyond the limit, which `placed` does not count. May contain children that have ended.
+    private var guests = Ring<Child>()
+    private var guestCount = 0
+    /// Keys have waited since `breakStall`.
+    private(set) var hasStalled = false
     private var latestUse: UInt64 = 0
     /// The numbers of children that have a place, wait for one, are `starting` and are `stopping`.
     private var (placed, unplaced, starting, stopping) = (0, 0, 0, 0)
@@ -113,11 +120,32 @@ struct KeyedSchedule {
             declined.append(child)
             use(child, at: now)
         case .ended:
-            if child.stage == .waitsForPlace { unplaced -= 1 } else { placed -= 1 }
+            if child.stage == .waitsForPlace {
+                unplaced -= 1
+            } else if child.isGuest {
+                guestCount -= 1
+            } else {
+                placed -= 1
+            }
             if child.inquiry == .stopping { stopping -= 1 }
             child.stage = .ended
             byUse.remove(child)
         }
+    }
+
+    /// A running actor waits for this child, and keeps its own place meanwhile. So the child may start as a *guest*.
+    ///
+    /// - Parameter isUrgent: that actor is stopping, and its time is limited.
+    mutating func noteDemand(for child: Child, isUrgent: Bool) {
+        while let first = awaited.first, first.stage != .waitsForPlace { _ = awaited.popFirst() }
+        if isUrgent { urgent.append(child) } else { awaited.append(child) }
+    }
+
+    /// Called if no key has got a place for some time. Returns true if running actors wait for keys, which now start.
+    mutating func breakStall() -> Bool {
+        while let child = awaited.popFirst() { if child.stage == .waitsForPlace { urgent.append(child) } }
+        if urgent.isEmpty { hasStalled = true }
+        return !urgent.isEmpty
     }
 
     /// Lets the children that have declined be asked again.
@@ -135,11 +163,20 @@ struct KeyedSchedule {
     mutating func nextStep(at now: UInt64) -> Step? {
         while placed < limit, let child = waitingForPlace.popFirst() {
             guard child.stage == .waitsForPlace else { continue }
-            (placed, unplaced, child.stage) = (placed + 1, unplaced - 1, .waitsForStart)
-            placements += 1
-            waitingForStart.append(child)
-            byUse.insert(child, deadline: child.lastUse)
+            placed += 1
+            place(child)
         }
+        while let child = urgent.popFirst() {
+            guard child.stage == .waitsForPlace else { continue }
+            (guestCount, child.isGuest) = (guestCount + 1, true)
+            guests.append(child)
+            place(child)
+        }
+        while let guest = guests.first, guest.stage == .ended || placed < limit {
+            if guest.stage != .ended { (placed, guestCount, guest.isGuest) = (placed + 1, guestCount - 1, false) }
+            _ = guests.popFirst()
+        }
+        if unplaced == 0 { hasStalled = false }
         while starting < Self.startsAtOnce, let child = waitingForStart.popFirst() {
             guard child.stage == .waitsForStart else { continue }
             starting += 1
@@ -149,9 +186,18 @@ struct KeyedSchedule {
         return nextStop(at: now)
     }
 
+    private mutating func place(_ child: Child) {
+        (unplaced, child.stage) = (unplaced - 1, .waitsForStart)
+        placements += 1
+        waitingForStart.append(child)
+        byUse.insert(child, deadline: child.lastUse)
+    }
+
     private mutating func nextStop(at now: UInt64) -> Step? {
-        guard stopping < stopsAtOnce, unplaced > stopping || now >= idleTime else { return nil }
-        while let entry = byUse.popDue(at: unplaced > stopping ? .max : now - idleTime) {
+        // Guests alone cause no stop. Its hook might bring the next guest, without end.
+        let needsRoom = unplaced > 0 && unplaced + guestCount > stopping
+        guard stopping < stopsAtOnce, needsRoom || now >= idleTime else { return nil }
+        while let entry = byUse.popDue(at: needsRoom ? .max : now - idleTime) {
             let child = unsafeDowncast(entry, to: Child.self)
             if child.lastUse > child.deadline {
                 byUse.insert(child, deadline: child.lastUse)

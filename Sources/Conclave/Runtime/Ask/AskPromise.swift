@@ -6,7 +6,7 @@ internal import Synchronization
 /// The class is not generic, so specialised callers need no generic metadata. The reply's value arrives in a node.
 @usableFromInline
 class AskPromise: TimerEntry, @unchecked Sendable {
-    // SAFETY: `phase` is atomic and lets only one thread call `conclude`. `asked` is constant.
+    // SAFETY: `phase` is atomic and lets only one thread call `conclude`. The rest is constant or atomic.
 
     private enum Phase {
         /// Not settled, and no task is suspended.
@@ -22,8 +22,12 @@ class AskPromise: TimerEntry, @unchecked Sendable {
     /// The actor that was asked. This reference keeps the system and its timers alive.
     final let asked: ActorCell
 
-    init(asking asked: ActorCell) {
-        self.asked = asked
+    /// Nil unless the ask is followed to keyed actors.
+@usableFromInline final let open: OpenAsk?
+
+init(asking asked: ActorCell, open: OpenAsk? = .begin()) {
+self.asked = asked
+self.open = open
         super.init()
     }
 
@@ -95,7 +99,10 @@ class AskPromise: TimerEntry, @unchecked Sendable {
                 desired: Phase.settled,
                 ordering: .acquiringAndReleasing
             )
-            if done { return before == Phase.awaited }
+            if done {
+open?.close()
+return before == Phase.awaited
+}
             before = now
         }
         return nil

@@ -15,7 +15,7 @@ extension ActorRef {
         }
         precondition(cell.system.onOutsider == nil, "askBlocking would block the simulation. Use ask.")
         let ask = BlockingAsk(asking: cell)
-        ask.begin(timeout) { makeNode(request(Reply(ask))) }
+        ask.begin(timeout) { makeNode(request(Reply(ask)), for: ask.open) }
         return Transferred(NodePool.take(Value.self, try ask.wait())).value
     }
 }

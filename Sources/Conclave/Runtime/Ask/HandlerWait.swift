@@ -1,7 +1,8 @@
 // Finds asynchronous handlers that await each other.
 //
-// An actor receives nothing while its handler awaits an ask. So a cycle is certain if each of its requests is still in a
-// mailbox. A handler that has received a request may have passed its token on, and such a cycle counts only at a timeout.
+// An actor receives nothing while its handler awaits an ask. So a cycle is certain if each of its requests is still in
+// a mailbox. A handler that has received a request may have passed its token on, so that cycle counts only at a
+// timeout.
 
 internal import Synchronization
 
@@ -61,7 +62,7 @@ final class HandlerWait: @unchecked Sendable {
             // The asker settles the ask before it takes this lock in `end`, so no entry stays behind.
             guard promise.isPending else { return nil }
             (target, promise.listedWait) = (cell, self)
-if cell === asker { return [self] }
+            if cell === asker { return [self] }
             guard isInChildTask else {
                 table.ofHandlers[ObjectIdentifier(asker)] = self
                 return certainCycle(in: table)
@@ -80,14 +81,14 @@ if cell === asker { return [self] }
         let id = ObjectIdentifier(asker)
         Self.table.withLock { table in
             promise.listedWait = nil
-if table.ofHandlers[id] === self { table.ofHandlers[id] = nil }
+            if table.ofHandlers[id] === self { table.ofHandlers[id] = nil }
             if place != 0, table.ofChildTasks[id]?.leave(place) != nil, table.ofChildTasks[id]?.isEmpty == true {
                 table.ofChildTasks[id] = nil
             }
         }
     }
 
-    /// Asks can be settled meanwhile, but never the reverse. So a cycle that is found was whole when the lock was taken.
+    /// Asks can be settled meanwhile, but never the reverse. So a cycle that is found was whole at the start.
     private func certainCycle(in table: Table) -> [HandlerWait]? {
         var cycle: [HandlerWait] = []
         var wait = self
@@ -140,15 +141,9 @@ extension ActorRef {
         _ request: (Reply<Value>) -> sending Message
     ) -> (NodePointer, HandlerWait?) {
         let wait = HandlerWait.begin(promise)
-return (makeNode(request(Reply(promise)), awaitedBy: wait), wait)
+        return (makeNode(request(Reply(promise)), for: promise.open, awaitedBy: wait), wait)
     }
 
-    /// Like `makeNode`, for a request that may be part of a cycle.
-    @inlinable
-    func makeNode(_ message: consuming sending Message, awaitedBy wait: HandlerWait?) -> NodePointer {
-        guard let wait, cell.isAsynchronous else { return makeNode(Transferred(consume message).value) }
-        return makeNode(message, in: Envelope(baggage: cell.packBaggage(), wait: wait))
-    }
 }
 
 extension UnsafeMutablePointer where Pointee == NodeHeader {

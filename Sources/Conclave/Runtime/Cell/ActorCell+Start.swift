@@ -116,7 +116,8 @@ extension ActorCell {
     func startIsOver() {
         isStarting.store(false, ordering: .relaxed)
         let watchesSenders = owningSystem._withUnsafeGuaranteedRef { $0.onOutsider != nil }
-        isPlain.store(lane == nil && !header.pointee.isInstrumented && !watchesSenders, ordering: .relaxed)
+        let needsEnvelopes = header.pointee.isInstrumented || header.pointee.keyedRole != .none
+isPlain.store(lane == nil && !needsEnvelopes && !watchesSenders, ordering: .relaxed)
     }
 
     func restart(notBefore: UInt64, isAnswered: Bool) {

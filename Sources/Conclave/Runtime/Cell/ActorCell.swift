@@ -22,8 +22,8 @@ final class ActorCell: @unchecked Sendable {
     @usableFromInline let header: CellPointer
     /// The queue of a bounded mailbox. Next to `header` because senders read both.
     @usableFromInline let lane: BoundedLane?
-    /// Messages go straight into the lock-free mailbox. True for a started actor with an unbounded mailbox, unless the
-    /// system has an instrument or watches senders.
+    /// Messages go straight into the lock-free mailbox. True for a started actor with an unbounded mailbox, unless it
+    /// is a `KeyedActors`, or the system has an instrument or watches senders.
     @usableFromInline let isPlain = Atomic<Bool>(false)
     /// Set at termination. Senders then make dead letters themselves, so they cannot prolong the final drain.
     /// Always set for a `Proxy`, so that the tests for one cost a living actor nothing.

@@ -104,6 +104,7 @@ extension AsyncBehavior {
     ) -> AsyncStep<Message> {
         let thread = ThreadState.current
         thread.leaveCode()
+        thread.endTrail(in: incarnation)
         let header = incarnation.pointee.header
         while true {
             // `needsAttention` comes first, because the actor may have continued without this incarnation.
@@ -170,6 +171,7 @@ extension AsyncBehavior {
             let message = node.payload.assumingMemoryBound(to: Message.self).move()
             node.pointee.kind = .hollow
             probe.willReceive(header, mark: mark)
+            thread.beginTrail(of: node, in: header)
             if node.pointee.hasEnvelope { baggage = node.openEnvelope() }
             return message
         case .doorbell:

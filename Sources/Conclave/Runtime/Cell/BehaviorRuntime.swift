@@ -181,6 +181,7 @@ extension Behavior {
         _ probe: Probe
     ) throws {
         let mark = probe.mark(of: batch.node, MessageLayout<Message>.markOffset)
+        thread.beginTrail(of: batch.node, in: header)
         let baggage = probe.baggage(of: batch.node)
         let message = batch.node.payload.assumingMemoryBound(to: Message.self).move()
         batch.node.pointee.kind = .hollow
@@ -192,6 +193,7 @@ extension Behavior {
         thread.enterCode()
         try behavior.pointee.receive(consume message, context, with: baggage)
         thread.leaveCode()
+        thread.endTrail(in: context.incarnation)
         probe.didReceive(header)
     }
 
@@ -258,6 +260,7 @@ extension Behavior {
         guard let waiting = context.header.takeWaiting(behind: node) else { return false }
         if waiting.pointee.kind == .message {
             let mark = probe.mark(of: waiting, MessageLayout<Message>.markOffset)
+            ThreadState.current.beginTrail(of: waiting, in: context.header)
             let baggage = probe.baggage(of: waiting)
             let message = waiting.payload.assumingMemoryBound(to: Message.self).move()
             waiting.pointee.kind = .hollow
@@ -266,6 +269,7 @@ extension Behavior {
             ThreadState.current.enterCode()
             try behavior.pointee.receive(message, context, with: baggage)
             ThreadState.current.leaveCode()
+            ThreadState.current.endTrail(in: context.incarnation)
             probe.didReceive(context.header)
             return true
         }

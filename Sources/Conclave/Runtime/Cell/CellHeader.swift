@@ -38,6 +38,8 @@ struct CellHeader: ~Copyable {
     @usableFromInline var isReceiving = false
     /// The batch was over its time limit when it last read the clock. The next one is timed from its first message.
     @usableFromInline var isSlow = false
+    /// Set before another thread knows the actor.
+    @usableFromInline var keyedRole = KeyedRole.none
 
     @inlinable var cell: ActorCell { cellReference.takeUnretainedValue() }
 

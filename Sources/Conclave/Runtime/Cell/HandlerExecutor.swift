@@ -2,13 +2,16 @@ internal import Synchronization
 
 /// Runs the jobs of an incarnation's asynchronous handlers as system mail of the actor.
 final class HandlerExecutor: TaskExecutor, @unchecked Sendable {
-    // SAFETY: `header` is only posted to, which any thread may do. The handler's task keeps it alive. The variables
-    // change only on the thread that makes the task, before the first job runs and so before any other job exists.
+    // SAFETY: `header` is only posted to, which any thread may do. The handler's task keeps it alive. The first two
+    // variables change only on the thread that makes the task, before any other job exists.
+    // Only the jobs use `suspended`, and they run one at a time.
     private let header: CellPointer
     /// Takes the jobs once the actor has continued without the handler.
     let abandoned = AtomicLazyReference<AbandonedCode>()
     @exclusivity(unchecked) private var keepsFirstJob: Bool
     private var firstJob: UnownedJob?
+    /// The state of `OpenAsk` while the handler is suspended.
+    @exclusivity(unchecked) fileprivate var suspended = (trail: AskTrail(), isPassed: false)
 
     /// - Parameter keepsFirstJob: the first job is not posted, but waits for `runFirstJob`.
     init(_ header: CellPointer, keepsFirstJob: Bool = false) {
@@ -56,7 +59,12 @@ struct HandlerJob {
             thread.pointee.jobStart = 0
             incarnation.enterHook(thread)
             thread.enterCode()
+            // This may be the hook of an actor that another handler is spawning.
+            let outer = (thread.pointee.trail, thread.pointee.hasPassedTrail)
+            thread.setTrail(executor.suspended.trail, isPassed: executor.suspended.isPassed)
             job.runSynchronously(on: executor.asUnownedTaskExecutor())
+            executor.suspended = (thread.pointee.trail, thread.pointee.hasPassedTrail)
+            thread.setTrail(outer.0, isPassed: outer.1)
             thread.leaveCode()
             thread.leave()
             thread.pointee.current = nil

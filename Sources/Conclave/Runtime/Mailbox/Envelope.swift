@@ -10,16 +10,18 @@ struct Envelope {
     /// Set if the message is a request that an asynchronous handler awaits.
     @usableFromInline var wait: HandlerWait?
 
-    @inlinable
-    init(baggage: Baggage? = nil, wait: HandlerWait? = nil) {
+    @usableFromInline var trail: AskTrail
+
+    @inlinable init(baggage: Baggage? = nil, wait: HandlerWait? = nil, trail: AskTrail = AskTrail()) {
         self.baggage = baggage
         self.wait = wait
+        self.trail = trail
     }
 
-    @inlinable var isEmpty: Bool { baggage == nil && wait == nil }
+    @inlinable var isEmpty: Bool { baggage == nil && wait == nil && trail.isEmpty }
 
     /// The bytes in front of the node: a multiple of the node's alignment that holds an envelope.
-    static var prefixBytes: Int { NodeHeader.payloadOffset }
+    static var prefixBytes: Int { 2 * NodeHeader.payloadOffset }
 }
 
 extension UnsafeMutablePointer where Pointee == NodeHeader {

@@ -45,6 +45,7 @@ extension ActorCell {
         if case .timeout = options.shutdown, Child.isSupervisor { throw .supervisorWithTimeout }
         let cell = try Self.register(Child.self, under: self, nil, options, factory)
         cell.bounded.keeper = keeper
+        cell.header.pointee.keyedRole = .key
         if !cell.header.park() { cell.header.schedule(ThreadState.current) }
         return cell
     }

@@ -12,13 +12,7 @@ package struct ActorHandle: Hashable, Sendable {
 
     /// The actor whose handler or hook runs on this thread.
     package static var current: ActorHandle? {
-        let thread = ThreadState.current
-        // A synchronous `stopping` runs without `current`. Relaxed: this thread has stored `running`.
-        let running = thread.pointee.running.load(ordering: .relaxed)
-        let incarnation =
-            thread.pointee.current ?? thread.pointee.starting?.pointee.incarnation
-            ?? (running > ThreadState.job ? IncarnationPointer(bitPattern: running) : nil)
-        return incarnation.map { ActorHandle($0.pointee.cell) }
+        ThreadState.current.incarnationInCode.map { ActorHandle($0.pointee.cell) }
     }
 
     package static func == (a: Self, b: Self) -> Bool { a.cell === b.cell }

@@ -27,6 +27,12 @@ struct ThreadState: ~Copyable {
     let senderSlot = conclave_own_sender_slot()!
     /// `SizeClass.count` lists of free mailbox nodes.
     @usableFromInline let freeLists: UnsafeMutablePointer<FreeList>
+    /// The asks of the message that is being handled. See `OpenAsk`.
+    @usableFromInline var trail = AskTrail()
+    /// The handler has sent a message to a key.
+    var hasPassedTrail = false
+    /// `trail` belongs to the next message that is sent, and to no other.
+    var isTrailDecoded = false
     @usableFromInline var worker: WorkerPointer?
     /// The incarnation whose handler runs on this thread, if any.
     @usableFromInline var current: IncarnationPointer?
@@ -143,6 +149,14 @@ struct StartFrame {
 @usableFromInline typealias ThreadPointer = UnsafeMutablePointer<ThreadState>
 
 extension UnsafeMutablePointer where Pointee == ThreadState {
+    /// The incarnation whose handler or hook runs on this thread.
+    var incarnationInCode: IncarnationPointer? {
+        // A synchronous `stopping` runs without `current`. Relaxed: this thread has stored `running`.
+        let running = pointee.running.load(ordering: .relaxed)
+        return pointee.current ?? pointee.starting?.pointee.incarnation
+            ?? (running > ThreadState.job ? IncarnationPointer(bitPattern: running) : nil)
+    }
+
     /// Asks whose tokens are destroyed during `body` fail with `error`. If `error` is nil, the rules in `Reply` apply.
     @inline(__always)
     func withAskFailure<Result>(_ error: AskError?, _ body: () -> Result) -> Result {

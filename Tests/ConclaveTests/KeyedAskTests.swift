@@ -1,0 +1,159 @@
+import Conclave
+import Testing
+
+/// Keyed actors that hold replies or ask each other.
+@Suite(.timeLimit(.minutes(1))) struct KeyedAskTests {
+    private typealias Keyed = ActorRef<KeyedMessage<Int, Holder.Message>>
+
+    /// Keeps replies in an object, where no search of its state could find them.
+    private struct Holder: AsyncBehavior {
+        enum Message: Sendable {
+            case keep(Reply<Int>)
+            case run(@Sendable () async -> Void)
+        }
+
+        let onStop: @Sendable () async -> Void
+        let kept = Journal<Reply<Int>>()
+
+        mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) async {
+            switch consume message {
+            case .keep(let reply): kept.note(reply)
+            case .run(let code): await code()
+            }
+        }
+
+        mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) async { await onStop() }
+    }
+
+    private let world = SteppedWorld()
+    private let journal = Journal<String>()
+
+    private func spawn(limit: Int = .max, onStop: @escaping @Sendable (Int, Keyed) async -> Void = { _, _ in }) throws
+        -> Keyed
+    {
+        let all = Journal<Keyed>()
+        let keyed = try world.system.spawn { [journal] in
+            KeyedActors(idleTime: .seconds(10), limit: limit) { (key: Int) in
+                Holder {
+                    await onStop(key, all.entries[0])
+                    journal.note("-\(key)")
+                }
+            }
+        }
+        all.note(keyed)
+        return keyed
+    }
+
+    /// Asks `target`, whose handler runs `handle`. The ask times out after 55 s.
+    private func ask(_ target: ActorRef<Puppet.Message>, _ handle: @escaping @Sendable (Reply<Int>) -> Void) throws {
+        try world.system.spawn { [journal] in Puppet(journal) }.act { context in
+            context.ask(target, timeout: .seconds(55), { reply in .act { _ in handle(reply) } }) { .note(describe($0)) }
+        }
+        world.settle()
+    }
+
+    private static func ping(_ key: Int, of keyed: Keyed) async -> String {
+        await askFailure { try await keyed.ask(key) { (reply: Reply<Int>) in .run { reply(key) } } }
+    }
+
+    private func expect(_ expected: [String], after seconds: Int, sourceLocation: SourceLocation = #_sourceLocation)
+        async
+    {
+        world.settle()
+        for _ in 0..<seconds { world.advance(by: .seconds(1)) }
+        #expect(journal.entries == expected, sourceLocation: sourceLocation)
+        await world.shutdown()
+    }
+
+    @Test("a Reply inside an object keeps its own key running, and no other")
+    func inObject() async throws {
+        let keyed = try spawn()
+        try world.system.spawn { [journal] in Puppet(journal) }.act { context in
+            context.ask(keyed, timeout: .seconds(55), { .to(0, .keep($0)) }) { .note(describe($0)) }
+            keyed.send(.run {}, to: 1)
+        }
+        await expect(["-1", "timeout", "-0"], after: 80)
+    }
+
+    @Test("an ask is followed through several actors, and later messages do not carry it")
+    func twoHops() async throws {
+        let keyed = try spawn()
+        let (front, middle) = (try world.system.spawn { Puppet() }, try world.system.spawn { AsyncPuppet() })
+        try ask(front) { [clock = world.system.clock] reply in
+            middle.act { _ in
+                try await clock.sleep(for: .seconds(1))
+                keyed.send(.keep(reply), to: 0)
+            }
+        }
+        middle.act { _ in keyed.send(.run {}, to: 1) }
+        await expect(["-1", "timeout", "-0"], after: 80)
+    }
+
+    @Test("an ask is followed if an actor stores its Reply and forwards it later")
+    func forwardedLater() async throws {
+        let (keyed, stored) = (try spawn(), Journal<Reply<Int>>())
+        let front = try world.system.spawn { Puppet() }
+        try ask(front) { stored.note($0) }
+        front.act { _ in stored.clear { keyed.send(.keep($0[0]), to: 0) } }
+        await expect(["timeout", "-0"], after: 80)
+    }
+
+    @Test("a Reply from another server keeps its key running")
+    func relayed() async throws {
+        let (keyed, root) = (try spawn(), try ActorHandle(rootOf: world.system))
+        try world.system.spawn { Puppet() }.act { [journal] _ in
+            let (reply, relay) = Reply<Int>.relayed(in: root) { _ in journal.note("settled") }
+            relay.limit(to: .seconds(55))
+            keyed.send(.keep(reply), to: 0)
+            keyed.send(.run {}, to: 1)
+        }
+        await expect(["-1", "settled", "-0"], after: 80)
+    }
+
+    @Test("a request that leads to more keys than the limit reaches them all")
+    func scatter() async throws {
+        let (keyed, stored) = (try spawn(limit: 2), Journal<Reply<Int>>())
+        try ask(world.system.spawn { Puppet() }) { [journal] reply in
+            stored.note(reply)
+            for key in 0..<4 { keyed.send(.run { journal.note("\(key)") }, to: key) }
+        }
+        await expect(["0", "1", "-1", "2", "-2", "3"], after: 3)
+    }
+
+    @Test("at the limit, a stopping hook can save to another key")
+    func saveAtLimit() async throws {
+        let keyed = try spawn(limit: 2) { [journal] key, keyed in
+            if key < 2 { journal.note(await Self.ping(100, of: keyed)) }
+        }
+        for key in 0..<4 { keyed.send(.run {}, to: key) }
+        world.settle()
+        #expect(journal.entries.count { $0 == "answered: 100" } == 2)
+        #expect(journal.entries.contains("-0") && journal.entries.contains("-1"))
+        await world.shutdown()
+    }
+
+    @Test("at the limit, a stopping hook can save to another key through an actor")
+    func saveThroughActor() async throws {
+        let store = try world.system.spawn { AsyncPuppet() }
+        let keyed = try spawn(limit: 1) { [journal] key, keyed in
+            guard key == 0 else { return }
+            try? await store.ask { (done: Reply<Void>) in
+                .act { _ in
+                    journal.note(await Self.ping(100, of: keyed))
+                    done()
+                }
+            }
+        }
+        for key in 0..<2 { keyed.send(.run {}, to: key) }
+        world.settle()
+        #expect(journal.entries.first == "answered: 100")
+        await world.shutdown()
+    }
+
+    @Test("if all actors at the limit wait for another key, that key starts")
+    func handlerAtLimit() async throws {
+        let keyed = try spawn(limit: 1)
+        keyed.send(.run { [journal] in journal.note(await Self.ping(1, of: keyed)) }, to: 0)
+        await expect(["answered: 1"], after: 1)
+    }
+}
