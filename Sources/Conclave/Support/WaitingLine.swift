@@ -67,3 +67,5 @@ struct WaitingLine<Waiter> {
         emptyPlaces = 0
     }
 }
+
+extension WaitingLine: Sendable where Waiter: Sendable {}

@@ -92,9 +92,10 @@ public enum ChannelError: Error, Hashable {
 extension Channel {
     /// Sends `value`, and waits while the channel is full.
     ///
-    /// - Throws: `ChannelError.closed`, or `CancellationError` if the task is cancelled first.
+    /// - Throws: `ChannelError.closed`, or `CancellationError` if the task is cancelled first, even if there is room.
     @inlinable @inline(__always)
     public func send(_ value: Element) async throws {
+        try Task.checkCancellation()
         if try sendAtOnce(value) { return }
         if pauseForRetry(), try sendAtOnce(value) { return }
         try await sendWaiting(value)
@@ -181,9 +182,10 @@ extension Channel {
 extension Channel {
     /// Waits for the next value, or returns nil once the channel is closed and empty.
     ///
-    /// - Throws: `CancellationError` if the task is cancelled while it waits. No value is lost in that case.
+    /// - Throws: `CancellationError` if the task is cancelled, even if a value is waiting. No value is lost.
     @inlinable @inline(__always)
     public func receive() async throws -> Element? {
+        try Task.checkCancellation()
         switch receiveAtOnce() {
         case .take(let value, _): return value
         case .finished: return nil

@@ -3,10 +3,11 @@
 /// Takes one value from one channel. If several have a value, the first in `cases` is served. So a channel that always
 /// has a value starves the later channels: `select(fairly:)` lets them take turns.
 ///
-/// - Throws: `CancellationError` if the task is cancelled while it waits, or the error of a timeout's clock. No value
-///   is lost in these cases.
+/// - Throws: `CancellationError` if the task is cancelled, or the error of a timeout's clock. No value is lost
+///   in these cases.
 @inlinable @inline(__always)
 public func select<Output: Sendable>(_ cases: [SelectCase<Output>]) async throws -> Output? {
+    try Task.checkCancellation()
     if let output = selectAtOnce(cases, turn: nil) { return output }
     return try await selectWaiting(cases, turn: nil)
 }
@@ -19,6 +20,7 @@ public func select<Output: Sendable>(_ cases: [SelectCase<Output>]) async throws
 ///
 /// - Throws: the same errors as `select(_:)`.
 public func select<Output: Sendable>(fairly cases: [SelectCase<Output>]) async throws -> Output? {
+    try Task.checkCancellation()
     let turns = SelectTurns(lastTurns: cases.map { $0.channel?.lastTurn() ?? 0 })
     let ordered = turns.order.map { cases[$0] }
     if let output = selectAtOnce(ordered, turn: turns.next) { return output }
@@ -107,7 +109,7 @@ public struct SelectCase<Output: Sendable>: Sendable {
         let duration = min(duration, .seconds(100 * 365 * 86_400))
         let timeout = SelectTimeout(isDue: duration <= .zero, output: output) {
             let deadline = clock.now.advanced(by: duration)
-            return { try await clock.sleep(until: deadline, tolerance: nil) }
+            return { try await sleep(until: deadline, on: clock) }
         }
         return SelectCase(
             source: .timeout(timeout),
@@ -121,6 +123,19 @@ public struct SelectCase<Output: Sendable>: Sendable {
         if case .channel(let channel) = source { channel } else { nil }
     }
     fileprivate var timeout: SelectTimeout<Output>? { if case .timeout(let timeout) = source { timeout } else { nil } }
+}
+
+/// Timers for the standard clocks, whose own `sleep` keeps its memory until the deadline even if it is cancelled.
+private let standardTimers = ActorClock(timers: TimerService(source: DispatchTimeSource()))
+
+private func sleep<Time: Clock<Duration>>(until deadline: Time.Instant, on clock: Time) async throws {
+    guard clock is ContinuousClock || clock is SuspendingClock else {
+        return try await clock.sleep(until: deadline, tolerance: nil)
+    }
+    // In steps, because the two clocks may differ in whether they count the time while the machine sleeps.
+    while clock.now < deadline {
+        try await standardTimers.sleep(for: min(clock.now.duration(to: deadline), .seconds(10)))
+    }
 }
 
 /// The order in which a fair `select` tries its channels. A plain value.

@@ -13,6 +13,8 @@ enum PoolMessage: Sendable {
     /// An overdue job has had its time to return.
     case graceOver(worker: Int, assignment: UInt64)
     case callerTimedOut(after: Duration)
+    /// The caller of a job that was queued has given up.
+    case withdraw(ticket: UInt64)
     /// The pool seemed stuck for this many nanoseconds. It is stuck if no job has started or ended since.
     case seemedStuck(nanoseconds: UInt64)
     case drain
@@ -99,6 +101,7 @@ struct PoolBehavior: Behavior {
         case .graceOver(let worker, let assignment):
             // The job may just have returned. The kill then overtakes the next job, which waits for the restart.
             if board.assignment(of: worker) == assignment { workers[worker].kill() }
+        case .withdraw(let ticket): _ = board.withLock { $0.queue.withdraw(ticket) }
         case .callerTimedOut(let timeout): checkForStall(expiredTimeout: timeout, context)
         case .seemedStuck(let nanoseconds):
             guard let reported = stallIfReported.take() else { break }
@@ -122,6 +125,8 @@ struct PoolBehavior: Behavior {
     }
 
     private mutating func submit(_ job: PooledJob, _ timeout: Duration?, _ context: borrowing Context<Message>) {
+        // The notice for a queued job would arrive behind the jobs that were submitted in the meantime.
+        guard job.isAwaited else { return }
         job.retriesLeft = options.retries
         job.baggage = context.cell.packBaggage()
         if let timeout, options.cancelsJobWhenCallerGivesUp {
@@ -132,7 +137,12 @@ struct PoolBehavior: Behavior {
         let (submission, mayBeStuck) = board.withLock { ($0.queue.submit(job), $0.stall.isReportable(at: now)) }
         switch submission {
         case .run(let worker): send(job, to: worker, at: now, context)
-        case .queued: if mayBeStuck { checkForStall(context) }
+        case .queued(let ticket):
+            job.ask.onFailure(
+                TimerCallback { [pool = context.cell] _ in pool.deliver(MessageSignal(Message.withdraw(ticket: ticket)))
+                }
+            )
+            if mayBeStuck { checkForStall(context) }
         case .full:
             if mayBeStuck { checkForStall(context) }
             job.fail(PoolError.queueFull)

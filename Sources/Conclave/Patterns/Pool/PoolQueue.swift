@@ -2,7 +2,7 @@
 struct PoolQueue<Job> {
     /// The maximum number of waiting jobs.
     let limit: Int
-    private var waiting: Ring<Job> = Ring()
+    private var waiting = WaitingLine<Job>()
     /// Failed jobs to retry. They go first and do not count toward the limit.
     private var again: Ring<Job> = Ring()
     /// Workers that asked when there was no job. The last one gets the next job, because its caches are warm.
@@ -29,7 +29,7 @@ struct PoolQueue<Job> {
     enum Submission: Equatable {
         /// This idle worker must run the job now.
         case run(worker: Int)
-        case queued
+        case queued(ticket: UInt64)
         case full
         case draining
     }
@@ -38,9 +38,11 @@ struct PoolQueue<Job> {
         if isDraining { return .draining }
         if let worker = start(job) { return .run(worker: worker) }
         if waiting.count >= limit { return .full }
-        waiting.append(job)
-        return .queued
+        return .queued(ticket: waiting.join(job))
     }
+
+    /// Removes and returns a job that still waits for its first attempt.
+    mutating func withdraw(_ ticket: UInt64) -> Job? { waiting.leave(ticket) }
 
     /// Queues a failed job again, or returns the idle worker that must run it now.
     mutating func retry(_ job: Job) -> Int? {

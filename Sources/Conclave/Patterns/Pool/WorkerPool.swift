@@ -112,8 +112,8 @@ public struct WorkerPool<Job: Sendable, Output: Sendable>: Sendable {
     ///
     /// - Parameters:
     ///   - job: the job.
-    ///   - timeout: covers both queueing and running. A job that times out in the queue never starts. One that is
-    ///     running continues, unless `PoolOptions.cancelsJobWhenCallerGivesUp` is set.
+    ///   - timeout: covers both queueing and running. A job that times out or is cancelled in the queue leaves it.
+    ///     One that is running continues, unless `PoolOptions.cancelsJobWhenCallerGivesUp` is set.
     /// - Throws: `PoolError`; `AskError`, such as `noProcess`; `CancellationError` if the task is cancelled.
     @inlinable
     public func submit(_ job: Job, timeout: Duration = .seconds(5)) async throws -> Output {

@@ -23,11 +23,14 @@ class AskPromise: TimerEntry, @unchecked Sendable {
     final let asked: ActorCell
 
     /// Nil unless the ask is followed to keyed actors.
-@usableFromInline final let open: OpenAsk?
+    @usableFromInline final let open: OpenAsk?
 
-init(asking asked: ActorCell, open: OpenAsk? = .begin()) {
-self.asked = asked
-self.open = open
+    /// Fired when the ask fails. See `onFailure`.
+    private final let failureNotice = AtomicLazyReference<TimerEntry>()
+
+    init(asking asked: ActorCell, open: OpenAsk? = .begin()) {
+        self.asked = asked
+        self.open = open
         super.init()
     }
 
@@ -54,11 +57,23 @@ self.open = open
     @discardableResult
     final func end(throwing error: any Error) -> Bool { settle(with: .failure(error)) }
 
+    /// Fires `notice` if the ask fails, before the asker learns of it. May fire it twice. Call this at most once.
+    final func onFailure(_ notice: TimerEntry) {
+        _ = failureNotice.storeIfNil(notice)
+        // Sequentially consistent: either this thread sees that the ask is settled, or `settle` sees the notice.
+        atomicMemoryFence(ordering: .sequentiallyConsistent)
+        if !isPending { notice.fire() }
+    }
+
     private final func settle(with outcome: AskOutcome) -> Bool {
         // A stack overflow between `settle` and `conclude` would leave the asker suspended forever.
         conclave_enter_section()
         defer { conclave_leave_section() }
         guard let isAwaited = settle() else { return false }
+        if case .failure = outcome {
+            atomicMemoryFence(ordering: .sequentiallyConsistent)  // see `onFailure`
+            failureNotice.load()?.fire()
+        }
         conclude(outcome, isAwaited: isAwaited)
         return true
     }
@@ -100,9 +115,9 @@ self.open = open
                 ordering: .acquiringAndReleasing
             )
             if done {
-open?.close()
-return before == Phase.awaited
-}
+                open?.close()
+                return before == Phase.awaited
+            }
             before = now
         }
         return nil
