@@ -56,7 +56,7 @@ public final class ActorSystem: @unchecked Sendable {
     package static let makeTimeSource = TaskLocal<@Sendable () -> any TimeSource>(wrappedValue: { DispatchTimeSource() }
     )
 
-    /// Makes a system whose actors run on Dispatch threads.
+    /// Makes a system whose actors run on worker threads.
     ///
     /// - Parameters:
     ///   - name: a human-readable name.

@@ -12,6 +12,7 @@
 #include "ConclaveMemory.h"
 #include "ConclaveOutput.h"
 #include "ConclaveTasks.h"
+#include "ConclaveThreads.h"
 #include "ConclaveTraps.h"
 #include "ConclaveWaiting.h"
 

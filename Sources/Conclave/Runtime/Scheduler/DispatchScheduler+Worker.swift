@@ -5,6 +5,10 @@ internal import Synchronization
 extension DispatchScheduler {
     /// How long an idle worker keeps its thread.
     static var linger: DispatchTimeInterval { .milliseconds(200) }
+    /// How many idle workers of the process keep their thread. The others end at once.
+    package static let lingerLimit = 32 + ActorSystem.allowedProcessors
+    /// Relaxed: no other data depends on the count.
+    private static let lingering = Atomic<Int>(0)
     private static var searchRounds: Int { 4 }
     /// The minimum time between two steals by one worker, in nanoseconds.
     ///
@@ -140,7 +144,7 @@ extension DispatchScheduler {
     // MARK: Parking
 
     /// Waits for work. Returns true if there may be some; the worker then counts as searching. Returns false if the
-    /// thread must go back to Dispatch.
+    /// thread must end.
     private func park(_ seat: Seat) -> Bool {
         lock.lock()
         seat.worker.pointee.needsCheckIn.store(false, ordering: .relaxed)
@@ -159,8 +163,11 @@ extension DispatchScheduler {
 
     /// Like `park`, for a seat that is `parked` already.
     func waitParked(_ seat: Seat) -> Bool {
-        let mayLinger = lock.withLock { !isStopping }
-        if mayLinger, seat.wakeUp.wait(timeout: .now() + Self.linger) == .success { return true }
+        let mayLinger =
+            Self.lingering.add(1, ordering: .relaxed).newValue <= Self.lingerLimit && lock.withLock { !isStopping }
+        let isWoken = mayLinger && seat.wakeUp.wait(timeout: .now() + Self.linger) == .success
+        Self.lingering.subtract(1, ordering: .relaxed)
+        if isWoken { return true }
         if leave(seat) {
             reportIfStopped()
             return false

@@ -1,11 +1,9 @@
-// The production scheduler: worker loops on Dispatch threads, which go back to Dispatch when idle.
+// The production scheduler: worker loops on threads that end when they are idle.
 
 internal import Dispatch
 internal import Synchronization
 
-/// Runs actors on `workerCount` threads. Each runs a loop on its own serial Dispatch queue.
-///
-/// A new serial queue gets a thread at once. Concurrent and global queues can wait a second behind blocked threads.
+/// Runs actors on `workerCount` threads. Each runs a loop.
 ///
 /// The wake-up protocol is Go's. A wake-up starts at most one searching worker, and the last searching worker that
 /// finds work wakes the next. So a burst of work wakes as many workers as it needs, and a single item only one.
@@ -187,7 +185,7 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
         } else if hasThread {
             seat.wakeUp.signal()
         } else {
-            seat.queue.async { self.run(seat) }
+            seat.start()
         }
         if mustWatch { scheduleCheck() }
         return true

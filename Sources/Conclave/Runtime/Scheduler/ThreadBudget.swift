@@ -1,8 +1,8 @@
 internal import Dispatch
 
-/// Dispatch creates at most 255 threads. After that, nothing queued on it runs until a thread is free.
+/// Counts the threads that handlers keep (blocked, stuck, trapped, or an actor's own) across all systems.
 ///
-/// So this type counts the threads that handlers keep (blocked, stuck, trapped, or an actor's own) across all systems.
+/// An actor's own thread comes from Dispatch, which creates at most 255. After that, nothing queued on it runs.
 /// At the limit, blocked workers wait for their replacement, and actors with their own thread wait for one.
 package enum ThreadBudget {
     typealias Ticket = UInt64
@@ -20,7 +20,7 @@ package enum ThreadBudget {
     }
     private static let state = Guarded(State())
 
-    /// Dispatch's limit, minus one worker per processor and a reserve for timers, sockets and the host program.
+    /// Dispatch's limit, minus a thread per processor for tasks, and a reserve for timers, sockets and the host.
     package static let limit = max(32, 255 - 31 - ActorSystem.allowedProcessors)
 
     /// Reserves one thread. Returns false if none is left.

@@ -98,7 +98,6 @@ extension DispatchScheduler {
             handOnPolling()
             seat.thread = nil
             seat.worker.pointee.needsCheckIn.store(false, ordering: .relaxed)
-            seat.renewQueue()
             shareItems(of: seat.worker)
         } else {
             updateSeating { $0.endOwnThread(UInt(bitPattern: thread)) }
