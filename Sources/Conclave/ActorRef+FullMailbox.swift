@@ -21,8 +21,9 @@ extension ActorRef {
     /// For `KeyedActors`, it then also waits for room in the mailbox of the key's actor. A cancellation ends that
     /// second wait without an error, because the message is still delivered.
     ///
-    /// - Throws: `SendError.ended` if the actor ends before there is room; the message becomes a dead letter.
-    ///   `CancellationError` if the task is cancelled first; the message is lost. An unbounded mailbox never throws.
+    /// - Throws: `SendError.ended` if the actor ends before there is room, or is finishing its mail before it ends;
+    ///   the message becomes a dead letter. `CancellationError` if the task is cancelled first; the message is lost.
+    ///   An unbounded mailbox never throws.
     @inlinable
     public func sendWhenRoom(_ message: consuming sending Message) async throws {
         try await cell.sendWhenRoom(RoomNode(makeNode(message)))

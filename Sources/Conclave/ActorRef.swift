@@ -16,8 +16,9 @@ public struct ActorRef<Message>: Sendable {
     @inlinable @inline(__always)
     public func send(_ message: consuming sending Message) {
         // Relaxed: a hint, see `ActorCell.hasEnded`.
-        guard let thread = ThreadState.sender, cell.isPlain.load(ordering: .relaxed), thread.pointee.trail.ask == nil else {
-return sendSpecially(message)
+        guard let thread = ThreadState.sender, cell.isPlain.load(ordering: .relaxed), thread.pointee.trail.ask == nil
+        else {
+            return sendSpecially(message)
         }
         cell.enqueue(Self.makeNode(message, thread), thread)
     }
@@ -28,18 +29,22 @@ return sendSpecially(message)
     func sendSpecially(_ message: consuming sending Message) { cell.send(makeNode(message)) }
 
     /// Makes a node with `message`, and with a mark and an envelope if it needs them.
-///
-/// - Parameters:
-///   - ask: set if the message is a request that is followed.
-///   - wait: set if the request may be part of a cycle.
-@inlinable
-func makeNode(_ message: consuming sending Message, for ask: OpenAsk? = nil, awaitedBy wait: HandlerWait? = nil) -> NodePointer {
-let (thread, header) = (ThreadState.current, cell.header)
-guard header.pointee.isInstrumented || header.pointee.keyedRole != .none || ask != nil || wait != nil || thread.pointee.trail.ask != nil
-else { return Self.makeNode(message, thread) }
-let wait = wait != nil && cell.isAsynchronous ? wait : nil
-return makeNode(message, in: Envelope(baggage: cell.packBaggage(), wait: wait, trail: cell.makeTrail(for: ask)))
-}
+    ///
+    /// - Parameters:
+    ///   - ask: set if the message is a request that is followed.
+    ///   - wait: set if the request may be part of a cycle.
+    @inlinable
+    func makeNode(_ message: consuming sending Message, for ask: OpenAsk? = nil, awaitedBy wait: HandlerWait? = nil)
+        -> NodePointer
+    {
+        let (thread, header) = (ThreadState.current, cell.header)
+        guard
+            header.pointee.isInstrumented || header.pointee.keyedRole != .none || ask != nil || wait != nil
+                || thread.pointee.trail.ask != nil
+        else { return Self.makeNode(message, thread) }
+        let wait = wait != nil && cell.isAsynchronous ? wait : nil
+        return makeNode(message, in: Envelope(baggage: cell.packBaggage(), wait: wait, trail: cell.makeTrail(for: ask)))
+    }
 
     @inlinable @inline(never)
     static func makeNode(_ message: consuming Message, _ thread: ThreadPointer, mark: UInt64, _ envelope: Envelope)
@@ -90,7 +95,7 @@ return makeNode(message, in: Envelope(baggage: cell.packBaggage(), wait: wait, t
     /// `fail`, later messages can displace the waiting ones or fail the actor.
     public func stopAfterMail() {
         if ThreadState.current.isDiscarding { return }
-        if let proxy = cell.proxy { proxy.outlet.stop(.afterMail) } else { cell.deliver(EndOfMail(cell)) }
+        if let proxy = cell.proxy { proxy.outlet.stop(.afterMail) } else { EndOfMail.send(to: cell, isFinal: false) }
     }
 
     /// Like `stop`, but with the reason `killed` and without the `stopping` hook.

@@ -47,7 +47,7 @@ extension MailboxOverflow: CustomStringConvertible {
 
 /// Why `ActorRef.sendWhenRoom` did not deliver a message.
 public enum SendError: Error {
-    /// The actor ended before there was room, so the message became a dead letter.
+    /// The actor ended before there was room, or is finishing its mail, so the message became a dead letter.
     case ended(ExitReason)
 }
 

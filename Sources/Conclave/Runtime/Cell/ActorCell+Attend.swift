@@ -162,7 +162,7 @@ extension ActorCell {
             stopChildren()
             startEndTimer(deadline)
         case .finishMail:
-            deliver(EndOfMail(self))
+            EndOfMail.send(to: self, isFinal: true)
             if let deadline { setEndTimer(deadline) }
         case .killChildren: killChildren()
         case .limitTime: startEndTimer(deadline)

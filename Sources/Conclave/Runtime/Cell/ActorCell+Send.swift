@@ -39,9 +39,9 @@ extension ActorCell {
     }
 
     /// Returns false if the actor has ended. The caller then keeps the signal.
-    func addSignal(_ node: NodePointer, _ thread: ThreadPointer) -> Bool {
+    func addSignal(_ node: NodePointer, _ thread: ThreadPointer, isLast: Bool = false) -> Bool {
         noteSender(thread)
-        if let lane { return lane.addSignal(node, for: self) }
+        if let lane { return lane.addSignal(node, for: self, isLast: isLast) }
         if mustSenderDiscard(thread) || proxy != nil { return false }
         enqueue(node, thread)
         return true

@@ -117,7 +117,7 @@ extension ActorCell {
         isStarting.store(false, ordering: .relaxed)
         let watchesSenders = owningSystem._withUnsafeGuaranteedRef { $0.onOutsider != nil }
         let needsEnvelopes = header.pointee.isInstrumented || header.pointee.keyedRole != .none
-isPlain.store(lane == nil && !needsEnvelopes && !watchesSenders, ordering: .relaxed)
+        isPlain.store(lane == nil && !needsEnvelopes && !watchesSenders, ordering: .relaxed)
     }
 
     func restart(notBefore: UInt64, isAnswered: Bool) {
@@ -135,6 +135,7 @@ isPlain.store(lane == nil && !needsEnvelopes && !watchesSenders, ordering: .rela
         guard life.phase == .suspended else { return }
         if onRestart == .discardMailbox { discardMessages() }
         life.restartIncarnation()
+        lane?.noteRestart()
         codeDeadline = CodeDeadline(unread: relations?.unreadMail ?? [])
         if codeDeadline.isSet { codeDeadline.allowGrace(from: system.timers.now) }
         expectEndOfHook()

@@ -81,8 +81,9 @@ struct BoundedQueue {
     /// Adds a signal, even beyond the capacity. Returns false if the actor has ended; the caller then keeps the signal.
     ///
     /// The signal does not overtake an actor's request that waits for room, because it may be from the same actor.
-    mutating func addSignal(_ signal: NodePointer) -> Bool {
+    mutating func addSignal(_ signal: NodePointer, followsAllSenders: Bool = false) -> Bool {
         if end != nil { return false }
+        if followsAllSenders { waiters.holdSignalsBehindLast() }
         place(signal, behind: waiters.holderOfSignals)
         return true
     }

@@ -21,6 +21,8 @@ final class RoomWaiter: @unchecked Sendable {
     fileprivate var next: RoomWaiter?
     fileprivate(set) unowned(unsafe) var previous: RoomWaiter?
 
+    var isSendWhenRoom: Bool { continuation != nil }
+
     init(_ message: NodePointer?) { self.message = message }
 
     /// Ends the wait, with an error unless the message is in the mailbox. Called once, outside any lock.
@@ -44,6 +46,8 @@ struct RoomWaiterList {
         if let last { last.next = waiter } else { first = waiter }
         last = waiter
     }
+
+    mutating func holdSignalsBehindLast() { holderOfSignals = last }
 
     mutating func popFirst() -> RoomWaiter? {
         guard let waiter = first else { return nil }
