@@ -32,7 +32,7 @@
             let watch = watches.withLock { watches in
                 watches.lastToken += 1
                 let token = watches.lastToken
-                let watch = EpollWatch(socket.descriptor, token, events: self, interest: interest, notify: notify)
+                let watch = EpollWatch(socket, token, events: self, interest: interest, notify: notify)
                 watches.all[token] = watch
                 return watch
             }
@@ -63,6 +63,8 @@
 
     final class EpollWatch: SocketWatch {
         fileprivate let token: UInt64
+        /// Keeps the descriptor open until `cancel`. Nil after that: the poller may hold this watch a little longer.
+        private let socket: Guarded<Socket?>
         private let descriptor: Int32
         private let events: EpollSocketEvents
         private let notify: @Sendable () -> Void
@@ -72,13 +74,14 @@
         private let isWriting: Atomic<Bool>
 
         fileprivate init(
-            _ descriptor: Int32,
+            _ socket: Socket,
             _ token: UInt64,
             events: EpollSocketEvents,
             interest: Readiness,
             notify: @escaping @Sendable () -> Void
         ) {
-            self.descriptor = descriptor
+            self.socket = Guarded(socket)
+            descriptor = socket.descriptor
             self.token = token
             self.events = events
             self.notify = notify
@@ -108,13 +111,15 @@
                 return
             }
             let result = conclave_epoll_modify(events.epoll, descriptor, writing ? 1 : 0, token)
-            precondition(result == 0, "a watched socket was closed before its watch was cancelled")
+            precondition(result == 0, "epoll_ctl failed: \(SocketError.last(.watch))")
         }
 
         package func cancel() {
             guard !isCancelled.exchange(true, ordering: .acquiringAndReleasing) else { return }
-            let result = conclave_epoll_remove(events.epoll, descriptor)
-            precondition(result == 0, "a watched socket was closed before its watch was cancelled")
+            let result = withExtendedLifetime(socket.withLock { $0.take() }) {
+                conclave_epoll_remove(events.epoll, descriptor)
+            }
+            precondition(result == 0, "epoll_ctl failed: \(SocketError.last(.watch))")
             events.forget(self)
         }
     }

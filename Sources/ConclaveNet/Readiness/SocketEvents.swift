@@ -46,8 +46,8 @@ package protocol SocketWatch: AnyObject, Sendable {
     /// Notifies as if the socket had become ready, for an owner that stopped early to let other actors have their turn.
     func again(_ readiness: Readiness)
 
-    /// Stops watching. One more notification may arrive, for which `take` is empty. The owner keeps its `Socket` until
-    /// this returns. Idempotent.
+    /// Stops watching. One more notification may arrive, for which `take` is empty. The watch keeps its socket open
+    /// until then. Idempotent.
     func cancel()
 }
 
