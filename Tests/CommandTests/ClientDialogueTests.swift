@@ -98,6 +98,20 @@ struct ClientDialogueTests {
         }
     }
 
+    @Test("a client that sends after QUIT still gets all replies")
+    func inputAfterQuit() async throws {
+        try await ClientSocketTests.withServer { address in
+            let (client, size) = (try RawClient(address), 1_000_000)
+            try client.send("*2\r\n$4\r\nECHO\r\n$\(size)\r\n\(String(repeating: "x", count: size))\r\nQUIT\r\n")
+            var count = 0
+            for _ in 0..<2 {
+                count += client.read(upTo: 100_000).count
+                try client.send("PING\r\n")
+            }
+            #expect(count + client.read().count == "$\(size)\r\n".utf8.count + size + "\r\n+OK\r\n".utf8.count)
+        }
+    }
+
     @Test("the replies to PING and QUIT follow all earlier messages", arguments: ["PING", "QUIT"])
     func barrier(command: String) async throws {
         try await ClientSocketTests.withServer { address in

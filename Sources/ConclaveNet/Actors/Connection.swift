@@ -25,6 +25,7 @@ public final class Connection {
 
     deinit {
         try? io.flush()
+        if isFinishing ? io.outgoing.isEmpty : io.isOutputUnderWay { io.finish() }
     }
 
     /// The remote address, or nil before connecting and after the connection is lost.
@@ -47,6 +48,9 @@ public final class Connection {
     }
 
     /// Stops the actor once all output is sent, discarding any further input.
+    ///
+    /// The other side then reads all output and the end of the stream, even if it still sends. For that, the socket
+    /// stays open until the other side closes it or has received everything, but at most 30 s after the actor's end.
     ///
     /// `Context.stop` does not wait, and drops what the kernel does not take at once. If the other side never reads,
     /// `finish` waits until the connection is lost. Use a timer to stop earlier.

@@ -124,6 +124,17 @@ package final class ConnectionIO {
         stream.shutdown()
         watch.cancel()
     }
+
+    /// Like `close`, but flushed bytes still arrive if the other side sends more. See `ClosingSockets`.
+    package func finish() {
+        guard let watch, let socket, isConnected else { return close() }
+        self.watch = nil
+        watch.cancel()
+        ClosingSockets.shared.add(socket)
+    }
+
+    /// Whether all output was flushed, and some of it has not arrived yet.
+    var isOutputUnderWay: Bool { outgoing.isEmpty && socket?.hasUnacknowledgedOutput == true }
 }
 
 // MARK: - Input

@@ -188,6 +188,7 @@ struct ClientConnection {
         waiter?.send(.end(withError: false))
         service.countInput(-countedInput)
         service.connectionClosed(state.id)
-        io.take()?.close()
+        // After QUIT, a protocol error or a stop, the client may have sent more than the server has read.
+        if input != .open, io?.outgoing.isEmpty == true { io.take()?.finish() } else { io.take()?.close() }
     }
 }

@@ -1,0 +1,101 @@
+import Dispatch
+
+#if canImport(Glibc)
+    import Glibc
+#elseif canImport(Darwin)
+    import Darwin
+#endif
+
+/// Keeps sockets open after their owners are done, until the other side has received their output.
+///
+/// If a closed socket has or gets input, the kernel resets the connection and drops the output that it still holds. So
+/// this type closes only the sending side, and discards the input. It needs no actor system, which may end first.
+final class ClosingSockets: @unchecked Sendable {
+    // SAFETY: `closing` and `lastNumber` are only accessed on `queue`.
+    private struct Entry {
+        let socket: Socket
+        let watch: any SocketWatch
+    }
+
+    /// A socket stays open for 2 to 30 s, unless the other side closes first. Sockets take at most a quarter of the
+    /// process's descriptors.
+    static let shared = ClosingSockets(
+        interval: .seconds(2),
+        checks: 15,
+        limit: max(16, sysconf(Int32(_SC_OPEN_MAX)) / 4)
+    )
+
+    private let interval: DispatchTimeInterval
+    private let checks: Int
+    private let limit: Int
+    private let queue = DispatchQueue(label: "conclave.closing")
+    private var closing: [UInt64: Entry] = [:]
+    private var lastNumber: UInt64 = 0
+
+    /// - Parameters:
+    ///   - interval: the time between two checks whether the other side has acknowledged all output.
+    ///   - checks: after this many checks, the socket is closed anyway.
+    ///   - limit: the maximum number of sockets. A further one is closed at once.
+    init(interval: DispatchTimeInterval, checks: Int, limit: Int) {
+        (self.interval, self.checks, self.limit) = (interval, checks, limit)
+    }
+
+    /// Takes over a connected socket that no watch observes.
+    func add(_ socket: Socket) {
+        _ = shutdown(socket.descriptor, Int32(SHUT_WR))
+        guard Self.discardInput(of: socket) else { return }
+        queue.async { [self] in
+            guard closing.count < limit else { return }
+            lastNumber += 1
+            let number = lastNumber
+            let watch = try? DispatchSocketEvents.shared.watch(socket, for: .readable) { [self] in
+                queue.async { self.read(number) }
+            }
+            closing[number] = watch.map { Entry(socket: socket, watch: $0) }
+            check(number, checksLeft: checks)
+        }
+    }
+
+    private func read(_ number: UInt64) {
+        guard let entry = closing[number] else { return }
+        _ = entry.watch.take()
+        // A Dispatch source also reports input that was left unread.
+        if Self.discardInput(of: entry.socket) { entry.watch.rearm(for: .readable) } else { close(number) }
+    }
+
+    private func check(_ number: UInt64, checksLeft: Int) {
+        queue.asyncAfter(deadline: .now() + interval) { [self] in
+            guard checksLeft > 1, closing[number]?.socket.hasUnacknowledgedOutput == true else { return close(number) }
+            check(number, checksLeft: checksLeft - 1)
+        }
+    }
+
+    private func close(_ number: UInt64) { closing.removeValue(forKey: number)?.watch.cancel() }
+
+    /// Reads at most 256 KB. Returns false if the input has ended.
+    private static func discardInput(of socket: Socket) -> Bool {
+        withUnsafeTemporaryAllocation(byteCount: 16 << 10, alignment: 1) { buffer in
+            for _ in 0..<16 {
+                switch socket.receive(into: buffer) {
+                case .bytes: continue
+                case .wouldBlock: return true
+                case .endOfStream, .failed: return false
+                }
+            }
+            return true
+        }
+    }
+}
+
+extension Socket {
+    /// Whether the kernel holds output that the other side has not acknowledged.
+    var hasUnacknowledgedOutput: Bool {
+        var bytes: Int32 = 0
+        #if canImport(Darwin)
+            var size = socklen_t(MemoryLayout<Int32>.size)
+            return getsockopt(descriptor, SOL_SOCKET, SO_NWRITE, &bytes, &size) == 0 && bytes > 0
+        #else
+            return ioctl(descriptor, UInt(TIOCOUTQ), &bytes) == 0 && bytes > 0
+        #endif
+    }
+}
