@@ -49,7 +49,7 @@ public struct ActorInfo: Sendable, Hashable {
     /// The actor's place in its system's tree.
     public var path: String { cell.path }
     /// The name of the behaviour's type, without its module. Unlike `path`, it has few values, as a metric label must.
-    public var behaviorName: String { _typeName(cell.header.pointee.runtime, qualified: false) }
+    public var behaviorName: String { String(describing: cell.header.pointee.runtime) }
     /// The messages that the actor takes.
     public var messageType: Any.Type { cell.header.pointee.runtime.messageType }
 

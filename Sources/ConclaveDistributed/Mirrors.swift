@@ -1,0 +1,6 @@
+// What `dump`, a debugger or a failed test sees. The default `Mirror` would read state that other threads change.
+
+extension ClusterActorSystem: CustomReflectable {
+    /// Shows no state.
+    public var customMirror: Mirror { Mirror(self, children: [:]) }
+}
