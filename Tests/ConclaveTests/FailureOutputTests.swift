@@ -35,6 +35,28 @@ import Testing
             #expect(!String(decoding: try #require(silent).standardErrorContent, as: UTF8.self).contains("conclave:"))
         }
 
+        @Test("mail that children lose because their parent stops is printed")
+        func mailOfChildren() async throws {
+            let printed = await #expect(processExitsWith: .success, observing: [\.standardErrorContent]) {
+                let scheduler = SteppedScheduler()
+                let system = ActorSystem(
+                    "shop",
+                    scheduler: scheduler,
+                    time: VirtualTime(),
+                    failureOutput: .standardError
+                )
+                try system.spawn("parent") { Puppet() }.act { context in
+                    let child = try context.spawn("child") { Puppet() }
+                    for _ in 0..<3 { child.send(.note("lost")) }
+                    context.stop()
+                }
+                scheduler.settle()
+                Self.waitForOutput()
+            }
+            let lines = String(decoding: try #require(printed).standardErrorContent, as: UTF8.self)
+            #expect(lines.contains("shop: 3 messages were dropped when /parent stopped, the first for /parent/child"))
+        }
+
         @Test("a system that exceeds its restart intensity prints which actor caused it")
         func givenUp() async throws {
             let printed = await #expect(processExitsWith: .success, observing: [\.standardErrorContent]) {

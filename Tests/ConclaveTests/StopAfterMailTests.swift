@@ -78,6 +78,57 @@ import Testing
         await world.shutdown()
     }
 
+    /// Calls `sendWhenRoom` from an actor, and notes the result in `lines`.
+    private func sendWhenRoom(_ row: Int, to store: ActorRef<Int>) throws {
+        try world.system.spawn { AsyncPuppet() }.act { [lines] _ in
+            let isSent = (try? await store.sendWhenRoom(row)) != nil
+            lines.note("\(row) \(isSent ? "sent" : "refused")")
+        }
+        world.settle()
+    }
+
+    @Test("sendWhenRoom succeeds only for messages that come before the end of the mail", arguments: [false, true])
+    func waitingSenders(byParent: Bool) async throws {
+        let options = finishing(SpawnOptions(mailbox: .bounded(1, overflow: .suspendSender)))
+        let store = try world.system.spawn(options: options) { SlowStore(store: Store(written: written)) }
+        for row in 1...3 { try sendWhenRoom(row, to: store) }
+        if byParent { world.system.stop(store) } else { store.stopAfterMail() }
+        world.advance(by: .seconds(1))
+        world.advance(by: .seconds(1))
+        try sendWhenRoom(4, to: store)
+        for _ in 1...2 { world.advance(by: .seconds(1)) }
+        #expect(lines.entries == ["1 sent", "2 sent", "3 sent", "4 refused"])
+        #expect(written.entries == [1, 2, 3])
+        await world.shutdown()
+    }
+
+    @Test("a permanent actor keeps what sendWhenRoom sends after stopAfterMail")
+    func permanent() async throws {
+        let options = SpawnOptions(restart: .permanent, mailbox: .bounded(4, overflow: .suspendSender))
+        let store = try world.system.spawn(options: options) { SlowStore(store: Store(written: written)) }
+        try sendWhenRoom(1, to: store)
+        store.stopAfterMail()
+        try sendWhenRoom(2, to: store)
+        for _ in 1...2 { world.advance(by: .seconds(1)) }
+        #expect(written.entries == [1, 2])
+        await world.shutdown()
+    }
+
+    @Test("a line counts what a parent sends in stopping to its ended children")
+    func sentInStopping() async throws {
+        let children = Journal<ActorRef<Puppet.Message>>()
+        let parent = try world.system.spawn("parent") {
+            Puppet(
+                starting: { children.note(try $0.spawn("child") { Puppet() }) },
+                stopping: { _, _ in children.entries[0].send(.note("late")) }
+            )
+        }
+        parent.act { $0.stop() }
+        world.settle()
+        #expect(lines.entries == ["a message for /parent/child was dropped when actors ended"])
+        await world.shutdown()
+    }
+
     @Test("the shutdown timeout kills an actor that has not finished its mail")
     func timeout() async throws {
         let options = finishing(SpawnOptions(shutdown: .timeout(.milliseconds(2_500))))

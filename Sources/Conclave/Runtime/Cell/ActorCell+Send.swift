@@ -9,6 +9,8 @@ extension ActorCell {
         if thread.isDiscarding { return refuse(node, .senderAbandoned) }
         noteSender(thread)
         if sendAheadIfStarting(node) { return }
+        // Relaxed: a parent has seen its child's end before it runs `stopping`.
+        if hasEnded.load(ordering: .relaxed), proxy == nil { noteLateMailOfParent() }
         if lane != nil { return sendBounded(node) }
         if let proxy { return proxy.send(node, to: self) }
         if mustSenderDiscard(thread) { return refuseAfterEnd(node) }

@@ -85,6 +85,15 @@ extension ActorCell {
         system.endReport.noteDropped(count, for: (child ?? self).path, by: self)
     }
 
+    /// Counts a message for this ended actor if its ending parent sends it, as in `stopping`.
+    func noteLateMailOfParent() {
+        guard let parent, ThreadState.current.incarnationInCode?.pointee.header == parent.header,
+            parent.childTable?.takeUnretainedValue().isClosing == true, !system.endReport.isShuttingDown,
+            !takesRoutineMessages
+        else { return }
+        system.endReport.noteDropped(for: path, by: parent)
+    }
+
     /// Logs the messages that this actor and its children have dropped, or passes them to a parent that is ending.
     func reportDroppedMail() {
         guard owningSystem._withUnsafeGuaranteedRef({ $0.endReport.hasDropped }),
@@ -94,6 +103,12 @@ extension ActorCell {
             system.endReport.noteDropped(mail.count, for: mail.firstRecipient, by: parent.parent == nil ? nil : parent)
         } else {
             system.logLines.publish(mail.line(when: "when actors ended"))
+            // The sender of a stop expects that actor to drop its mail, but rarely thinks of its children.
+            guard case .standardError = system.failureOutput, mail.firstRecipient != path,
+                life.endReason?.isNormal == true
+            else { return }
+            let text = "conclave: \(system.name): \(mail.line(when: "when \(path) stopped").text)"
+            FailureLog.shared.print { text + ". Set stopsAfterMail for the children, and send before `stopping`." }
         }
     }
 }

@@ -88,7 +88,7 @@ extension ActorSystem {
     /// Publishes an event and prints it for the operator, even without subscribers.
     func publishAndPrint(_ event: @autoclosure () -> SystemEvent) {
         if case .standardError = failureOutput, !endReport.isShuttingDown || endReport.printed.admit() {
-            FailureLog.shared.print(event(), in: name)
+            FailureLog.shared.print { [event = event(), name] in event.failureLine(in: name) }
         }
         publish(event())
     }

@@ -7,7 +7,7 @@ internal import Dispatch
     internal import Darwin
 #endif
 
-/// Where a system reports actor failures and restart limits.
+/// Where a system reports actor failures, restart limits, and messages that children lose when their parent stops.
 ///
 /// Each failure is one line. Actors never wait for the output. The process prints at most ten lines per second, and
 /// then the number of lines left out. A failed start is not printed if `spawn` throws its error. A shutdown prints
@@ -89,11 +89,11 @@ final class FailureLog: Sendable {
         return FailureLog()
     }()
 
-    func print(_ event: SystemEvent, in system: String) {
+    func print(_ makeLine: @escaping @Sendable () -> String?) {
         switch limit.withLock({ $0.note(at: MonotonicClock.now) }) {
         case .print:
             queue.async { [self] in
-                if let line = event.failureLine(in: system) { Self.write(line) }
+                if let line = makeLine() { Self.write(line) }
                 limit.withLock { $0.notePrinted() }
             }
         case .count(let delay?):
