@@ -16,7 +16,8 @@ import Testing
             await #expect(processExitsWith: .success) {
                 let simulation = Simulation(seed: 1)
                 #expect(Self.hook.pointee == nil)
-                #expect(try simulation.run { Self.hook.pointee != nil })
+                let isSet = try simulation.run { Self.hook.pointee != nil }
+                #expect(isSet)
                 #expect(Self.hook.pointee == nil)
             }
         }
