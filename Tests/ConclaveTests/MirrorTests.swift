@@ -8,6 +8,7 @@ import Testing
     private func showsObjectState(_ value: Any) -> Bool {
         let mirror = Mirror(reflecting: value)
         if type(of: value) is AnyClass, !(value is any CustomReflectable) { return true }
+        if mirror.superclassMirror != nil { return true }
         return mirror.children.contains { showsObjectState($0.value) }
     }
 

@@ -6,7 +6,8 @@
 protocol Unreflected: AnyObject, CustomReflectable {}
 
 extension Unreflected {
-    @usableFromInline var customMirror: Mirror { Mirror(self, children: [:]) }
+    /// `dump` would otherwise show the stored properties of a superclass.
+    @usableFromInline var customMirror: Mirror { Mirror(self, children: [:], ancestorRepresentation: .suppressed) }
 }
 
 extension ActorCell: Unreflected {}
