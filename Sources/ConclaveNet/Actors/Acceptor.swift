@@ -64,7 +64,10 @@ package struct Acceptor {
     private func offer(_ socket: Socket, to serve: (Socket) throws -> Bool) {
         do {
             if try serve(socket) { return }
-            if !refusal.isEmpty { _ = refusal.withUnsafeBytes { socket.send($0) } }
+            if !refusal.isEmpty {
+                _ = refusal.withUnsafeBytes { socket.send($0) }
+                ClosingSockets.shared.add(socket)
+            }
             onEvent(.connectionRefused(limit: maximumConnections))
         } catch let error as SocketError {
             onEvent(.acceptFailed(error))
