@@ -23,7 +23,7 @@ extension ActorRef {
     ///
     /// - Throws: `SendError.ended` if the actor ends before there is room, or is finishing its mail before it ends;
     ///   the message becomes a dead letter. `CancellationError` if the task is cancelled first; the message is lost.
-    ///   An unbounded mailbox never throws.
+    ///   An unbounded mailbox throws only from `stopAfterMail` on.
     @inlinable
     public func sendWhenRoom(_ message: consuming sending Message) async throws {
         try await cell.sendWhenRoom(RoomNode(makeNode(message)))

@@ -16,7 +16,7 @@ public struct ActorRef<Message>: Sendable {
     @inlinable @inline(__always)
     public func send(_ message: consuming sending Message) {
         // Relaxed: a hint, see `ActorCell.hasEnded`.
-        guard let thread = ThreadState.sender, cell.isPlain.load(ordering: .relaxed), thread.pointee.trail.ask == nil
+        guard let thread = ThreadState.sender, cell.isPlain.load(ordering: .relaxed), thread.pointee.trail.isEmpty
         else {
             return sendSpecially(message)
         }
@@ -40,7 +40,7 @@ public struct ActorRef<Message>: Sendable {
         let (thread, header) = (ThreadState.current, cell.header)
         guard
             header.pointee.isInstrumented || header.pointee.keyedRole != .none || ask != nil || wait != nil
-                || thread.pointee.trail.ask != nil
+                || !thread.pointee.trail.isEmpty
         else { return Self.makeNode(message, thread) }
         let wait = wait != nil && cell.isAsynchronous ? wait : nil
         return makeNode(message, in: Envelope(baggage: cell.packBaggage(), wait: wait, trail: cell.makeTrail(for: ask)))

@@ -98,6 +98,51 @@ import Testing
         await expect(["timeout", "-0"], after: 80)
     }
 
+    @Test("an ask is followed if its Reply travels inside another request")
+    func insideRequest() async throws {
+        let (keyed, middle) = (try spawn(), try world.system.spawn { Puppet() })
+        try world.system.spawn { [journal] in Puppet(journal) }.act { [front = try world.system.spawn { Puppet() }] in
+            $0.ask(front, timeout: .seconds(55)) { (reply: Reply<Int>) in
+                .act { context in
+                    context.ask(middle) { (done: Reply<Int>) in
+                        .act { _ in
+                            keyed.send(.keep(reply), to: 0)
+                            done(0)
+                        }
+                    } _: { _ in
+                        .note("")
+                    }
+                }
+            } _: {
+                .note(describe($0))
+            }
+        }
+        await expect(["timeout", "-0"], after: 80)
+    }
+
+    @Test("the oldest of many stored asks is still followed")
+    func manyStored() async throws {
+        let (keyed, stored) = (try spawn(), Journal<Reply<Int>>())
+        let front = try world.system.spawn { Puppet() }
+        for _ in 0..<100 {
+            try ask(front) { stored.note($0) }
+            front.act { _ in keyed.send(.run {}, to: 1) }
+        }
+        front.act { _ in keyed.send(.keep(stored.entries[0]), to: 0) }
+        front.act { _ in for reply in stored.entries.dropFirst() { reply(0) } }
+        world.settle()
+        journal.clear { _ in }
+        await expect([], after: 50)
+    }
+
+    @Test("sendWhenRoom fails for keyed actors that are finishing their mail")
+    func sendBehindStop() async throws {
+        let keyed = try spawn()
+        keyed.stopAfterMail()
+        await #expect(throws: SendError.self) { try await keyed.sendWhenRoom(.to(0, .run {})) }
+        await world.shutdown()
+    }
+
     @Test("a Reply from another server keeps its key running")
     func relayed() async throws {
         let (keyed, root) = (try spawn(), try ActorHandle(rootOf: world.system))
@@ -146,6 +191,20 @@ import Testing
         }
         for key in 0..<2 { keyed.send(.run {}, to: key) }
         world.settle()
+        #expect(journal.entries.first == "answered: 100")
+        await world.shutdown()
+    }
+
+    @Test("at the limit, a stopping hook can save to a key that waits for a third")
+    func saveThroughKey() async throws {
+        let keyed = try spawn(limit: 1) { [journal] key, keyed in
+            guard key == 0 else { return }
+            // No ask of the hook leads to the third key.
+            keyed.send(.run { _ = await Self.ping(200, of: keyed) }, to: 100)
+            journal.note(await Self.ping(100, of: keyed))
+        }
+        for key in 0..<2 { keyed.send(.run {}, to: key) }
+        for _ in 0..<10 { world.advance(by: .milliseconds(100)) }
         #expect(journal.entries.first == "answered: 100")
         await world.shutdown()
     }

@@ -212,7 +212,7 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
 
     @usableFromInline
     mutating func reconsider(at now: UInt64, _ context: borrowing Context<Message>) {
-        if placementsAtTimer.take() == schedule.placements, schedule.isStuck, !schedule.breakStall() {
+        if placementsAtTimer.take() == schedule.placements, !schedule.breakStall(), schedule.isStuck {
             warn(at: now, context)
         }
         schedule.reconsiderDeclined()
@@ -258,7 +258,7 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
             case .stop(let entry): question(entry, stops: true)
             }
         }
-        if placementsAtTimer == nil, schedule.hasDeclined || schedule.isStuck {
+        if placementsAtTimer == nil, schedule.hasDeclined || schedule.isStuck || schedule.hasDemand {
             placementsAtTimer = schedule.placements
             context.after(Self.patience, send: Message(request: .reconsider))
         }

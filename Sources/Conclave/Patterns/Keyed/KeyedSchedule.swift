@@ -88,6 +88,9 @@ struct KeyedSchedule {
     /// Whether keys wait for a place, and every actor has declined to stop or has not answered.
     var isStuck: Bool { unplaced > 0 && stopping == 0 }
 
+    /// Whether a running actor may wait for a key without a place. A stopping actor may in turn wait for that actor.
+    var hasDemand: Bool { unplaced > 0 && !awaited.isEmpty }
+
     // MARK: Events
 
     mutating func add(_ child: Child) {
@@ -144,7 +147,7 @@ struct KeyedSchedule {
     /// Called if no key has got a place for some time. Returns true if running actors wait for keys, which now start.
     mutating func breakStall() -> Bool {
         while let child = awaited.popFirst() { if child.stage == .waitsForPlace { urgent.append(child) } }
-        if urgent.isEmpty { hasStalled = true }
+        if urgent.isEmpty, isStuck { hasStalled = true }
         return !urgent.isEmpty
     }
 

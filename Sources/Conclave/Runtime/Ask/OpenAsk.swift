@@ -21,8 +21,11 @@ final class OpenAsk: Sendable {
     static let areFollowed = Atomic<Bool>(false)
 
     let origin: Origin?
-    /// Empty unless this is a group. A member is never a group.
+    /// Empty unless this is a group. Members may be groups, so that a large group is shared and not copied.
     private let members: [OpenAsk]
+    /// Of nested groups. Invariant: at most `depthLimit`, which bounds the recursion.
+    private let depth: Int
+    private static let depthLimit = 64
     /// The position of the first member that may be open. For a single ask, 1 once it is settled.
     private let settled = Atomic<Int>(0)
     /// The address of the first keyed actor that has received this ask on its own, outside a group.
@@ -31,6 +34,7 @@ final class OpenAsk: Sendable {
     private init(origin: Origin?, members: [OpenAsk] = []) {
         self.origin = origin
         self.members = members
+        depth = members.reduce(0) { max($0, $1.depth + 1) }
     }
 
     /// For an ask by the calling code. Nil if asks are not followed.
@@ -45,7 +49,12 @@ final class OpenAsk: Sendable {
     static func group(_ asks: [OpenAsk?]) -> OpenAsk? {
         let open = asks.compactMap { $0?.isOpen == true ? $0 : nil }
         guard open.count > 1 else { return open.first }
-        let members = distinctOpen(open.flatMap { $0.members.isEmpty ? [$0] : $0.members })
+        if open.allSatisfy({ $0.depth < depthLimit }) { return OpenAsk(origin: nil, members: open) }
+        var (waiting, seen, members) = (open, Set<ObjectIdentifier>(), [OpenAsk]())
+        while let ask = waiting.popLast() {
+            guard ask.isOpen, seen.insert(ObjectIdentifier(ask)).inserted else { continue }
+            if ask.members.isEmpty { members.append(ask) } else { waiting += ask.members }
+        }
         return members.isEmpty ? nil : OpenAsk(origin: nil, members: members)
     }
 
@@ -92,6 +101,9 @@ struct KeptAsks {
     private var asks: [OpenAsk] = []
     /// Settled asks are removed when the list has doubled.
     private var nextCleaning = 16
+    /// Groups of the first `groupedCount` asks, with falling sizes like the digits of a binary number.
+    private var parts: [(group: OpenAsk, size: Int)] = []
+    private var groupedCount = 0
     private var cachedGroup: OpenAsk?
 
     fileprivate mutating func add(_ ask: OpenAsk?) {
@@ -100,14 +112,22 @@ struct KeptAsks {
         cachedGroup = nil
         guard asks.count >= nextCleaning else { return }
         asks = OpenAsk.distinctOpen(asks)
-        nextCleaning = 16 + 2 * asks.count
+        (nextCleaning, parts, groupedCount) = (16 + 2 * asks.count, [], 0)
     }
 
     fileprivate mutating func group() -> OpenAsk? {
-        if cachedGroup?.isOpen != true, !asks.isEmpty {
-            asks.removeAll { !$0.isOpen }
-            cachedGroup = OpenAsk.group(asks)
+        guard cachedGroup?.isOpen != true, !asks.isEmpty else { return cachedGroup }
+        parts.removeAll { !$0.group.isOpen }
+        for ask in asks[groupedCount...] where ask.isOpen {
+            var part = (group: ask, size: 1)
+            while let last = parts.last, last.size <= part.size {
+                parts.removeLast()
+                part = (OpenAsk.group([last.group, part.group]) ?? ask, last.size + part.size)
+            }
+            parts.append(part)
         }
+        if parts.isEmpty { asks.removeAll(keepingCapacity: true) }
+        (groupedCount, cachedGroup) = (asks.count, OpenAsk.group(parts.map(\.group)))
         return cachedGroup
     }
 
@@ -133,12 +153,11 @@ extension ActorCell {
         var trail = thread.pointee.trail
         if thread.pointee.isTrailDecoded { thread.setTrail(AskTrail()) }
         if trail.ask?.isOpen == false { trail.ask = nil }
-        if header.pointee.keyedRole != .none {
-            let kept = thread.incarnationInCode?.call { $0.relations?.keptAsks.group() } ?? nil
-            let displaced = ask == nil ? nil : trail.ask
-            if kept != nil || displaced != nil { trail.others = OpenAsk.group([trail.others, kept, displaced]) }
-            if ask == nil, !thread.pointee.trail.isEmpty { thread.pointee.hasPassedTrail = true }
-        }
+        let isKeyed = header.pointee.keyedRole != .none
+        let kept = isKeyed ? thread.incarnationInCode?.call { $0.relations?.keptAsks.group() } ?? nil : nil
+        let displaced = ask == nil ? nil : trail.ask
+        if kept != nil || displaced != nil { trail.others = OpenAsk.group([trail.others, kept, displaced]) }
+        if isKeyed, ask == nil, !thread.pointee.trail.isEmpty { thread.pointee.hasPassedTrail = true }
         trail.ask = ask ?? trail.ask
         return trail
     }

@@ -136,6 +136,7 @@ extension ActorCell {
         if onRestart == .discardMailbox { discardMessages() }
         life.restartIncarnation()
         lane?.noteRestart()
+        isMailEnding.store(false, ordering: .relaxed)
         codeDeadline = CodeDeadline(unread: relations?.unreadMail ?? [])
         if codeDeadline.isSet { codeDeadline.allowGrace(from: system.timers.now) }
         expectEndOfHook()

@@ -1,5 +1,7 @@
 // Senders that wait for room in a bounded mailbox.
 
+internal import Synchronization
+
 @usableFromInline
 struct RoomNode: @unchecked Sendable {
     // SAFETY: handed over once, by the sender that made the node from a message that was sent.
@@ -17,6 +19,10 @@ extension ActorCell {
     }
 
     private func sendWhenRoomHere(_ message: RoomNode) async throws {
+        if isMailEnding.load(ordering: .relaxed), !ThreadState.current.isDiscarding {
+            refuse(message.node, .ended(.shutdown))
+            throw SendError.ended(.shutdown)
+        }
         guard let lane, !ThreadState.current.isDiscarding else { return send(message.node) }
         let waiter = RoomWaiter(message.node)
         try await withTaskCancellationHandler {

@@ -31,6 +31,8 @@ final class ActorCell: @unchecked Sendable {
     /// True until `started` returns, or until the incarnation ends if an asynchronous `started` fails. Other threads
     /// may read it.
     let isStarting = Atomic<Bool>(true)
+    /// An unbounded mailbox has an `EndOfMail` behind which mail is lost. Relaxed: it guards no other data.
+    let isMailEnding = Atomic<Bool>(false)
     let restart: RestartType
     let isSignificant: Bool
     let onRestart: OnRestart

@@ -1,3 +1,5 @@
+internal import Synchronization
+
 /// A stop that waits in the mailbox, behind the messages that the actor must still receive.
 final class EndOfMail: Signal {
     private let cell: ActorCell
@@ -19,6 +21,7 @@ final class EndOfMail: Signal {
     static func send(to cell: ActorCell, isFinal: Bool) {
         let keepsMail = !isFinal && cell.restart == .permanent && cell.onRestart != .discardMailbox
         let isLast = !keepsMail && cell.lane != nil && cell.lane?.keeper == nil
+        if !keepsMail, cell.lane == nil { cell.isMailEnding.store(true, ordering: .relaxed) }
         let thread = ThreadState.current
         let node = EndOfMail(cell, isLast: isLast).makeNode(thread)
         if !cell.addSignal(node, thread, isLast: isLast) { cell.refuseAfterEnd(node) }

@@ -14,9 +14,9 @@ extension Context {
         var message: Message? = message
         call { cell in
             let (message, thread) = (message.take().unsafelyUnwrapped, ThreadState.current)
-            let envelope = Envelope(baggage: cell.packBaggage())
+            let envelope = Envelope(baggage: cell.packBaggage(), trail: thread.pointee.trail)
             let node =
-                cell.header.pointee.isInstrumented
+                cell.header.pointee.isInstrumented || !envelope.isEmpty
                 ? ActorRef<Message>.makeNode(message, thread, mark: InstrumentProbe.noMark, envelope)
                 : ActorRef<Message>.makeNode(message, thread)
             let relations = cell.require()
