@@ -17,7 +17,7 @@ package enum AssociationEnd: Error, Hashable, Sendable, CustomStringConvertible 
     /// The peer has ended the association, or has restarted.
     case endedByPeer
     case malformed(String)
-    /// Replies and exits, which are never refused, have exceeded the hard limit of the queue.
+    /// Short replies and exits, which are never refused, have exceeded the hard limit of the queue.
     case overloaded
     /// The peer was removed, or this node has stopped.
     case stopped

@@ -27,8 +27,11 @@ package struct RemoteOptions: Sendable {
 
     package init() {}
 
-    /// Replies and exits are never refused. With this many bytes waiting, the association ends instead.
-    var hardLimitBytes: Int { 4 * max(queueLimitBytes, messageLimitBytes) }
+    /// With this many bytes waiting, a short error takes the place of each further reply that is longer.
+    var replyLimitBytes: Int { 4 * max(queueLimitBytes, messageLimitBytes) }
+
+    /// Short replies and exits are never refused. With this many bytes waiting, the association ends instead.
+    var hardLimitBytes: Int { 2 * replyLimitBytes }
 
     /// Throws a `RemoteError` that names the first value outside its range.
     package func validate() throws(RemoteError) {

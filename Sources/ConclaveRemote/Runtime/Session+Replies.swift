@@ -54,7 +54,14 @@ extension Session {
         case .value(let value):
             do {
                 let parcel = try Parcel(value, for: self)
-                endRelay(number) { _ = post(parcel, toReply: number, &$0) }
+                var hasRoom = true
+                endRelay(number) { state in
+                    hasRoom = post(parcel, toReply: number, &state)
+                    if !hasRoom { post(.thrown(reply: number, .other(.replyRefused)), .after(parcel.sender), &state) }
+                }
+                if !hasRoom {
+                    directory.root.noteDeadLetter(for: "/\(server)", of: Value.self, .failed(RemoteError.replyRefused))
+                }
             } catch {
                 directory.root.noteDeadLetter(for: "/\(server)", of: Value.self, .failed(error))
                 endRelay(number, with: .thrown(reply: number, .other(error)))
@@ -66,8 +73,13 @@ extension Session {
     }
 
     private func endRelay(_ number: UInt64, with record: Record) {
-        let sender = ActorHandle.current
-        endRelay(number) { post(record, .after(sender), &$0) }
+        let order = Order.after(ActorHandle.current)
+        var bytes: [UInt8] = []
+        record.write(to: &bytes)
+        endRelay(number) { state in
+            let fits = hasRoom(forReply: record, sizeBytes: bytes.count, order, state)
+            post(fits ? record : .thrown(reply: number, .other(.replyRefused)), order, &state)
+        }
     }
 
     private func endRelay(_ number: UInt64, answer: (inout State) -> Void) {
@@ -77,4 +89,11 @@ extension Session {
         }
         ended?.request?.message.withdraw()
     }
+}
+
+extension RemoteError {
+    fileprivate static let replyRefused = RemoteError(
+        typeName: "ReplyRefused",
+        text: "the actor has replied, but too many replies wait for this server. Ask for less at a time"
+    )
 }

@@ -98,13 +98,20 @@ final class Session: Sendable {
         return nil
     }
 
-    /// Queues the value of a reply. Returns false if the session is over, and the caller keeps the parcel.
+    /// Queues the value of a reply, unless the session is over. Returns false if there is no room for it.
     func post(_ parcel: Parcel, toReply number: UInt64, _ state: inout State) -> Bool {
         let record = parcel.record(.value, target: number, firstReply: state.nextReply)
-        let hasRoom = state.replies.count + parcel.replies.count <= 2 * directory.options.openReplyLimit
-        guard isBelowHardLimit(record, .after(parcel.sender), and: hasRoom, &state) else { return false }
-        append(record, parcel, &state)
+        let order = Order.after(parcel.sender)
+        guard state.replies.count + parcel.replies.count <= 2 * directory.options.openReplyLimit,
+            hasRoom(forReply: record, sizeBytes: parcel.payload.count, order, state)
+        else { return false }
+        if isBelowHardLimit(record, order, &state) { append(record, parcel, &state) }
         return true
+    }
+
+    func hasRoom(forReply record: Record, sizeBytes: Int, _ order: Order, _ state: State) -> Bool {
+        sizeBytes <= WireLimit.shortReplyBytes
+            || state.queue.backlog(for: record, order) < directory.options.replyLimitBytes
     }
 
     private func append(_ record: Record, _ parcel: Parcel, _ state: inout State) {
@@ -123,10 +130,9 @@ final class Session: Sendable {
         if isBelowHardLimit(record, order, &state) { state.queue.append(record, order) }
     }
 
-    private func isBelowHardLimit(_ record: Record, _ order: Order, and isOK: Bool = true, _ state: inout State) -> Bool
-    {
+    private func isBelowHardLimit(_ record: Record, _ order: Order, _ state: inout State) -> Bool {
         guard state.phase == .open else { return false }
-        if isOK, state.queue.backlog(for: record, order) < directory.options.hardLimitBytes { return true }
+        if state.queue.backlog(for: record, order) < directory.options.hardLimitBytes { return true }
         state.phase = .overloaded
         return false
     }

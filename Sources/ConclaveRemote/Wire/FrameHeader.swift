@@ -69,6 +69,8 @@ enum WireLimit {
     static let referencesInMessage = 10_000
     /// The most that a letter takes besides its payload: ten bytes for each reply.
     static let letterHeadBytes = 1 << 20
+    /// A reply of at most this size is never refused, because the refusal would save little.
+    static let shortReplyBytes = 128
     /// Paths and the texts of errors are cut to this length.
     static let textBytes = 2 << 10
 }

@@ -238,19 +238,61 @@ import Testing
         }
     }
 
-    @Test("replies are never refused, but end the association at the hard limit", arguments: [6, 50])
-    func hardLimit(count: Int) throws {
+    @Test("beyond their limit, replies are refused one by one and the connection stays", arguments: [50_000, 90_000])
+    func refusedReplies(bytes: Int) throws {
         try RemoteWorld.run(options: Self.smallQueue) { world in
             let desk = try world.desk()
             try world.script { context in
-                for _ in 0..<count {
-                    context.ask(desk, { .fetch(bytes: 50_000, $0) }, { .log((try? $0.get()) == nil ? "lost" : "got") })
+                for _ in 0..<49 {
+                    context.ask(desk) {
+                        .fetch(bytes: bytes, $0)
+                    } _: { result in
+                        if case .failure(let error as RemoteError) = result { return .log(error.typeName) }
+                        return .log("\((try? result.get())?.count ?? 0)")
+                    }
+                }
+                context.ask(desk, { .echo(7, $0) }, { .log("\($0)") })
+            }
+            await world.pass()
+            #expect(world.log.lines.count == 50)
+            #expect(Set(world.log.lines) == ["\(bytes)", "ReplyRefused", "success(7)"])
+            #expect(world.deadLetters.count == world.log.lines.count { $0 == "ReplyRefused" })
+            #expect(world.losses(at: 2) == [])
+            #expect(try await desk.ask { .fetch(bytes: bytes, $0) }.count == bytes)
+        }
+    }
+
+    private struct Complainer: Behavior {
+        func receive(_ reply: consuming Reply<Int>, _ context: borrowing Context<Reply<Int>>) {
+            reply(throwing: RemoteError(typeName: "Long", text: String(repeating: "x", count: 2000)))
+        }
+    }
+
+    @Test("long errors are refused like values")
+    func refusedErrors() throws {
+        var options = Self.smallQueue
+        options.openReplyLimit = 1000
+        try RemoteWorld.run(options: options) { world in
+            let complainer = world.view(try world.system(2).spawn { Complainer() })
+            try world.script { context in
+                for _ in 0..<1000 {
+                    context.ask(complainer, { $0 }, { .log("\($0)".contains("ReplyRefused") ? "refused" : "other") })
                 }
             }
             await world.pass()
-            #expect(world.log.lines.count == count)
-            #expect(world.log.lines.contains("lost") == (count == 50))
-            #expect(world.losses(at: 2) == (count == 50 ? [.overloaded] : []))
+            #expect(world.log.lines.count == 1000)
+            #expect(world.losses(at: 2) == [])
+        }
+    }
+
+    @Test("exits are never refused, but end the association at the hard limit")
+    func hardLimit() throws {
+        try RemoteWorld.run(options: Self.smallQueue) { world in
+            let session = try #require(world.node(2).directory.peers[0].session)
+            let reason = ExitReason.failed(RemoteError(typeName: "Long", text: String(repeating: "x", count: 2000)))
+            for _ in 0..<500 { session.post(.down(export: 999, reason), .none) }
+            await world.pass()
+            #expect(world.losses(at: 2) == [.overloaded])
         }
     }
 }
