@@ -67,13 +67,16 @@ private struct OpenedServer: Sendable {
 
         // The inverted number makes Raft's links and the actors' links refuse each other.
         let identity = node.identity
-        let handshake = Handshake(
+        var handshake = Handshake(
             cluster: ~identity.cluster.number,
             node: options.id,
             incarnation: identity.incarnation
         )
+        handshake.timing.electionNanoseconds = options.remote.patience.nanoseconds / 2  // see `linkPatience`
         var links = TCPTransport.Configuration(handshake: handshake, peers: [:])
         links.acceptsStrangers = true
+        // A server of release 0.2.0 states no timing, and expects an answer within 3 s.
+        (links.patience, links.patienceOfUntimedPeers) = (options.remote.patience, .seconds(3))
         (links.secret, links.oldSecret) = (options.secret, options.oldSecret)
         transport = TCPTransport(listeningOn: actorPort.socket, links, events: events)
     }

@@ -41,7 +41,11 @@ public struct ActorClusterOptions: Sendable {
     ///
     /// A failed server's singletons move within two leases. Raft's heartbeat is a twentieth of the lease, and a round
     /// trip must take less than two heartbeats. Use the same value on all servers.
-    public var lease = Duration.seconds(2)
+    ///
+    /// References to a silent server end after one and a half leases, but not before 3 s.
+    public var lease = Duration.seconds(2) {
+        didSet { remote.patience = min(max(lease, .seconds(2)), .seconds(120)) * 3 / 2 }
+    }
     /// The largest encoded message or reply, from 64 KiB to 256 MiB; 16 MiB by default. Use the same on all servers.
     public var messageLimitBytes: Int {
         get { remote.messageLimitBytes }

@@ -28,6 +28,8 @@ package final class TCPTransport: Transport {
         /// How long a peer may be silent before its connections are closed. Use the longest election timeout, after
         /// which a silent leader is replaced. A round trip must take less than half of this time.
         package var patience = Duration.seconds(3)
+        /// The patience of a peer whose handshake has no timing. Nil if it is the same as `patience`.
+        package var patienceOfUntimedPeers: Duration?
         /// Maximum inbound connections. Allows several per peer, because a dead one may linger.
         package var maximumConnections = 256
         /// If set, all links connect through this proxy.
@@ -150,7 +152,7 @@ package final class TCPTransport: Transport {
         accepting.codec = configuration.codec
         accepting.limits = configuration.limits
         accepting.handshakeTimeout = configuration.handshakeTimeout
-        accepting.patience = configuration.patience
+        accepting.patience = configuration.patienceOfUntimedPeers ?? configuration.patience
         let owner = ConnectionsFromPeers(
             own: configuration.handshake,
             expected: configuration.acceptsStrangers
