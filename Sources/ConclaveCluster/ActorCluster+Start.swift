@@ -55,7 +55,7 @@ private struct OpenedServer: Sendable {
         let actorPort = try RaftPort(
             on: HostAddress(port.address.with(port: options.actorPort ?? (takesFreePort ? 0 : port.number &+ 1)))
         )
-        raft.internals.clientAddress = address.with(port: actorPort.number)
+        raft.internals.clientAddress = address.with(port: options.publishedActorPort ?? actorPort.number)
         let events = try system.socketEvents(.urgent)
         node = try RaftNode(
             raft,

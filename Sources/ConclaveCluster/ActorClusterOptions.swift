@@ -37,6 +37,10 @@ public struct ActorClusterOptions: Sendable {
     ///
     /// By default it is the first port plus one. On a loopback address or with port 0, the default is a free port.
     public var actorPort: UInt16?
+    /// The port at which the other servers reach ``actorPort``, if that is mapped to another number; nil by default.
+    ///
+    /// Set it in a container whose ports are published under other numbers. The host is that of this server's address.
+    public var publishedActorPort: UInt16?
     /// How long this server keeps its names and singletons without a majority: 0.5 to 120 s, and 2 s by default.
     ///
     /// A failed server's singletons move within two leases. Raft's heartbeat is a twentieth of the lease, and a round
@@ -111,6 +115,7 @@ public struct ActorClusterOptions: Sendable {
             ((64 << 10)...RemoteOptions.highestMessageLimitBytes).contains(messageLimitBytes),
             "the limit of a message is 64 KiB to 256 MiB, not \(messageLimitBytes) bytes"
         )
+        try require(publishedActorPort != 0, "the published port for actors is 1 to 65,535, not 0")
         try require(memoryLimitBytes ?? .max >= MemoryLimit.minimumBytes, "the memory limit is at least 64 MiB")
         try require(
             (.seconds(1) ... .seconds(86_400)).contains(requestIDRetention),

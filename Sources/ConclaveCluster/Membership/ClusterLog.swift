@@ -16,6 +16,7 @@ struct ClusterLog {
     private var trafficDueAt: UInt64
     private var reportedMessages: [NodeID: Int] = [:]
     private var reportedNames = 0
+    private var missing = MissingConnections()
 
     init(_ parts: ClusterParts) {
         self.parts = parts
@@ -36,6 +37,7 @@ struct ClusterLog {
             hasMajority = false
             parts.log(.warning, "no majority answers. References and groups still work; names and singletons do not")
         }
+        warnOfMissingConnections(raft, at: now)
         guard now >= trafficDueAt else { return }
         trafficDueAt = now + Self.trafficIntervalNanoseconds
         for member in parts.members {
@@ -46,6 +48,20 @@ struct ClusterLog {
         let names = parts.board.content.nameCount
         if exchange(&reportedNames, with: names) != names {
             parts.log(.info, "registered names in the cluster: \(names)", ["count": "\(names)"])
+        }
+    }
+
+    private mutating func warnOfMissingConnections(_ raft: RaftStatus, at now: UInt64) {
+        let active = parts.hasMajority ? ownership.tenures.filter { $0.phase == .active } : []
+        let unreached = active.filter { $0.server != parts.id && !parts.reaches($0.server, process: $0.process) }
+        for server in missing.overdue(among: unreached.map(\.server), at: now) {
+            guard let address = raft.configuration.records.first(where: { $0.id == server })?.clientAddress else {
+                continue
+            }
+            let text =
+                "\(server) is active, but its actors are not connected at \(address). Open the actors' ports in both "
+                + "directions. If they are mapped to other numbers, set publishedActorPort"
+            parts.log(.warning, text, ["peer": "\(server)"])
         }
     }
 

@@ -1,7 +1,10 @@
-import ConclaveCluster
+import ConclaveNet
 import ConclaveRemote
 import ConclaveSimulation
+import RaftCore
 import Testing
+
+@testable import ConclaveCluster
 
 @Suite struct ClusterConnectionTests {
     private let n1 = NodeID(1)
@@ -20,5 +23,31 @@ import Testing
         let token = try world.simulation.run { try? await actor.ask { .token($0) } }
         #expect(token == (isCut ? nil : 1))
         #expect(caller.status.members[0].isConnected == !isCut)
+    }
+
+    @Test("the log warns once of an active server whose actors are not connected")
+    func warning() throws {
+        let world = try CounterCluster()
+        var warnings: [String] { world.ledger.now.lines.filter { $0.contains("publishedActorPort") }.sorted() }
+        try world.simulation.advance(by: .seconds(6))
+        #expect(warnings == [])
+        try world.cluster(n1).remote.setPeers([n2: HostAddress("127.0.0.1:10002")])
+        try world.simulation.advance(by: .seconds(20))
+        let beginnings = warnings.map { String($0.prefix { $0 != "," }) }
+        #expect(beginnings == ["n1: n3 is active", "n3: n1 is active"])
+        #expect(warnings.first?.contains("127.0.0.1:10003") == true)
+    }
+
+    @Test("a server tells the others the published port of its actors")
+    func publishedPort() async throws {
+        let system = ActorSystem("published", workers: 1)
+        var options = ActorClusterOptions(directory: "", isNewCluster: true)
+        (options.storage, options.publishedActorPort) = (.memory(), 7102)
+        let cluster = try await ActorCluster(options, in: system)
+        var changes = cluster.parts.board.changes.events().makeAsyncIterator()
+        var addresses: [String] { cluster.parts.server.status.current.configuration.records.map(\.clientAddress) }
+        while addresses.allSatisfy(\.isEmpty) { await changes.next() }
+        #expect(addresses == ["127.0.0.1:7102"])
+        await system.shutdown()
     }
 }
