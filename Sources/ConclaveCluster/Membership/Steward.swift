@@ -18,6 +18,8 @@ struct Steward: Behavior {
         case renewed(ClusterAnswer, askedAt: UInt64)
         case silence([NodeID: UInt64])
         case refused(ClusterCommand)
+        /// A member cannot apply this command yet.
+        case notAdmitted(ClusterCommand)
         case votersChanged
         case remote(RemoteEvent)
         case namesEnded(through: UInt64)
@@ -88,6 +90,8 @@ struct Steward: Behavior {
         case .refused(let command):
             proposed[command] = now + 30 * parts.times.lease
             log.limitReached(command)
+        case .notAdmitted(.passOn(let name, let token)): propose(.resign(name, token: token), at: now, context)
+        case .notAdmitted: break
         case .votersChanged: isChangingVoters = false
         case .remote(let event): follow(event, context)
         case .namesEnded(let epoch):
@@ -176,7 +180,10 @@ struct Steward: Behavior {
         let myself = context.myself
         parts.server.propose(
             command.encoded,
-            EntryCompletion { if $0 == .success(.full) { myself.send(.refused(command)) } }
+            EntryCompletion { result in
+                if result == .success(.full) { myself.send(.refused(command)) }
+                if case .failure(.notAdmitted) = result { myself.send(.notAdmitted(command)) }
+            }
         )
     }
 

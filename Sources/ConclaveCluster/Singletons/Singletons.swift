@@ -116,7 +116,7 @@ struct Singletons {
                 continue
             }
             if now >= instance.resignsAt {
-                commands.append(.resign(name, token: instance.token))
+                commands.append(.passOn(name, token: instance.token))
             } else if let address = instance.address, placement.address.isEmpty, instance.host != nil {
                 commands.append(.started(name, token: instance.token, address))
             }

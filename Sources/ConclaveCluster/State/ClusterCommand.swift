@@ -19,12 +19,14 @@ enum ClusterCommand: Hashable, Sendable {
     /// The tenure can run this singleton.
     case offer(ClusterName, epoch: UInt64)
     case started(ClusterName, token: UInt64, StoredAddress)
-    /// The singleton's instance has ended for good.
+    /// The singleton's instance has ended for good. It moves to the best other candidate.
     case resign(ClusterName, token: UInt64)
+    /// Like `resign`, but the candidates take turns, so that a singleton that keeps failing reaches each of them.
+    case passOn(ClusterName, token: UInt64)
 }
 
 extension ClusterCommand {
-    /// The first byte is the `machineVersion` that introduced the command. All of these have 0.
+    /// The first byte is the `machineVersion` that introduced the command.
     var encoded: [UInt8] {
         var writer = FieldWriter()
         func put(_ kind: UInt8, _ name: ClusterName?, _ numbers: [UInt64], _ address: StoredAddress? = nil) {
@@ -45,6 +47,7 @@ extension ClusterCommand {
         case .offer(let name, let epoch): put(8, name, [epoch])
         case .started(let name, let token, let address): put(9, name, [token], address)
         case .resign(let name, let token): put(10, name, [token])
+        case .passOn(let name, let token): return [1] + Self.resign(name, token: token).encoded.dropFirst()
         }
         return writer.bytes
     }
@@ -62,6 +65,7 @@ extension ClusterCommand {
         case (0, 8): self = try .offer(from.name(), epoch: from.number())
         case (0, 9): self = try .started(from.name(), token: from.number(), from.address())
         case (0, 10): self = try .resign(from.name(), token: from.number())
+        case (1, 10): self = try .passOn(from.name(), token: from.number())
         default: throw UnreadableClusterData()
         }
         try from.require(from.isAtEnd)

@@ -41,6 +41,10 @@ struct ClusterState: Equatable, Sendable {
             guard isOwned(name, token: token) else { return .stale }
             place(name)
             return .done
+        case .passOn(let name, let token):
+            guard isOwned(name, token: token) else { return .stale }
+            place(name, inTurn: true)
+            return .done
         }
     }
 
@@ -132,10 +136,13 @@ struct ClusterState: Equatable, Sendable {
         return .done
     }
 
-    /// Gives a singleton that no longer runs to the best candidate, with a new token.
-    private mutating func place(_ name: ClusterName) {
+    /// Gives a singleton that no longer runs to the best candidate or to the next in turn, with a new token.
+    private mutating func place(_ name: ClusterName, inTurn: Bool = false) {
         guard var placement = ownership.singletons[name] else { return }
-        placement.owner = ownership.bestOwner(among: placement.candidates, avoiding: placement.owner)
+        placement.owner =
+            inTurn
+            ? ownership.nextOwner(among: placement.candidates, after: placement.owner)
+            : ownership.bestOwner(among: placement.candidates, avoiding: placement.owner)
         placement.address = []
         if placement.owner != nil { placement.token = next() }
         ownership.singletons[name] = placement

@@ -63,4 +63,10 @@ struct Ownership: Hashable, Sendable {
         }
         return ranks.min { $0 < $1 }?.2
     }
+
+    /// The first active candidate that is younger than `previous`, or else the oldest.
+    func nextOwner(among candidates: [UInt64], after previous: UInt64?) -> UInt64? {
+        let active = candidates.filter { tenure(epoch: $0)?.phase == .active }
+        return active.first { $0 > previous ?? 0 } ?? active.first
+    }
 }

@@ -1,8 +1,9 @@
-import ConclaveCluster
 import ConclaveSimulation
 import Synchronization
 import TestSupport
 import Testing
+
+@testable import ConclaveCluster
 
 @Suite struct SingletonTests {
     enum Fault: CaseIterable { case crash, pause, cut }
@@ -208,5 +209,30 @@ import Testing
                 world.expectOneAtATime()
             }
         }
+    }
+
+    @Test("a singleton reaches the only server on which it can start", arguments: 1...4 as ClosedRange<UInt64>)
+    func onlyHealthyServer(healthy: UInt64) throws {
+        let world = try CounterCluster(servers: 4)
+        var routers: [ActorRef<LedgerCounter.Message>] = []
+        // The healthy server offers last, so that the singleton begins on another one.
+        for number in (1...4).filter({ $0 != healthy }) + [healthy] {
+            let router = try world.cluster(NodeID(number)).singleton("picky") { _ in
+                guard number == healthy else { throw LedgerCounter.Failure() }
+                return LedgerCounter(token: number)
+            }
+            routers.append(router)
+            try world.simulation.advance(by: .milliseconds(100))
+        }
+        let router = routers[0]
+        #expect(try world.simulation.run { try await router.ask(timeout: .seconds(6)) { .token($0) } } == healthy)
+    }
+
+    @Test("a singleton also moves while a member lacks the command that takes turns")
+    func olderMember() throws {
+        let world = try CounterCluster()
+        let (host, token) = (try world.cluster(world.host), world.token)
+        host.actors.steward.send(.notAdmitted(.passOn(clusterName("counter"), token: token)))
+        try world.wait(.seconds(1)) { world.token > token }
     }
 }
