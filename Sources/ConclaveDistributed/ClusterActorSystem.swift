@@ -42,8 +42,9 @@ public final class ClusterActorSystem: Sendable {
     ///
     /// The name is freed when the actor is released, or by `ActorCluster.unregister`. If this server's lease ends, the
     /// actor loses its name and takes no more remote calls. Nothing can stop its local calls: see ``terminated(_:)``.
+    /// Such an actor cannot be registered again, because its old references must stay ended. Make a new one.
     ///
-    /// - Throws: the errors of `ActorCluster.register`.
+    /// - Throws: the errors of `ActorCluster.register`, with `invalid` if the actor has lost its lease.
     @discardableResult
     public func register<Actor: DistributedActor>(
         _ actor: Actor,

@@ -18,8 +18,8 @@ extension ActorCluster {
     ///   - name: 1 to 255 bytes.
     ///   - timeout: includes the wait for a majority and for this server's lease.
     /// - Returns: a fencing token, which is higher than that of every earlier holder of the name.
-    /// - Throws: `ClusterError`; `CancellationError`. The actor then does not keep the name: a registration that is
-    ///   committed late is undone.
+    /// - Throws: `ClusterError`, with `invalid` if the actor has ended; `CancellationError`. The actor then does not
+    ///   keep the name: a registration that is committed late is undone.
     @discardableResult
     public func register<Message: Codable & Sendable>(
         _ actor: ActorRef<Message>,
@@ -31,7 +31,16 @@ extension ActorCluster {
             throw ClusterError(.invalid, "the actor for \(name) lives in another process. Register it there")
         }
         let stored = try address.stored()
-        return try await change(name, timeout) { .register($0, name, stored, actor, $1) }
+        func checkIsAlive() throws {
+            guard ActorHandle(actor).isKnownToHaveEnded else { return }
+            guard !parts.isStopped else { throw ClusterError.stopped }
+            throw ClusterError(.invalid, "the actor for \(name) has ended, or has lost its lease. Register a new actor")
+        }
+        try checkIsAlive()
+        let token = try await change(name, timeout) { .register($0, name, stored, actor, $1) }
+        // The actor may have ended while the call waited for a lease. Its end frees the name.
+        try checkIsAlive()
+        return token
     }
 
     /// Frees a name that an actor of this server has, without affecting the actor. Does nothing for other names.

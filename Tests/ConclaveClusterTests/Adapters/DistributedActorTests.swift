@@ -180,6 +180,25 @@ private struct TargetRecorder: Behavior {
         }
     }
 
+    @Test("an actor that has lost its lease gets no token, and a new one takes its name", arguments: [false, true])
+    func registersAgain(isDuringSplit: Bool) throws {
+        let world = try World()
+        try world.run { far in
+            let (near, clock) = (try Concierge.resolve(id: far.id, using: world.home), world.pair.home.system.clock)
+            world.pair.servers.partition([NodeID(1)])
+            if !isDuringSplit { try await clock.sleep(for: .seconds(3)) }
+            async let token = world.home.register(near, as: "concierge", timeout: .seconds(60))
+            try await clock.sleep(for: .seconds(3))
+            world.pair.servers.heal()
+            var reason: ClusterError.Reason?
+            do { _ = try await token } catch { reason = (error as? ClusterError)?.reason }
+            #expect(reason == .invalid)
+            let next = try Concierge(actorSystem: world.home)
+            try await world.home.register(next, as: "concierge")
+            #expect(try await world.away.find("concierge", of: Concierge.self).id == next.id)
+        }
+    }
+
     @Test("after its system has shut down, an actor still has its own id and works locally")
     func afterShutdown() throws {
         let world = try World()
