@@ -18,7 +18,9 @@ struct ClusterActors: Sendable {
             let names = try context.spawn("names", options: options) { NameKeeper(parts) }
             let groups = try context.spawn("groups", options: options) { GroupKeeper(parts) }
             let steward = try context.spawn("steward", options: options) { Steward(parts, names: names) }
-            let inbox = try context.spawn("inbox", options: options) { PeerInbox(groups: groups, steward: steward) }
+            let inbox = try context.spawn("inbox", options: options) {
+                PeerInbox(remote: parts.remote, groups: groups, steward: steward)
+            }
             let durable = try DurableActors(parts, options, under: context)
             // Children stop in reverse order, so the others still run while this one stops.
             try context.spawn("handover", options: SpawnOptions(shutdown: .infinite)) {
@@ -44,6 +46,8 @@ enum PeerMessage: Codable, RoutineMessage, Sendable {
     case groups(server: UInt64, [GroupUpdate])
     /// The routers of `server` have sent their last message to the singletons of this retiring epoch.
     case drained(server: UInt64, epoch: UInt64)
+    /// Asks about an actor of the receiving server.
+    case isAlive(RemoteAddress, Reply<Bool>)
 }
 
 extension RemoteNode {
@@ -53,6 +57,7 @@ extension RemoteNode {
 }
 
 private struct PeerInbox: Behavior {
+    let remote: RemoteNode
     let groups: ActorRef<GroupKeeper.Message>
     let steward: ActorRef<Steward.Message>
 
@@ -60,6 +65,7 @@ private struct PeerInbox: Behavior {
         switch consume message {
         case .groups(let server, let updates): groups.send(.announced(NodeID(server), updates))
         case .drained(let server, let epoch): steward.send(.drained(NodeID(server), epoch: epoch))
+        case .isAlive(let address, let reply): reply(remote.hasLivingActor(at: address))
         }
     }
 }

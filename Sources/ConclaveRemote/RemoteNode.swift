@@ -48,6 +48,12 @@ package final class RemoteNode: Sendable {
         directory.resolve(address, of: type)
     }
 
+    /// Whether the address is that of a local actor. False from before the first monitor learns of the actor's end.
+    package func hasLivingActor(at address: RemoteAddress) -> Bool {
+        address.server == id && address.process == process
+            && directory.exports.actor(address.export)?.isKnownToHaveEnded == false
+    }
+
     /// Lets peers find `actor` by a number that all servers know. Its mailbox should be unbounded.
     package func serve<Message: Codable>(_ actor: ActorRef<Message>, as service: UInt8) {
         directory.exports.serve(directory.export(actor).export, as: service)

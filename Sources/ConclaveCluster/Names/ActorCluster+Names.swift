@@ -11,6 +11,9 @@ extension ActorCluster {
     /// and loses the name. If its supervisor then restarts it, it has no name until it is registered again.
     /// Registering an actor that has the name changes nothing, so an actor can register itself at each start.
     ///
+    /// If the name's actor has ended, the call waits until the name is free. If that actor's server does not answer,
+    /// it waits up to three leases for the server's eviction.
+    ///
     /// A cluster holds at most 1,000,000 names.
     ///
     /// - Parameters:
@@ -36,11 +39,19 @@ extension ActorCluster {
             guard !parts.isStopped else { throw ClusterError.stopped }
             throw ClusterError(.invalid, "the actor for \(name) has ended, or has lost its lease. Register a new actor")
         }
-        try checkIsAlive()
-        let token = try await change(name, timeout) { .register($0, name, stored, actor, $1) }
-        // The actor may have ended while the call waited for a lease. Its end frees the name.
-        try checkIsAlive()
-        return token
+        let start = system.clock.now
+        var remaining: Duration { max(timeout - start.duration(to: system.clock.now), .zero) }
+        while true {
+            try checkIsAlive()
+            do {
+                let token = try await change(name, remaining) { .register($0, name, stored, actor, $1) }
+                // The actor may have ended while the call waited for a lease. Its end frees the name.
+                try checkIsAlive()
+                return token
+            } catch let refusal as ClusterError where refusal.reason == .nameTaken {
+                guard try await becomesFree(name, within: remaining) else { throw refusal }
+            }
+        }
     }
 
     /// Frees a name that an actor of this server has, without affecting the actor. Does nothing for other names.

@@ -160,4 +160,34 @@ import Testing
         ]
         for text in expected { #expect(world.ledger.now.lines.contains { $0.hasPrefix("n2: \(text)") }) }
     }
+
+    @Test("a standby that has seen an actor's end gets its name", arguments: [UInt64(1), 2, 3], [false, true])
+    func standby(server: UInt64, crashes: Bool) throws {
+        let (world, home) = (try CounterCluster(), crashes && server == 1 ? n2 : n1)
+        let first = try world.register("a", on: home)
+        let (cluster, standby) = (try world.cluster(NodeID(server)), try world.spawn(on: NodeID(server)))
+        var faults = NetworkFaults()
+        faults.delay = .milliseconds(10) ... .milliseconds(10)
+        world.servers.setNetworkFaults(faults)
+        let token = try world.simulation.run {
+            let holder = try await cluster.find("a", of: LedgerCounter.Message.self)
+            if crashes { world.servers.kill(home) } else { holder.send(.end) }
+            _ = try await holder.terminated()
+            return try await cluster.register(standby, as: "a")
+        }
+        #expect(token > first.token)
+    }
+
+    @Test("a living actor's name is refused at once, an unreachable one's after a wait")
+    func livingHolder() throws {
+        let world = try CounterCluster()
+        let pair = world.others(than: try #require(try world.cluster(n1).status.leader))
+        try world.register("a", on: pair[0])
+        for (isCut, times) in [(false, Duration.zero ..< .milliseconds(50)), (true, .seconds(6) ..< .seconds(8))] {
+            if isCut { world.servers.cut(from: pair[0], to: pair[1]) }
+            let start = world.simulation.time
+            #expect(clusterFailure { try world.register("a", on: pair[1]) } == .nameTaken)
+            #expect(times.contains(world.simulation.time - start))
+        }
+    }
 }
