@@ -11,10 +11,13 @@ public final class Group<Message>: @unchecked Sendable {
     private var entries = OrderedEntries<Member>()
 
     /// Membership changes. The thread that makes a change publishes it afterwards.
-    public let changes = Topic<GroupChange<Message>>()
+    public let changes: Topic<GroupChange<Message>>
 
     /// Makes an unnamed group. For a named group, use `Registry.group`.
-    public init() {}
+    public init() { changes = Topic() }
+
+    /// Makes an empty group that continues the topic of an earlier one.
+    package init(changes: Topic<GroupChange<Message>>) { self.changes = changes }
 
     deinit {
         // Actors may outlive the group.

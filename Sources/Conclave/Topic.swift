@@ -118,7 +118,7 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
     // MARK: Within the library
 
     /// Calls `handler` on the publisher's thread for each event while the topic lives.
-    func observe(_ handler: @escaping @Sendable (Event) -> Void) {
+    package func observe(_ handler: @escaping @Sendable (Event) -> Void) {
         // The handler retains this object, so that its identifier is not reused.
         let identity = DroppedCount()
         add(.handler { event in withExtendedLifetime(identity) { handler(event) } }, ObjectIdentifier(identity))

@@ -34,7 +34,6 @@ public final class ActorCluster: Sendable {
     let lastRequest = Atomic<NameClaims.Request>(0)
     let routers = Guarded<[ClusterName: any AnyRoute]>([:])
     let offered = Guarded<Set<ClusterName>>([])
-    let groups = Guarded<[ClusterName: any AnyGroup]>([:])
     let hosted = Mutex<[ClusterName: (type: Any.Type, front: ActorHandle)]>([:])
 
     /// Starts the cluster's actors on a running Raft server.

@@ -34,6 +34,9 @@ final class ClusterParts: Sendable {
     let shared: Guarded<Shared>
     /// Only the `GroupKeeper` changes it.
     let foreignMembers = Guarded(ForeignMembers())
+    let groups = Guarded(GroupTable())
+    /// An actor may have joined or left the group with this name.
+    let groupChanges = Topic<(ClusterName, any AnyGroupSeat)>()
 
     init(
         _ options: ActorClusterOptions,

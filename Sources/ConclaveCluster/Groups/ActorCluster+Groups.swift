@@ -7,14 +7,16 @@ extension ActorCluster {
     /// Join actors on their own server: each server announces its own members, and the others learn of them shortly
     /// after. A lost connection removes that server's members until it is back. Groups need no majority.
     ///
-    /// The same name returns the same group, which lasts until this server stops. A server has at most 65,536 groups.
+    /// The same name returns the same group while it is in use: while it has a member or a subscriber, or the program
+    /// refers to it. A server has at most 65,536 groups in use, and frees the others.
     ///
     /// - Throws: `ClusterError`, with `nameTaken` if this server uses the group with another type.
     public func group<Message: Codable & Sendable>(_ name: String, of type: Message.Type) throws -> Group<Message> {
         guard !parts.isStopped else { throw ClusterError.stopped }
         let name = try ClusterName(name)
-        guard let found = groups.withLock({ $0[name] }) ?? addGroup(name, of: type) else {
-            throw ClusterError(.limit, "a server has at most 65,536 groups. Use fewer names")
+        if let known = parts.groups.withLock({ $0[name] as? TypedGroup<Message> }) { return known.group }
+        guard let found = addGroup(name, of: type) else {
+            throw ClusterError(.limit, "a server has at most 65,536 groups in use. Use fewer names at a time")
         }
         guard let typed = found as? TypedGroup<Message> else {
             throw ClusterError(.nameTaken, "this server uses the group \(name) with another type of message")
@@ -27,12 +29,9 @@ extension ActorCluster {
         // A broadcast may follow at once, and must reach the members that this server knows.
         let (new, known) = (TypedGroup<Message>(), parts.foreignMembers.withLock { $0.members(of: name) })
         for address in known { new.set(address, isMember: true, remote) }
-        let (found, isNew): ((any AnyGroup)?, Bool) = groups.withLock { groups in
-            let isNew = groups[name] == nil && groups.count < GroupKeeper.groupLimit
-            if isNew { groups[name] = new }
-            return (groups[name], isNew)
-        }
-        if isNew { actors.groups.send(.opened(name, new, joined: known)) }
+        new.report(as: name, to: parts.groupChanges)
+        let found = parts.groups.withLock { $0.open(name, new) }
+        if (found as? TypedGroup<Message>)?.group === new.group { actors.groups.send(.opened(name, joined: known)) }
         return found
     }
 }
