@@ -8,10 +8,12 @@ extension ActorCluster {
     /// singletons.
     ///
     /// The reference is a local router, which lives until this server stops. Its `stop`, `kill` and monitors concern
-    /// only the router. While no instance is reachable, up to 10,000 messages wait in it; beyond that it is a full
-    /// mailbox with the rule `suspendSender`. Each message arrives at most once. A failure loses those on their way. A
-    /// graceful stop loses none that were sent before it or from other servers, if they reach the instance's mailbox
-    /// within half a lease.
+    /// only the router. It takes every burst that the instance's own reference would take. While no instance is
+    /// reachable, or the way to it is full, up to 10,000 messages wait in it; beyond that it is a full mailbox with the
+    /// rule `suspendSender`.
+    ///
+    /// Each message arrives at most once. A failure loses those on their way. A graceful stop loses none that were sent
+    /// before it or from other servers, if they reach the instance's mailbox within half a lease.
     ///
     /// - Parameters:
     ///   - name: 1 to 255 bytes.

@@ -20,15 +20,28 @@ protocol AnyRoute: AnyObject, Sendable {
     func close()
 }
 
+/// How many messages a router holds.
+enum RouterLimit {
+    /// Without an instance, and while the way to a remote one is full.
+    static let waiting = 10_000
+    /// For a remote instance. The queue for a peer holds fewer of the smallest messages.
+    static let remote = 4_000_000
+
+    /// The router takes at least the bursts that `instance` would take by itself.
+    static func running(_ instance: ActorHandle) -> Int {
+        if instance.outlet != nil { return remote }
+        guard case .bounded(let capacity, let overflow) = instance.mailbox, overflow != .dropOldest else { return .max }
+        return min(capacity, .max - waiting) + waiting
+    }
+}
+
 /// A router, and the instance that it currently sends to.
 final class Route<Message: Codable & Sendable>: AnyRoute {
-    private static var bufferedMessages: Int { 10_000 }
-
     let router: ActorRef<Message>
     private let gate = RouteGate<Message>()
 
     init(_ parts: ClusterParts, steward: ActorRef<Steward.Message>) throws {
-        var options = SpawnOptions(mailbox: .bounded(Self.bufferedMessages, overflow: .suspendSender))
+        var options = SpawnOptions(mailbox: .bounded(RouterLimit.waiting, overflow: .suspendSender))
         // A shutdown stops the router before the cluster, which can then still carry its mail.
         (options.stopsAfterMail, options.shutdown) = (true, .timeout(.nanoseconds(parts.times.patience)))
         router = try parts.system.spawn(options: options) { [gate] in SingletonRouter(gate: gate, steward: steward) }
@@ -41,11 +54,11 @@ final class Route<Message: Codable & Sendable>: AnyRoute {
         _ context: borrowing Context<Steward.Message>
     ) -> Monitor {
         let target = remote.resolve(address, of: Message.self)
-        gate.setTarget(target)
+        gate.setTarget(target, of: router)
         return context.monitor(target) { _ in .targetEnded(name) }
     }
 
-    func pause() { gate.setTarget(nil) }
+    func pause() { gate.setTarget(nil, of: router) }
 
     var isDraining: Bool { gate.isDraining }
 
@@ -60,6 +73,8 @@ final class RouteGate<Message: Sendable>: Sendable {
     private struct State {
         var target: ActorRef<Message>?
         var isSending = false
+        /// The router has waited for room on the way to another server, and has not caught up.
+        var isBlocked = false
         /// The router, while it waits for a target.
         var waiter: CheckedContinuation<Void, Never>?
     }
@@ -68,27 +83,42 @@ final class RouteGate<Message: Sendable>: Sendable {
 
     var isDraining: Bool { state.withLock { $0.isSending && $0.target == nil } }
 
-    func setTarget(_ target: ActorRef<Message>?) {
-        let (waiter, previous) = state.withLock { ($0.waiter.take(), exchange(&$0.target, with: target)) }
+    /// Changes the state, and with it the limit of the router's mailbox.
+    private func update<Result: Sendable>(_ router: ActorRef<Message>, _ change: (inout State) -> Result) -> Result {
+        let (result, resumeSenders) = state.withLock { state in
+            let result = change(&state)
+            let instance = state.isBlocked ? nil : state.target.map { ActorHandle($0) }
+            return (result, ActorHandle(router).setCapacity(instance.map(RouterLimit.running) ?? RouterLimit.waiting))
+        }
+        resumeSenders()
+        return result
+    }
+
+    func setBlocked(_ isBlocked: Bool, of router: ActorRef<Message>) { update(router) { $0.isBlocked = isBlocked } }
+
+    func setTarget(_ target: ActorRef<Message>?, of router: ActorRef<Message>) {
+        let (waiter, previous) = update(router) { ($0.waiter.take(), exchange(&$0.target, with: target)) }
         waiter?.resume()
         // The last reference is not released under the lock.
         withExtendedLifetime(previous) {}
     }
 
     /// Returns the target, if there is one. The caller then sends one message and calls `endSending`.
-    func beginSending() -> ActorRef<Message>? {
+    func beginSending(of router: ActorRef<Message>) -> ActorRef<Message>? {
         while true {
             let target = state.withLock {
                 $0.isSending = $0.target != nil
                 return $0.target
             }
             guard let target, ActorHandle(target).isKnownToHaveEnded else { return target }
-            forget(target)
+            forget(target, of: router)
         }
     }
 
     /// The caller has a reference to `ended`, so the last one is not released under the lock.
-    func forget(_ ended: ActorRef<Message>) { state.withLock { if $0.target == ended { $0.target = nil } } }
+    func forget(_ ended: ActorRef<Message>, of router: ActorRef<Message>) {
+        update(router) { if $0.target == ended { $0.target = nil } }
+    }
 
     /// Returns whether the route was paused meanwhile.
     func endSending() -> Bool {
@@ -118,22 +148,33 @@ final class RouteGate<Message: Sendable>: Sendable {
 struct SingletonRouter<Message: Sendable>: AsyncBehavior {
     let gate: RouteGate<Message>
     let steward: ActorRef<Steward.Message>
+    var isBlocked = false
 
-    func receive(_ message: consuming Message, _ context: borrowing Context<Message>) async {
-        let (sent, kept) = (copy message, copy message)
-        var target = gate.beginSending()
+    mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) async {
+        let (sent, kept, myself) = (copy message, copy message, context.myself)
+        var hasWaited = false
+        var target = gate.beginSending(of: myself)
         do {
             while target == nil {
                 try await gate.waitForChange()
-                target = gate.beginSending()
+                target = gate.beginSending(of: myself)
             }
-            try await target?.sendWhenRoom(sent)
+            try await target?.sendWhenRoom(sent) {
+                hasWaited = true
+                gate.setBlocked(true, of: myself)
+            }
         } catch is CancellationError {
             // The router is ending, so the message becomes a dead letter like those behind it.
-            context.myself.send(kept)
+            myself.send(kept)
         } catch {
             // The message is a dead letter already. A connection refuses messages before its proxies end.
-            if error is SendError, let target { gate.forget(target) }
+            if error is SendError, let target { gate.forget(target, of: myself) }
+        }
+        if hasWaited { isBlocked = true }
+        // If the limit rose after each wait, senders could outrun a slow peer without ever waiting.
+        if isBlocked, ActorHandle(myself).waitingCount < RouterLimit.waiting / 2 {
+            isBlocked = false
+            gate.setBlocked(false, of: myself)
         }
         if gate.endSending() { steward.send(.check) }
     }

@@ -22,12 +22,12 @@ import Testing
         try RemoteWorld.run { world in
             let (gate, ended) = (RouteGate<Message>(), try world.desk(on: home))
             let router = try Self.router(gate, in: world)
-            gate.setTarget(ended)
+            gate.setTarget(ended, of: router)
             ended.stop()
             await world.pass()
             for number in 0..<3 { router.send(.note(number)) }
             await world.pass()
-            gate.setTarget(try world.desk())
+            gate.setTarget(try world.desk(), of: router)
             await world.pass()
             #expect(world.log.lines == ["0", "1", "2"])
         }
@@ -38,13 +38,13 @@ import Testing
         try RemoteWorld.run { world in
             let gate = RouteGate<Message>()
             let router = try Self.router(gate, in: world)
-            gate.setTarget(try world.desk())
+            gate.setTarget(try world.desk(), of: router)
             await world.pass()
             // The session refuses messages from now on, and its proxies end only in its actor's next batch.
             world.node(1).directory.peers[0].session?.state.withLock { $0.phase = .overloaded }
             for number in 0..<4 { router.send(.note(number)) }
             await world.pass(.seconds(1))
-            gate.setTarget(try world.desk())
+            gate.setTarget(try world.desk(), of: router)
             await world.pass()
             #expect(world.log.lines == ["1", "2", "3"])
         }

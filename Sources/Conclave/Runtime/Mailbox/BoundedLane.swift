@@ -115,6 +115,9 @@ final class BoundedLane: @unchecked Sendable {
         if rings { ring(cell) }
     }
 
+    /// See `ActorHandle.setCapacity`. The doorbell has rung already, because senders wait only behind messages.
+    func setCapacity(_ new: Int) -> [RoomWaiter] { lock.withLock { queue.setCapacity(new) } }
+
     private func ring(_ cell: ActorCell) {
         let thread = ThreadState.current
         let doorbell = NodePool.allocate(0, thread)

@@ -4,9 +4,9 @@ internal import Synchronization
 ///
 /// It owns its nodes. The caller holds the lock that guards it, and destroys payloads after releasing the lock.
 struct BoundedQueue {
-    let capacity: Int
+    private(set) var capacity: Int
     let overflow: Mailbox.Overflow
-    /// Invariant: at most `capacity` until the queue is closed.
+    /// Invariant: at most `capacity`, unless the queue is closed or its capacity was lowered.
     private(set) var messageCount = 0
     /// Messages and signals.
     private(set) var count = 0
@@ -68,7 +68,7 @@ struct BoundedQueue {
 
     /// Adds the message of `waiter`, or returns nil and queues the sender. Never returns `full`.
     mutating func addOrWait(_ waiter: RoomWaiter) -> Verdict? {
-        if end == nil, messageCount == capacity, overflow != .dropOldest {
+        if end == nil, messageCount >= capacity, overflow != .dropOldest {
             overflowCount += 1
             waiters.append(waiter)
             return nil
@@ -145,6 +145,14 @@ struct BoundedQueue {
             left.append(waiter)
         }
         return left
+    }
+
+    /// Keeps all messages. Returns the waiting senders whose messages have found room.
+    mutating func setCapacity(_ new: Int) -> [RoomWaiter] {
+        capacity = new
+        var served: [RoomWaiter] = []
+        while let waiter = serveWaiter() { served.append(waiter) }
+        return served
     }
 
     mutating func noteFailure() { isFailing = false }

@@ -53,6 +53,17 @@ package struct ActorHandle: Hashable, Sendable {
     /// takes a `KeyedMessage`.
     package func issueRoomTickets() { cell.lane?.issuesTickets.store(true, ordering: .relaxed) }
 
+    /// The messages and signals in a bounded mailbox.
+    package var waitingCount: Int { cell.lane?.counts.waiting ?? 0 }
+
+    /// Changes how many messages a bounded mailbox takes from now on. `mailbox` still reports the original number.
+    ///
+    /// - Returns: resumes the senders that have found room. Call it once, outside any lock.
+    package func setCapacity(_ capacity: Int) -> @Sendable () -> Void {
+        guard let served = cell.lane?.setCapacity(capacity), !served.isEmpty else { return {} }
+        return { for waiter in served { waiter.resume() } }
+    }
+
     /// Keeps `marker` until a local actor has received the messages that are waiting now, or has ended.
     package func keepBehindMail(_ marker: MailMarker) { cell.deliver(MarkerSignal(marker)) }
 

@@ -57,7 +57,7 @@ final class Proxy: @unchecked Sendable {
 
     /// Never inlined: the task may resume on another thread, and the compiler must not reuse the old thread's state.
     @inline(never)
-    private func begin(_ node: NodePointer, _ cell: ActorCell) throws -> Outlet.RoomWait? {
+    fileprivate func begin(_ node: NodePointer, _ cell: ActorCell) throws -> Outlet.RoomWait? {
         cell.noteSender(ThreadState.current)
         defer { free(node) }
         return try outlet.sendWhenRoom(node.payload, to: ActorHandle(cell))
@@ -147,5 +147,17 @@ extension ActorHandle {
         guard let count = cell.proxy?.overflows.add(1, ordering: .relaxed).newValue else { return }
         cell.system.counters.overflows.add(1, ordering: .relaxed)
         cell.publish(.mailboxOverflowed(path: path, .rejectNewest, overflows: count))
+    }
+}
+
+extension ActorRef {
+    /// Like `sendWhenRoom`. Calls `willWait` before it waits for room on the way to another server.
+    nonisolated(nonsending) package func sendWhenRoom(_ message: consuming sending Message, willWait: () -> Void)
+        async throws
+    {
+        guard let proxy = cell.proxy, !ThreadState.current.isDiscarding else { return try await sendWhenRoom(message) }
+        guard let wait = try proxy.begin(makeNode(message), cell) else { return }
+        willWait()
+        try await wait()
     }
 }
