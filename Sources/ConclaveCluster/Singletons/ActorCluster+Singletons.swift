@@ -13,7 +13,9 @@ extension ActorCluster {
     /// rule `suspendSender`.
     ///
     /// Each message arrives at most once. A failure loses those on their way. A graceful stop loses none that were sent
-    /// before it or from other servers, if they reach the instance's mailbox within half a lease.
+    /// before it or from other servers, if they reach the instance's mailbox within half a lease. The stop waits for
+    /// the instance's whole backlog, but kills an instance that takes more than 5 s for one message. A `shutdown` in
+    /// `options` replaces this rule, and its timeout includes the backlog.
     ///
     /// - Parameters:
     ///   - name: 1 to 255 bytes.
@@ -34,10 +36,10 @@ extension ActorCluster {
         }
         var options = options
         options.stopsAfterMail = true
-        let offer = SingletonOffer { [options, remote] token, context in
+        let offer = SingletonOffer(hasShutdownRule: options.shutdown != nil) { [options, remote] token, context in
             let instance = try context.spawn(options: options) { try make(token) }
             context.monitor(instance) { _ in .instanceEnded }
-            return try remote.export(instance).stored()
+            return (ActorHandle(instance), try remote.export(instance).stored())
         }
         actors.steward.send(.singleton(name, route, offer))
         return route.router

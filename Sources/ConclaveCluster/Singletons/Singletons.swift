@@ -64,7 +64,7 @@ struct Singletons {
 
     func killInstances() { for slot in slots { slot.instance?.host?.kill() } }
 
-    func stopInstances() { for slot in slots { slot.instance?.host?.stop() } }
+    func stopInstances() { for slot in slots { slot.instance?.host?.send(.handOver) } }
 
     func closeRoutes() { for slot in slots { slot.route.close() } }
 

@@ -35,4 +35,65 @@ import Testing
         try world.simulation.advance(by: .milliseconds(20))
         #expect((9970...10_000).contains(offer(10_100, to: router)))
     }
+
+    @Test("a sender cannot outrun a slow remote singleton")
+    func backPressure() throws {
+        let (pair, ledger) = (try ServerPair(), CounterLedger())
+        let options = SpawnOptions(mailbox: .bounded(100, overflow: .suspendSender))
+        _ = try pair.home.singleton("slow", options: options) { _ in Sleeper(ledger: ledger) }
+        let router = try pair.away.singleton("slow", of: Int.self)
+        try pair.simulation.advance(by: .milliseconds(200))
+        for _ in 0..<11_000 { router.send(1) }
+        try pair.simulation.advance(by: .milliseconds(100))
+        try pair.simulation.run {
+            await withThrowingTaskGroup(of: Void.self) { group in
+                group.addTask {
+                    try await router.sendWhenRoom(1)
+                    Issue.record("the router took a message beyond its limit")
+                }
+                await pair.simulation.sleep(for: .seconds(3))
+                group.cancelAll()
+            }
+        }
+    }
+
+    /// Takes as many seconds as each message says.
+    private struct Sleeper: AsyncBehavior {
+        let ledger: CounterLedger
+
+        func receive(_ seconds: consuming Int, _ context: borrowing Context<Int>) async throws {
+            try await context.sleep(for: .seconds(copy seconds))
+            ledger.content.withLock { $0.numbers.append(1) }
+        }
+    }
+
+    /// Stops the host of a singleton with this backlog. Returns the handled messages, and the stop's seconds.
+    private func stopHost(backlog: [Int], _ options: SpawnOptions, withSystem: Bool = false) throws -> [Int] {
+        let (pair, ledger) = (try ServerPair(), CounterLedger())
+        _ = try pair.home.singleton("slow", options: options) { _ in Sleeper(ledger: ledger) }
+        let router = try pair.away.singleton("slow", of: Int.self)
+        return try pair.simulation.run {
+            for seconds in backlog { router.send(seconds) }
+            await pair.simulation.sleep(for: .milliseconds(200))
+            let start = pair.simulation.time
+            if withSystem { await pair.home.system.shutdown() } else { await pair.home.stop() }
+            return [ledger.now.numbers.count, Int((pair.simulation.time - start).components.seconds)]
+        }
+    }
+
+    @Test("a graceful stop waits for a singleton's whole backlog", arguments: [false, true], [false, true])
+    func backlog(isBounded: Bool, withSystem: Bool) throws {
+        let options = SpawnOptions(
+            restart: .permanent,
+            mailbox: isBounded ? .bounded(3, overflow: .rejectNewest) : .unbounded
+        )
+        #expect(try stopHost(backlog: [4, 4, 1, 1, 4, 1], options, withSystem: withSystem)[0] == 6)
+    }
+
+    @Test("a graceful stop kills a singleton that is stuck, or exceeds its own timeout")
+    func stuck() throws {
+        #expect(try stopHost(backlog: [1000, 1], .permanent) == [0, 5])
+        let options = SpawnOptions(restart: .permanent, shutdown: .timeout(.seconds(3)))
+        #expect(try stopHost(backlog: [2, 2, 2], options) == [1, 3])
+    }
 }

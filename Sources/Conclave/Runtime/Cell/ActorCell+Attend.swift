@@ -149,6 +149,7 @@ extension ActorCell {
         case .backoffOver(let entry): if relations?.restartTimer === entry { restartIncarnation() }
         case .mailboxOverflowed: failOverOverflow()
         case .inspect(let inquiry): answer(inquiry)
+        case .locate(let report): report((lane == nil ? header.pointee.head : lane?.oldest)?.address ?? 0)
         case .endBatch: break  // the batch is over already
         case .job(let job): job.run(for: self)
         }

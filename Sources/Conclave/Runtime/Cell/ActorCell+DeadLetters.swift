@@ -43,7 +43,7 @@ extension ActorCell {
         case .watch(let watch): watch.deliverDown(.noProcess)
         case .link(let link): accept(link)
         case .end, .endTimeOver, .childEnded, .childStopped, .childStarted, .childGone, .restart, .backoffOver,
-            .inspect, .job:
+            .inspect, .locate, .job:
             return false
         }
         return true

@@ -28,6 +28,8 @@ enum SystemMail {
     case backoffOver(TimerEntry)
     /// A request for this actor's part of a snapshot.
     case inspect(Inquiry)
+    /// See `ActorHandle.reportMailPosition`.
+    case locate(@Sendable (UInt) -> Void)
     /// Ends the batch after this message: the handler is blocked and its worker has been replaced.
     case endBatch
     /// A message found the mailbox full, and the overflow policy is to fail the actor.

@@ -181,6 +181,9 @@ final class BoundedLane: @unchecked Sendable {
 
     // MARK: For observers
 
+    /// Only to compare with earlier values: the node may be freed at any time.
+    var oldest: NodePointer? { lock.withLock { queue.first } }
+
     /// Whether a handler has received a message from here.
     var hasDelivered: Bool { lock.withLock { wasMessageTaken } }
 

@@ -17,7 +17,7 @@ struct BoundedQueue {
     /// Invariant: empty while `messageCount` is below `capacity`.
     private var waiters = RoomWaiterList()
 
-    private var first: NodePointer?
+    private(set) var first: NodePointer?
     private var last: NodePointer?
     /// The last signal before the first message, if any. The search for the oldest message starts here.
     private var lastLeadingSignal: NodePointer?

@@ -67,6 +67,11 @@ package struct ActorHandle: Hashable, Sendable {
     /// Keeps `marker` until a local actor has received the messages that are waiting now, or has ended.
     package func keepBehindMail(_ marker: MailMarker) { cell.deliver(MarkerSignal(marker)) }
 
+    /// Lets a local actor report where it is in its mailbox. It does not while a handler holds its thread.
+    ///
+    /// Until the actor reaches an earlier marker, two positions differ exactly if it has received mail between them.
+    package func reportMailPosition(to report: @escaping @Sendable (UInt) -> Void) { cell.header.post(.locate(report)) }
+
     /// Calls `ended` on the thread where the actor ends, after the actor's last send. Returns a closure that cancels.
     @discardableResult
     package func watch(_ ended: @escaping @Sendable (ExitReason) -> Void) -> @Sendable () -> Void {
