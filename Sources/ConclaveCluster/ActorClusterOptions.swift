@@ -96,6 +96,19 @@ public struct ActorClusterOptions: Sendable {
         isFounder = false
     }
 
+    /// Lets errors of this type keep their type on the way between servers, in place of a `RemoteError`.
+    ///
+    /// This applies to replies, exit reasons, agents, and durable and distributed actors. Declare the type on all
+    /// servers. An error is still a `RemoteError` if it holds a reference or a reply, if it exceeds 16 KiB, or if the
+    /// receiver's build cannot read it.
+    ///
+    /// - Parameters:
+    ///   - type: may be declared once.
+    ///   - name: 1 to 255 bytes. It identifies the type in all builds, so keep it when you rename the type.
+    public mutating func declareError<Failure: Error & Codable>(_ type: Failure.Type, as name: String) {
+        remote.errors.add(type, as: name)
+    }
+
     /// The founders, if this server would found a cluster from empty storage.
     var unconfirmedFounders: Set<NodeID>? { isNewCluster && isFounder ? Set(peers.keys) : nil }
 
@@ -115,6 +128,7 @@ public struct ActorClusterOptions: Sendable {
             ((64 << 10)...RemoteOptions.highestMessageLimitBytes).contains(messageLimitBytes),
             "the limit of a message is 64 KiB to 256 MiB, not \(messageLimitBytes) bytes"
         )
+        if let mistake = remote.errors.mistake { throw ClusterError(.invalid, mistake) }
         try require(publishedActorPort != 0, "the published port for actors is 1 to 65,535, not 0")
         try require(memoryLimitBytes ?? .max >= MemoryLimit.minimumBytes, "the memory limit is at least 64 MiB")
         try require(

@@ -24,6 +24,7 @@ final class ClusterParts: Sendable {
     let unconfirmedFounders: Set<NodeID>?
     let durable: DurableOptions
     let requestRetention: RequestRetention
+    let errors: DeclaredErrors
     let system: ActorSystem
     let root: ActorHandle
     let server: RaftServer<ClusterMachine>
@@ -49,6 +50,7 @@ final class ClusterParts: Sendable {
         (id, times, evictsEarly) = (options.id, options.times, options.evictsEarly)
         (self.process, self.system, self.server, self.board) = (process, system, server, board)
         (durable, requestRetention) = (options.durable.fitting(options.remote), options.requestRetention)
+        errors = options.remote.errors
         root = try ActorHandle(rootOf: system)
         unconfirmedFounders = options.unconfirmedFounders
         shared = Guarded(Shared(lease: Lease(process: process)))
@@ -72,6 +74,13 @@ final class ClusterParts: Sendable {
     /// Whether `remote` can resolve an address of this process to a live reference.
     func reaches(_ server: NodeID, process: UInt64) -> Bool {
         process == (server == id ? self.process : shared.withLock { $0.peers[server] })
+    }
+
+    /// The form in which a durable actor's error travels and is stored. Release 0.2.0 reads only its description.
+    func packDurable(_ error: any Error) -> RemoteError {
+        var packed = errors.pack(error)
+        if packed.original != nil, !board.content.shards.isUpgraded { packed.original = nil }
+        return packed
     }
 
     /// The error of a call that got no answer.

@@ -7,9 +7,10 @@ import Synchronization
 
 /// Runs Swift's `distributed actor` on an `ActorCluster`. Arguments and results must be `Codable`.
 ///
-/// A remote call runs at most once. An error of the called method arrives as a `RemoteError`. If a call fails with an
-/// `AskError`, such as `timeout` or `stopped(.noConnection)`, it may have run. A reference stays valid when its
-/// connection is lost, and works again when the connection is back.
+/// A remote call runs at most once. An error of the called method arrives as a `RemoteError`, unless its type is
+/// declared with `ActorClusterOptions.declareError(_:as:)`. If a call fails with an `AskError`, such as `timeout` or
+/// `stopped(.noConnection)`, it may have run. A reference stays valid when its connection is lost, and works again when
+/// the connection is back.
 ///
 /// Neither this system, a name nor a remote reference keeps an actor alive.
 ///

@@ -13,6 +13,7 @@ package struct RemoteOptions: Sendable {
     package var heartbeat = Duration.milliseconds(250)
     /// An association ends if the peer is silent for this long.
     package var patience = Duration.seconds(3)
+    package var errors = DeclaredErrors()
     package var plantedBug: PlantedBug?
 
     /// Known bugs that the simulation's checkers must catch.

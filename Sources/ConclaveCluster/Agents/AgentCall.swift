@@ -35,8 +35,9 @@ extension AgentCall: Codable {
 extension ActorRef {
     /// Runs a function on a ``RemoteAgent``, and returns its result.
     ///
-    /// - Throws: the errors of `ask`; the function's error, which is a `RemoteError` if it comes from another server;
-    ///   a `RemoteError` with the type name `UnknownFunction` if the agent's build has not registered the function.
+    /// - Throws: the errors of `ask`; the function's error, which is a `RemoteError` if it comes from another server
+    ///   and its type is not declared; a `RemoteError` with the type name `UnknownFunction` if the agent's build has
+    ///   not registered the function.
     nonisolated(nonsending) public func call<Function: AgentFunction>(
         _ function: Function,
         timeout: Duration = .seconds(5)

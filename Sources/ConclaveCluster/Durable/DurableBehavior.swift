@@ -38,8 +38,9 @@ public protocol DurableBehavior: Codable, SendableMetatype {
 
     /// Handles one message. Its changes, sends and timers commit together, and its replies leave after that.
     ///
-    /// If it throws, nothing changes and the caller gets a `RemoteError`. It may run more than once for a message, and
-    /// only one run counts. So it must act only through `turn` and the message's replies.
+    /// If it throws, nothing changes and the caller gets a `RemoteError`, or the error itself if its type is declared.
+    /// It may run more than once for a message, and only one run counts. So it must act only through `turn` and the
+    /// message's replies.
     mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws
 }
 

@@ -123,8 +123,9 @@ final class Exports: Sendable {
 
     private func remove(_ number: UInt64, _ reason: ExitReason) {
         guard let export = state.withLock({ $0.remove(number) }), !export.watchers.isEmpty else { return }
-        let reason = reason.traveling
-        for (session, number) in export.watchers { session.post(.down(export: number, reason), .after(export.actor)) }
+        for (session, number) in export.watchers {
+            session.post(.down(export: number, reason.mapError(session.pack)), .after(export.actor))
+        }
     }
 
     func close() {

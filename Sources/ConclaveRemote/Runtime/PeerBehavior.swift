@@ -87,6 +87,7 @@ struct PeerBehavior: Behavior {
     private mutating func begin(_ process: UInt64, _ limit: Int, _ context: borrowing Context<Message>) {
         let session = Session(peer, process: process, messageLimitBytes: limit, actor: context.myself)
         self.session = session
+        if !options.errors.isEmpty { session.post(.cancel(reply: Record.takesEncodedErrors), .none) }
         for records in resent { _ = send(records) }
         peer.begin(session)
     }
@@ -187,15 +188,18 @@ struct PeerBehavior: Behavior {
         case .room(let export): session.freePlace(at: export)
         case .thrown(let number, let error):
             guard let reply = session.takeReply(number) else { return peer.directory.root.noteLateReply() }
-            reply.fail(error.error)
-        case .dropped(let number, let error): error.failAsks { session.takeReply(number)?.release() }
+            reply.fail(error.unpacked(options.errors))
+        case .dropped(let number, let error):
+            error.unpacked(options.errors).failAsks { session.takeReply(number)?.release() }
+        case .cancel(Record.takesEncodedErrors): session.state.withLock { $0.takesEncodedErrors = true }
         case .cancel(let number): session.expire(number)
         case .watch(let export): peer.directory.exports.watch(export, for: session)
-        case .down(let export, let reason): session.endProxies(of: export, reason)
+        case .down(let export, let reason): session.endProxies(of: export, reason.unpacked(options.errors))
         case .stop(let export, let order): peer.directory.exports.actor(export)?.stop(order)
         case .link(let number, let address, let export): try session.acceptLink(number, from: address, to: export)
         case .unlink(let number): session.takeLink(number)?.remove()
-        case .exit(let number, let reason): if let link = session.takeLink(number) { LinkHandle.exit([link], reason) }
+        case .exit(let number, let reason):
+            if let link = session.takeLink(number) { LinkHandle.exit([link], reason.unpacked(options.errors)) }
         }
     }
 

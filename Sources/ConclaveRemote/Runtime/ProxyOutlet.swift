@@ -139,8 +139,9 @@ final class ProxyOutlet: Outlet, @unchecked Sendable {
     func unlink(_ link: LinkHandle) { session?.endLink(link, .none) { .unlink($0) } }
 
     func exit(_ link: LinkHandle, of actor: ActorHandle, _ reason: ExitReason) {
-        let reason = reason.traveling
-        session?.endLink(link, .after(actor)) { .exit(link: $0, reason) }
+        guard let session else { return }
+        let reason = reason.mapError(session.pack)
+        session.endLink(link, .after(actor)) { .exit(link: $0, reason) }
     }
 }
 

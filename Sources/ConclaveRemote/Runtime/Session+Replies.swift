@@ -66,8 +66,8 @@ extension Session {
                 directory.root.noteDeadLetter(for: "/\(server)", of: Value.self, .failed(error))
                 endRelay(number, with: .thrown(reply: number, .other(error)))
             }
-        case .thrown(let error): endRelay(number, with: .thrown(reply: number, TravelingError(error)))
-        case .dropped(let error): endRelay(number, with: .dropped(reply: number, error.traveling))
+        case .thrown(let error): endRelay(number, with: .thrown(reply: number, TravelingError(error, pack)))
+        case .dropped(let error): endRelay(number, with: .dropped(reply: number, error.mapError(pack)))
         case .expired: endRelay(number) { _ in }
         }
     }

@@ -20,6 +20,8 @@ final class Session: Sendable {
         /// The peer's actor will look at the queue without being told.
         var isFlushDue = false
         var messagesSent = 0
+        /// See `Record.takesEncodedErrors`.
+        var takesEncodedErrors = false
         var room = WaitingRoom()
         /// How often the session has tried to queue a waiting sender's message.
         var waitersTried = 0

@@ -47,6 +47,10 @@ enum Record {
     case unlink(UInt64)
     case exit(link: UInt64, ExitReason)
 
+    /// A `cancel` with this number says that its sender reads an `EncodedError`. Release 0.2.0 ignores it, because no
+    /// reply has the number. It is the first record of an association, so it precedes each ask and watch.
+    static let takesEncodedErrors = UInt64.max
+
     fileprivate enum Tag: UInt8 {
         case letter, piece, receipt, room, thrown, dropped, cancel, watch, down, stop, link, unlink, exit
     }
@@ -57,7 +61,7 @@ enum Record {
         return letter.sizeBytes + 64 + 10 * letter.replyTimes.count > WireLimit.pieceBytes
     }
 
-    /// Errors inside the record must come from `traveling`, so that no user code runs here.
+    /// Errors inside the record must come from `Session.pack`, so that no user code runs here.
     func write(to bytes: inout [UInt8]) {
         func start(_ tag: Tag, _ number: UInt64) {
             bytes.append(tag.rawValue)

@@ -8,12 +8,14 @@ enum TravelingError {
     case ask(AskError)
     case other(RemoteError)
 
-    init(_ error: any Error) { self = (error as? AskError).map { .ask($0.traveling) } ?? .other(RemoteError(error)) }
+    init(_ error: any Error, _ pack: (any Error) -> RemoteError) {
+        self = (error as? AskError).map { .ask($0.mapError(pack)) } ?? .other(pack(error))
+    }
 
-    var error: any Error {
+    func unpacked(_ errors: DeclaredErrors) -> any Error {
         switch self {
-        case .ask(let error): error
-        case .other(let error): error
+        case .ask(let error): error.unpacked(errors)
+        case .other(let error): errors.unpack(error)
         }
     }
 }
@@ -27,21 +29,36 @@ extension RemoteError {
 }
 
 extension ExitReason {
-    /// The reason with a `RemoteError` in place of its error.
-    var traveling: ExitReason { if case .failed(let error) = self { .failed(RemoteError(error)) } else { self } }
+    func mapError(_ change: (any Error) -> any Error) -> ExitReason {
+        if case .failed(let error) = self { .failed(change(error)) } else { self }
+    }
+
+    func unpacked(_ errors: DeclaredErrors) -> ExitReason { mapError { errors.unpack(RemoteError($0)) } }
 }
 
 extension AskError {
-    var traveling: AskError {
+    func unpacked(_ errors: DeclaredErrors) -> AskError { mapError { errors.unpack(RemoteError($0)) } }
+
+    func mapError(_ change: (any Error) -> any Error) -> AskError {
         switch self {
-        case .stopped(let reason): .stopped(reason.traveling)
-        case .restarted(let reason): .restarted(after: reason.traveling)
+        case .stopped(let reason): .stopped(reason.mapError(change))
+        case .restarted(let reason): .restarted(after: reason.mapError(change))
         case .timeout, .noProcess, .unanswered, .selfCall, .mailboxFull: self
         }
     }
 }
 
-private enum ReasonTag: UInt8 { case normal, shutdown, failed, killed, noProcess, noConnection }
+extension Session {
+    /// The form in which an error travels to this peer. Runs the error's own code, so the caller must hold no lock.
+    func pack(_ error: any Error) -> RemoteError {
+        if state.withLock({ $0.takesEncodedErrors }) { return directory.options.errors.pack(error) }
+        var packed = RemoteError(error)
+        packed.original = nil
+        return packed
+    }
+}
+
+private enum ReasonTag: UInt8 { case normal, shutdown, failed, killed, noProcess, noConnection, failedWithOriginal }
 private enum AskErrorTag: UInt8 { case timeout, noProcess, stopped, restarted, unanswered, selfCall, mailboxFull }
 
 extension [UInt8] {
@@ -51,7 +68,7 @@ extension [UInt8] {
             append(0)
             append(error)
         case .other(let error):
-            append(1)
+            append(error.original == nil ? 1 : 2)
             append(error)
         }
     }
@@ -76,7 +93,7 @@ extension [UInt8] {
             switch reason {
             case .normal: .normal
             case .shutdown: .shutdown
-            case .failed: .failed
+            case .failed(let error): RemoteError(error).original == nil ? .failed : .failedWithOriginal
             case .killed: .killed
             case .noProcess: .noProcess
             case .noConnection: .noConnection
@@ -88,12 +105,18 @@ extension [UInt8] {
     private mutating func append(_ error: RemoteError) {
         append(text: error.typeName)
         append(text: error.text)
+        guard let original = error.original else { return }
+        for field in [original.name, original.bytes] {
+            append(varint: UInt64(field.count))
+            append(contentsOf: field)
+        }
     }
 }
 
 extension RecordReader {
     mutating func travelingError() throws(AssociationEnd) -> TravelingError {
-        try size(atMost: 1) == 0 ? .ask(askError()) : .other(remoteError())
+        let tag = try size(atMost: 2)
+        return try tag == 0 ? .ask(askError()) : .other(remoteError(hasOriginal: tag == 2))
     }
 
     mutating func askError() throws(AssociationEnd) -> AskError {
@@ -112,14 +135,19 @@ extension RecordReader {
         switch try choice() as ReasonTag {
         case .normal: .normal
         case .shutdown: .shutdown
-        case .failed: .failed(try remoteError())
+        case .failed: .failed(try remoteError(hasOriginal: false))
+        case .failedWithOriginal: .failed(try remoteError(hasOriginal: true))
         case .killed: .killed
         case .noProcess: .noProcess
         case .noConnection: .noConnection
         }
     }
 
-    private mutating func remoteError() throws(AssociationEnd) -> RemoteError {
-        RemoteError(typeName: try text(), text: try text())
+    private mutating func remoteError(hasOriginal: Bool) throws(AssociationEnd) -> RemoteError {
+        var error = RemoteError(typeName: try text(), text: try text())
+        guard hasOriginal else { return error }
+        let name = Array(try take(size(atMost: EncodedError.nameLimitBytes)))
+        error.original = EncodedError(name: name, bytes: Array(try take(size(atMost: EncodedError.limitBytes))))
+        return error
     }
 }

@@ -56,6 +56,13 @@ private struct Lend: AgentFunction {
     }
 }
 
+enum ShopError: Error, Codable, Equatable { case soldOut(item: Int) }
+
+/// The options of the article's example.
+func declareShopError(_ options: inout ActorClusterOptions) {
+    options.declareError(ShopError.self, as: "shop")
+}
+
 distributed actor Greeter {
     typealias ActorSystem = ClusterActorSystem
 

@@ -9,8 +9,8 @@ struct ServerPair: Sendable {
     let home: ActorCluster
     let away: ActorCluster
 
-    init() throws {
-        servers = try SimulatedActorCluster(simulation, servers: 2) { _ in }
+    init(options: (inout ActorClusterOptions) -> Void = { _ in }) throws {
+        servers = try SimulatedActorCluster(simulation, servers: 2, options: options) { _ in }
         home = try #require(servers.cluster(on: NodeID(1)))
         away = try #require(servers.cluster(on: NodeID(2)))
         try simulation.advance(by: .seconds(3))

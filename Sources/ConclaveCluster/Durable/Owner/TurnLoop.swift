@@ -72,7 +72,7 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
         } catch let error as ClusterError {
             return HeldTurn(input, failed: .failed(error), error.reason == .incompatible ? .obstacle : .ordinary)
         } catch {
-            return HeldTurn(input, failed: .thrown(RemoteError(error)), .ordinary)
+            return HeldTurn(input, failed: .thrown(cluster.parts.packDurable(error)), .ordinary)
         }
     }
 
@@ -85,7 +85,7 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
         defer { if SimulatedThread.sendCount != sends { cluster.parts.durable.onDirectSend?(key.description) } }
         try state.value.receive(message, &turn)
 
-        let verdict = Verdict.done(try replies.takeAnswers(limit: cluster.parts.durable.messageLimitBytes))
+        let verdict = Verdict.done(try replies.takeAnswers(cluster.parts))
         let saved = turn.isDeleted ? nil : try state.save()
         if !turn.steps.isEmpty { held.steps += turn.steps }
         if let saved { held.steps.append(.save(saved)) }

@@ -33,16 +33,18 @@ final class TurnReplies: ReplyReader {
     }
 
     /// Ends the replies like `discard`, and returns their answers in the order of the message.
-    func takeAnswers(limit: Int) throws(ClusterError) -> [Answer] {
+    func takeAnswers(_ parts: ClusterParts) throws(ClusterError) -> [Answer] {
+        let limit = parts.durable.messageLimitBytes
         var (answers, bytes) = ([Answer](), 0)
         while let entry = made.popLast() {
-            let answer = try Self.take(entry.reply, entry.type, limit: limit)
+            let answer = try Self.take(entry.reply, entry.type, parts)
             switch answer {
             case .none: continue
             case .value where entry.type == Done.self && entry.index == 0 && made.isEmpty && answers.isEmpty:
                 return Self.onlyDone
             case .value(let value): bytes += value.count
-            case .thrown: bytes += 2 * DurableLimit.reasonBytes
+            case .thrown(let error):
+                bytes += 2 * DurableLimit.reasonBytes + (error.original.map { $0.name.count + $0.bytes.count } ?? 0)
             }
             guard bytes <= limit else {
                 throw ClusterError(.limit, "the answers to one message have at most \(limit) bytes. Split the data")
@@ -53,13 +55,13 @@ final class TurnReplies: ReplyReader {
         return answers
     }
 
-    private static func take<Value: Encodable>(_ reply: KeptReply, _ type: Value.Type, limit: Int) throws(ClusterError)
-        -> Answer
+    private static func take<Value: Encodable>(_ reply: KeptReply, _ type: Value.Type, _ parts: ClusterParts)
+        throws(ClusterError) -> Answer
     {
         let value: Value?
-        do { value = try reply.take(type) } catch { return .thrown(RemoteError(error)) }
+        do { value = try reply.take(type) } catch { return .thrown(parts.packDurable(error)) }
         guard let value else { return .none }
         if type == Done.self { return .value(Done.encoded) }
-        return .value(try encodeDurable(value, as: "a durable actor's answer", limit: limit))
+        return .value(try encodeDurable(value, as: "a durable actor's answer", limit: parts.durable.messageLimitBytes))
     }
 }

@@ -30,12 +30,12 @@ struct Call: Sendable {
                 let reply = replies[index]
                 switch index < answers.count ? answers[index] : .none {
                 case .value(let bytes): reply.succeed(bytes)
-                case .thrown(let error): reply.fail(error)
+                case .thrown(let error): reply.fail(parts.errors.unpack(error))
                 case .none: reply.fail(AskError.unanswered)
                 }
             }
             return
-        case .thrown(let thrown): error = thrown
+        case .thrown(let thrown): error = parts.errors.unpack(thrown)
         case .failed(let failure) where failure.reason == .timeout && !replies.isEmpty:
             for reply in replies where reply.isAwaited { reply.fail(AskError.timeout) }
             return

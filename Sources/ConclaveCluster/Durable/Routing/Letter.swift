@@ -106,13 +106,20 @@ extension FieldWriter {
                 case .value(let bytes):
                     put(byte: 1)
                     put(blob: bytes)
-                case .thrown(let error): put(2, error.typeName, error.text)
+                case .thrown(let error): put(error)
                 }
             }
-        case .thrown(let error): put(2, error.typeName, error.text)
+        case .thrown(let error): put(error)
         case .failed(let error): put(3, error.reason.description, error.description)
         case .moved: put(byte: 4)
         }
+    }
+
+    private mutating func put(_ error: RemoteError) {
+        guard let original = error.original else { return put(2, error.typeName, error.text) }
+        put(5, error.typeName, error.text)
+        put(blob: original.name)
+        put(blob: original.bytes)
     }
 
     private mutating func put(_ code: UInt8, _ name: String, _ text: String) {
@@ -128,18 +135,28 @@ extension FieldReader {
         case 1:
             var answers: [Answer] = []
             for _ in 0..<(try count(atMost: Verdict.replyLimit)) {
-                switch try count(atMost: 2) {
+                switch try byte() {
                 case 0: answers.append(.none)
                 case 1: answers.append(.value(try blob()))
-                default: answers.append(.thrown(try RemoteError(typeName: text(), text: text())))
+                case 2: answers.append(.thrown(try RemoteError(typeName: text(), text: text())))
+                case 5: answers.append(.thrown(try declaredError()))
+                default: throw UnreadableClusterData()
                 }
             }
             return .done(answers)
         case 2: return .thrown(try RemoteError(typeName: text(), text: text()))
         case 3: return .failed(try ClusterError(ClusterError.Reason(description: text()), text()))
         case 4: return .moved
+        case 5: return .thrown(try declaredError())
         default: throw UnreadableClusterData()
         }
+    }
+
+    private mutating func declaredError() throws(UnreadableClusterData) -> RemoteError {
+        var error = try RemoteError(typeName: text(), text: text())
+        let name = try blob(atMost: EncodedError.nameLimitBytes)
+        error.original = EncodedError(name: name, bytes: try blob(atMost: EncodedError.limitBytes))
+        return error
     }
 
     private mutating func text() throws(UnreadableClusterData) -> String {
