@@ -34,6 +34,7 @@ public final class ActorCluster: Sendable {
     let lastRequest = Atomic<NameClaims.Request>(0)
     let routers = Guarded<[ClusterName: any AnyRoute]>([:])
     let offered = Guarded<Set<ClusterName>>([])
+    private let removals = RunningCalls()
     let hosted = Mutex<[ClusterName: (type: Any.Type, front: ActorHandle)]>([:])
 
     /// Starts the cluster's actors on a running Raft server.
@@ -93,12 +94,14 @@ public final class ActorCluster: Sendable {
 
     /// Removes a server for good. Its id can be used again with empty storage.
     ///
-    /// If that is this server, it first hands its singletons over, and stops afterwards even if the call fails. Any
-    /// other server loses its names and singletons as if it had crashed.
+    /// If that is this server, it first hands its singletons over, and stops afterwards even if the call fails.
+    /// `stop` and `terminated` wait for that. Any other server loses its names and singletons as if it had crashed.
     ///
     /// - Throws: the same errors as `add`.
     public func remove(_ server: NodeID, timeout: Duration = .seconds(10)) async throws {
         guard server == id else { return try await client.remove(server, timeout: timeout) }
+        removals.begin()
+        defer { removals.end() }
         let raft = parts.server.status.current
         if raft.voters == [id] {
             guard let successor = raft.learners.first else {
@@ -110,10 +113,10 @@ public final class ActorCluster: Sendable {
         do {
             try await client.remove(id, timeout: timeout)
         } catch {
-            await stop()
+            await stopServer()
             throw error
         }
-        await stop()
+        await stopServer()
     }
 
     /// Hands this server's singletons over at once, stops its named actors, and stops the server. A shutdown of the
@@ -127,18 +130,19 @@ public final class ActorCluster: Sendable {
     /// Do not await this in a handler of a singleton or a named actor, which would wait for itself until it is killed.
     public func stop() async {
         await stopActors()
-        await remote.stopped()
-        await client.stop()
-        parts.server.node.stop()
-        _ = await parts.server.terminated()
+        await removals.ended()
+        await stopServer()
     }
 
-    /// Waits until this server has stopped.
+    /// Waits until this server has stopped, so that the program can exit. That includes a removal of this server that
+    /// it has begun itself.
     ///
     /// - Returns: `shutdown` after a stop. After `failed`, for example because of a disk error, restart the program.
     /// - Throws: `CancellationError` as soon as the calling task is cancelled. The server is not affected.
     public func terminated() async throws(CancellationError) -> ExitReason {
         let reason = try await actors.supervisor.terminated()
+        // Raft stops last.
+        _ = try await parts.server.node.terminated()
         if let failure = parts.shared.withLock({ $0.failure }) { return failure }
         return if case .noProcess = reason { .shutdown } else { reason }
     }
@@ -146,6 +150,14 @@ public final class ActorCluster: Sendable {
     private func stopActors() async {
         actors.supervisor.stop()
         _ = await actors.supervisor.terminatedRegardless()
+    }
+
+    /// Stops what is left after `stopActors`.
+    private func stopServer() async {
+        await remote.stopped()
+        await client.stop()
+        parts.server.node.stop()
+        _ = await parts.server.terminated()
     }
 
     func query(_ query: ClusterQuery, timeout: Duration) async throws -> ClusterAnswer {
