@@ -73,8 +73,8 @@ public final class ActorCluster: Sendable {
 
     /// Adds a server to the running cluster. Start it first, with `ActorClusterOptions(joiningAs:)`.
     ///
-    /// A cluster has at most nine servers. Up to five vote: the leader promotes and demotes servers by itself. No name
-    /// and no singleton moves when a server joins.
+    /// A cluster has at most nine servers. Up to five vote: the leader promotes running servers, and demotes those that
+    /// have been silent for five leases. No name and no singleton moves when a server joins.
     ///
     /// - Parameters:
     ///   - server: an id that is not in use.

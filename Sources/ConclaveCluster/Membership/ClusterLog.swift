@@ -11,6 +11,7 @@ struct ClusterLog {
     private let startedAt: UInt64
     private var ownership = Ownership()
     private var members: [NodeID] = []
+    private var voters: [NodeID] = []
     /// Nil until the first line about it.
     private var hasMajority: Bool?
     private var trafficDueAt: UInt64
@@ -32,6 +33,9 @@ struct ClusterLog {
                 let risk = "If this server lost its storage, it could found a second cluster"
                 parts.log(.warning, "isNewCluster is set, but the cluster has grown. \(risk). Start it without")
             }
+        }
+        if exchange(&voters, with: raft.voters) != raft.voters {
+            parts.log(.info, "the voters are \(voters.map(\.description).joined(separator: ", "))")
         }
         if hasMajority != false, now >= startedAt + parts.times.lease, !parts.hasMajority {
             hasMajority = false

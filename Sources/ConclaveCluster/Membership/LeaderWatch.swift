@@ -61,17 +61,3 @@ struct LeaderWatch {
         return (due, next)
     }
 }
-
-extension Configuration {
-    static let voterLimit = 5
-
-    /// The next change toward as many voters as possible, up to `voterLimit`. Prefers votes for active servers.
-    func voterChange(leader: NodeID, _ ownership: Ownership) -> ConfigurationStep? {
-        func isActive(_ server: NodeID) -> Bool { ownership.tenure(of: server)?.phase == .active }
-        guard !isJoint else { return nil }
-        if voters.count < Self.voterLimit { return learners.first(where: isActive).map { .promote($0) } }
-        guard voters.count > Self.voterLimit else { return nil }
-        let others = voters.filter { $0 != leader }
-        return (others.last { !isActive($0) } ?? others.last).map { .demote($0) }
-    }
-}

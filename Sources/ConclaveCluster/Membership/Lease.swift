@@ -12,6 +12,8 @@ struct LeaseTimes: Sendable {
     var margin: UInt64 { lease / 10 }
     /// The silence before a suspension, and the time limit for each step of a graceful stop: 1 s.
     var patience: UInt64 { lease / 2 }
+    /// The silence before a server loses its vote: 10 s. A restart usually takes less.
+    var absence: UInt64 { 5 * lease }
 }
 
 /// This process's right to run named actors and singletons. A pure value; times are nanoseconds of the system's clock.

@@ -38,6 +38,7 @@ struct Steward: Behavior {
     private let names: ActorRef<NameKeeper.Message>
     private var singletons: Singletons
     private var watch: LeaderWatch
+    private var voters: VoterPlan
     private var log: ClusterLog
     /// As of the last tick or check.
     private var raft: RaftStatus
@@ -65,6 +66,7 @@ struct Steward: Behavior {
         self.names = names
         singletons = Singletons(parts)
         watch = LeaderWatch(id: parts.id, times: parts.times, evictsEarly: parts.evictsEarly)
+        voters = VoterPlan(leader: parts.id, times: parts.times)
         log = ClusterLog(parts)
         raft = parts.server.status.current
     }
@@ -85,6 +87,7 @@ struct Steward: Behavior {
         case .check: followRaft(context)
         case .renewed(let answer, let askedAt): renewed(answer, askedAt: askedAt, now: now)
         case .silence(let silence):
+            voters.silence = silence
             let suspects = watch.suspects(in: parts.board.content.ownership.tenures, silence: silence, at: now)
             for epoch in suspects { propose(.suspend(epoch: epoch), at: now, context) }
         case .refused(let command):
@@ -160,11 +163,12 @@ struct Steward: Behavior {
         let myself = context.myself
         raft = parts.server.status.current
         followPeers()
+        if raft.role != .leader { voters.silence = [:] }
         guard raft.role == .leader, !isChangingVoters, stop == nil,
-            let step = raft.configuration.voterChange(leader: parts.id, parts.board.content.ownership)
+            let step = voters.nextStep(from: raft.configuration, parts.board.content.ownership)
         else { return }
         isChangingVoters = true
-        parts.server.administrate(.change([step]), AdminCompletion { _ in myself.send(.votersChanged) })
+        parts.server.change(step, from: raft.configuration, AdminCompletion { _ in myself.send(.votersChanged) })
     }
 
     /// Sets a timer for a deadline that would pass before the next tick.

@@ -10,6 +10,8 @@ enum MembershipMessage: Sendable {
     /// A member reports that this server is not in the committed configuration at this entry.
     case reportedRemoved(of: LogIndex, by: NodeID)
     case asked(AdminCommand, AdminCompletion)
+    /// See `RaftServer.change`.
+    case planned(ConfigurationStep, from: Configuration, AdminCompletion)
     /// An operator's request that a follower forwards.
     case passedOn(AdminCommand, request: UInt64, from: NodeID)
     /// The leader's answer to a forwarded request. Nil means success.
@@ -115,6 +117,12 @@ struct Membership {
             core.removalReported(of: index)
         case .asked(let command, let completion):
             perform(administration.request(command, by: .client(completion), &core, deadline: deadline))
+        case .planned(let step, let configuration, let completion):
+            // Requests begin in order, so no other change can come between this check and the step.
+            guard core.role == .leader, core.configuration == configuration, isIdle else {
+                return completion.end(.failure(.refused(.changeInProgress)))
+            }
+            perform(administration.request(.change([step]), by: .client(completion), &core, deadline: deadline))
         case .passedOn(let command, let request, let sender):
             let requester = Administration<AdminCompletion>.Requester.server(sender, request: request)
             perform(administration.request(command, by: requester, &core, deadline: deadline))

@@ -271,6 +271,12 @@ package final class RaftServer<Machine: StateMachine>: Sendable {
         consensus.send(.membership(.asked(command, completion)))
     }
 
+    /// Makes a change that was planned for `configuration`. Refuses it with `changeInProgress` if this server does not
+    /// lead, has another configuration by now, or has other requests pending.
+    package func change(_ step: ConfigurationStep, from configuration: Configuration, _ completion: AdminCompletion) {
+        consensus.send(.membership(.planned(step, from: configuration, completion)))
+    }
+
     /// Takes a snapshot on this server, so that its log can be truncated.
     package func takeSnapshot(_ completion: AdminCompletion) { writer.send(.snapshotWanted(completion)) }
 

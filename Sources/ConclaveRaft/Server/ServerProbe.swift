@@ -53,6 +53,8 @@ struct ProbedConsensus: Behavior {
             take(.persisted(ticket, writes: writes), as: .persisted(ticket), context)
         case .membership(.asked(let command, let completion)):
             take(.membership(.asked(command, completion)), as: .change, context)
+        case .membership(.planned(let step, let configuration, let completion)):
+            take(.membership(.planned(step, from: configuration, completion)), as: .change, context)
         case .membership(.passedOn(let command, let request, let peer)):
             take(.membership(.passedOn(command, request: request, from: peer)), as: .change, context)
         case let other: take(other, as: .other, context)

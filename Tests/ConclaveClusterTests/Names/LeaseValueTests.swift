@@ -69,19 +69,6 @@ import Testing
         #expect(suspicion(&elected, silentSince: 5000) == 5400)
     }
 
-    @Test("the leader promotes active learners up to five voters, and demotes beyond")
-    func voters() {
-        func change(voters: UInt64, learners: [UInt64] = [], active: [UInt64]) -> ConfigurationStep? {
-            let ids = (1...voters).map { NodeID($0) }
-            return Configuration(voters: ids, learners: learners.map { NodeID($0) })
-                .voterChange(leader: NodeID(voters), Ownership(tenures: active.map { tenure($0) }))
-        }
-        #expect(change(voters: 4, learners: [5, 6], active: [6]) == .promote(NodeID(6)))
-        #expect(change(voters: 5, learners: [6], active: [6]) == nil)
-        #expect(change(voters: 6, active: [1, 3, 4, 5, 6]) == .demote(NodeID(2)))
-        #expect(change(voters: 6, active: [1, 2, 3, 4, 5, 6]) == .demote(NodeID(5)))
-    }
-
     @Test("each step of a graceful stop has a deadline, but leaving waits for singletons")
     func gracefulStop() {
         var stop = GracefulStop(times: times, at: 0)
