@@ -102,13 +102,7 @@ public final class ActorCluster: Sendable {
         guard server == id else { return try await client.remove(server, timeout: timeout) }
         removals.begin()
         defer { removals.end() }
-        let raft = parts.server.status.current
-        if raft.voters == [id] {
-            guard let successor = raft.learners.first else {
-                throw ClusterError(.invalid, "the only server of a cluster cannot be removed. Stop it instead")
-            }
-            try await client.promote(successor, timeout: timeout)
-        }
+        try await promoteSuccessor(timeout: timeout)
         await stopActors()
         do {
             try await client.remove(id, timeout: timeout)
@@ -117,6 +111,25 @@ public final class ActorCluster: Sendable {
             throw error
         }
         await stopServer()
+    }
+
+    /// Makes sure that this server is not the only voter. A learner tells whether it may vote only when it joins.
+    private func promoteSuccessor(timeout: Duration) async throws {
+        let startedAt = parts.now
+        while case let raft = parts.server.status.current, raft.voters == [id] {
+            let ownership = parts.board.content.ownership
+            if let successor = raft.learners.first(where: ownership.canTakeVote) {
+                return try await client.promote(successor, timeout: timeout)
+            }
+            guard raft.learners.contains(where: { ownership.tenure(of: $0)?.phase != .active }) else {
+                throw ClusterError(.invalid, "the only server that may vote cannot be removed. Stop it instead")
+            }
+            guard !parts.isStopped else { throw ClusterError.stopped }
+            guard .nanoseconds(parts.now - startedAt) < timeout else {
+                throw ClusterError(.timeout, "no active server can take over this server's vote. Start one first")
+            }
+            try await system.clock.sleep(for: .nanoseconds(parts.times.tick))
+        }
     }
 
     /// Hands this server's singletons over at once, stops its named actors, and stops the server. A shutdown of the

@@ -29,6 +29,12 @@ public struct ActorClusterOptions: Sendable {
     /// starts a second cluster, with its own singletons and with tokens that begin again. The log warns if it is set
     /// while the cluster has members that are no founders.
     public var isNewCluster = false
+    /// Whether this server may get a vote; true by default. Only a server that joins can clear it.
+    ///
+    /// Clear it on servers that come and go, or are far away: they then never count toward a majority. They still hold
+    /// all data, and can own names, singletons and durable actors. The first such server becomes active only while all
+    /// members run, none of them release 0.2.0. That release cannot open the cluster's data afterwards.
+    public var mayVote = true
     /// An open port to use instead of listening at this server's address; nil by default.
     ///
     /// Use it to listen on all interfaces, or to learn the free ports of several founders before any of them starts.
@@ -123,6 +129,7 @@ public struct ActorClusterOptions: Sendable {
         }
         try require(peers[id] != nil, "\(id) is not among the peers. Add its own address")
         try require(peers.count <= ClusterState.serverLimit, "a cluster has at most 9 servers, not \(peers.count)")
+        try require(mayVote || !isFounder, "a founder votes. Clear mayVote only on a server that joins")
         try require(LeaseTimes.allowedNanoseconds.contains(times.lease), "a lease lasts 0.5 to 120 s, not \(lease)")
         try require(
             ((64 << 10)...RemoteOptions.highestMessageLimitBytes).contains(messageLimitBytes),

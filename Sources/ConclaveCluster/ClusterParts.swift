@@ -21,6 +21,7 @@ final class ClusterParts: Sendable {
     let process: UInt64
     let times: LeaseTimes
     let evictsEarly: Bool
+    let mayVote: Bool
     let unconfirmedFounders: Set<NodeID>?
     let durable: DurableOptions
     let requestRetention: RequestRetention
@@ -52,7 +53,7 @@ final class ClusterParts: Sendable {
         (durable, requestRetention) = (options.durable.fitting(options.remote), options.requestRetention)
         errors = options.remote.errors
         root = try ActorHandle(rootOf: system)
-        unconfirmedFounders = options.unconfirmedFounders
+        (unconfirmedFounders, mayVote) = (options.unconfirmedFounders, options.mayVote)
         shared = Guarded(Shared(lease: Lease(process: process)))
         remote = try RemoteNode(id: id, process: process, options: options.remote, transport: transport, in: system) {
             [remoteEvents] in remoteEvents.publish($0)

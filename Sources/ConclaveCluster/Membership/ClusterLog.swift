@@ -18,6 +18,7 @@ struct ClusterLog {
     private var reportedMessages: [NodeID: Int] = [:]
     private var reportedNames = 0
     private var missing = MissingConnections()
+    private var warnsOfJoinAt: UInt64?
 
     init(_ parts: ClusterParts) {
         self.parts = parts
@@ -107,6 +108,14 @@ struct ClusterLog {
         } else {
             parts.log(.error, "this server cannot join: a cluster has at most nine servers. Remove one")
         }
+    }
+
+    /// Stays silent for a lease, because the members may not have reported their versions yet.
+    mutating func joinNotAdmitted(_ gap: VersionGap, at now: UInt64) {
+        guard let due = warnsOfJoinAt else { return warnsOfJoinAt = now + parts.times.lease }
+        guard now >= due else { return }
+        warnsOfJoinAt = now + 30 * parts.times.lease
+        parts.log(.warning, "this server has no vote, and cannot become active yet: \(gap)")
     }
 
     func note(_ event: RemoteEvent) {

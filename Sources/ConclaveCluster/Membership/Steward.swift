@@ -19,7 +19,7 @@ struct Steward: Behavior {
         case silence([NodeID: UInt64])
         case refused(ClusterCommand)
         /// A member cannot apply this command yet.
-        case notAdmitted(ClusterCommand)
+        case notAdmitted(ClusterCommand, VersionGap)
         case votersChanged
         case remote(RemoteEvent)
         case namesEnded(through: UInt64)
@@ -93,7 +93,8 @@ struct Steward: Behavior {
         case .refused(let command):
             proposed[command] = now + 30 * parts.times.lease
             log.limitReached(command)
-        case .notAdmitted(.passOn(let name, let token)): propose(.resign(name, token: token), at: now, context)
+        case .notAdmitted(.join, let gap): log.joinNotAdmitted(gap, at: now)
+        case .notAdmitted(.passOn(let name, let token), _): propose(.resign(name, token: token), at: now, context)
         case .notAdmitted: break
         case .votersChanged: isChangingVoters = false
         case .remote(let event): follow(event, context)
@@ -186,7 +187,7 @@ struct Steward: Behavior {
             command.encoded,
             EntryCompletion { result in
                 if result == .success(.full) { myself.send(.refused(command)) }
-                if case .failure(.notAdmitted) = result { myself.send(.notAdmitted(command)) }
+                if case .failure(.notAdmitted(let gap)) = result { myself.send(.notAdmitted(command, gap)) }
             }
         )
     }
@@ -236,8 +237,9 @@ struct Steward: Behavior {
     /// What brings this server's tenure closer to the one that it wants.
     private func tenureCommand(_ own: Tenure?, at now: UInt64) -> ClusterCommand? {
         guard let own else {
-            let mayJoin = stop == nil && (raft.standing == .voter || raft.standing == .learner)
-            return mayJoin ? .join(parts.id, process: parts.process, leaseNanoseconds: parts.times.lease) : nil
+            guard stop == nil, raft.standing == .voter || raft.standing == .learner else { return nil }
+            // There is no fallback for `mayVote`: a leader of release 0.2.0 promotes every learner that has a tenure.
+            return .join(parts.id, process: parts.process, leaseNanoseconds: parts.times.lease, mayVote: parts.mayVote)
         }
         // An earlier process may still run, for example on a machine whose id was given to this one.
         guard own.process == parts.process else { return own.phase == .suspended ? nil : .suspend(epoch: own.epoch) }

@@ -28,14 +28,19 @@ struct VoterPlan {
         let (voters, silence, times) = (configuration.voters, silence, times)
         func isActive(_ server: NodeID) -> Bool { ownership.tenure(of: server)?.phase == .active }
         func isAbsent(_ server: NodeID) -> Bool { !isActive(server) && silence[server] ?? 0 >= times.absence }
+        // A voter may restart with `mayVote` cleared.
+        let unwilling = voters.last { ownership.tenure(of: $0)?.mayVote == false }
 
-        if voters.count > Self.fewestVoters, let absent = voters.last(where: isAbsent) { return .demote(absent) }
-        let spares = configuration.learners.filter(isActive)
+        if voters.count > Self.fewestVoters, let server = voters.last(where: isAbsent) ?? unwilling {
+            return .demote(server)
+        }
+        let spares = configuration.learners.filter(ownership.canTakeVote)
         if voters.count < Self.mostVoters, let first = spares.first {
             let candidate = lastCandidate.flatMap { last in spares.first { $0 > last } } ?? first
             lastCandidate = candidate
             return .promote(candidate)
         }
+        if voters.count > 1, let unwilling { return .demote(unwilling) }
         guard voters.count > Self.mostVoters else { return nil }
         let others = voters.filter { $0 != leader }
         return (others.last { !isActive($0) } ?? others.last).map { .demote($0) }

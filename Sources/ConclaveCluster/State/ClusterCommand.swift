@@ -5,7 +5,7 @@ package import RaftCore
 /// Commands need no session. Each names an epoch, a token or a ticket, so that a late or repeated one is harmless.
 enum ClusterCommand: Hashable, Sendable {
     /// Begins a tenure, unless the server still has one.
-    case join(NodeID, process: UInt64, leaseNanoseconds: UInt64)
+    case join(NodeID, process: UInt64, leaseNanoseconds: UInt64, mayVote: Bool = true)
     /// From now on the lease cannot be renewed.
     case suspend(epoch: UInt64)
     /// Ends a suspended tenure. The proposer has waited until its lease is over.
@@ -26,18 +26,26 @@ enum ClusterCommand: Hashable, Sendable {
 }
 
 extension ClusterCommand {
-    /// The first byte is the `machineVersion` that introduced the command.
+    /// The `machineVersion` that introduced the command. It is the first byte.
+    private var version: UInt8 {
+        switch self {
+        case .join(_, _, _, mayVote: false): 1
+        case .passOn: 1
+        default: 0
+        }
+    }
+
     var encoded: [UInt8] {
         var writer = FieldWriter()
         func put(_ kind: UInt8, _ name: ClusterName?, _ numbers: [UInt64], _ address: StoredAddress? = nil) {
-            writer.put(byte: 0)
+            writer.put(byte: version)
             writer.put(byte: kind)
             if let name { writer.put(name) }
             for number in numbers { writer.put(number) }
             if let address { writer.put(address) }
         }
         switch self {
-        case .join(let server, let process, let lease): put(1, nil, [server.rawValue, process, lease])
+        case .join(let server, let process, let lease, _): put(1, nil, [server.rawValue, process, lease])
         case .suspend(let epoch): put(2, nil, [epoch])
         case .evict(let epoch): put(3, nil, [epoch])
         case .retire(let epoch): put(4, nil, [epoch])
@@ -47,7 +55,7 @@ extension ClusterCommand {
         case .offer(let name, let epoch): put(8, name, [epoch])
         case .started(let name, let token, let address): put(9, name, [token], address)
         case .resign(let name, let token): put(10, name, [token])
-        case .passOn(let name, let token): return [1] + Self.resign(name, token: token).encoded.dropFirst()
+        case .passOn(let name, let token): put(10, name, [token])
         }
         return writer.bytes
     }
@@ -56,6 +64,8 @@ extension ClusterCommand {
         var from = FieldReader(bytes)
         switch (try from.byte(), try from.byte()) {
         case (0, 1): self = try .join(from.server(), process: from.number(), leaseNanoseconds: from.lease())
+        case (1, 1):
+            self = try .join(from.server(), process: from.number(), leaseNanoseconds: from.lease(), mayVote: false)
         case (0, 2): self = try .suspend(epoch: from.number())
         case (0, 3): self = try .evict(epoch: from.number())
         case (0, 4): self = try .retire(epoch: from.number())

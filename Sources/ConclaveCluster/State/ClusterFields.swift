@@ -11,6 +11,8 @@ struct UnreadableClusterData: Error, Hashable, CustomStringConvertible {
 /// Writes the fields of the cluster's stored formats. Integers are little-endian.
 struct FieldWriter {
     static let addressLimitBytes = 4096
+    /// Set in a tenure's phase if its server never votes. Only a command of version 1 makes such a tenure.
+    static let noVoteBit: UInt8 = 0x80
 
     private(set) var bytes: [UInt8] = []
 
@@ -36,7 +38,7 @@ struct FieldWriter {
 
     mutating func put(_ tenure: Tenure) {
         put(tenure.server.rawValue, tenure.process, tenure.epoch, tenure.leaseNanoseconds, tenure.lastTicket)
-        put(byte: tenure.phase.rawValue)
+        put(byte: tenure.phase.rawValue | (tenure.mayVote ? 0 : Self.noVoteBit))
     }
 
     mutating func put(_ binding: NameBinding) {
@@ -93,8 +95,9 @@ struct FieldReader {
     mutating func tenure() throws(UnreadableClusterData) -> Tenure {
         var tenure = try Tenure(server: server(), process: number(), epoch: number(), leaseNanoseconds: lease())
         tenure.lastTicket = try number()
-        guard let phase = Tenure.Phase(rawValue: try byte()) else { throw UnreadableClusterData() }
-        tenure.phase = phase
+        let bits = try byte()
+        guard let phase = Tenure.Phase(rawValue: bits & ~FieldWriter.noVoteBit) else { throw UnreadableClusterData() }
+        (tenure.phase, tenure.mayVote) = (phase, bits & FieldWriter.noVoteBit == 0)
         return tenure
     }
 

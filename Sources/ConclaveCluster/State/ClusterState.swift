@@ -17,10 +17,13 @@ struct ClusterState: Equatable, Sendable {
 
     mutating func apply(_ command: ClusterCommand) -> ClusterAnswer {
         switch command {
-        case .join(let server, let process, let lease):
+        case .join(let server, let process, let lease, let mayVote):
             guard ownership.tenure(of: server) == nil else { return .stale }
             guard ownership.tenures.count < Self.serverLimit else { return .full }
-            ownership.tenures.append(Tenure(server: server, process: process, epoch: next(), leaseNanoseconds: lease))
+            let epoch = next()
+            ownership.tenures.append(
+                Tenure(server: server, process: process, epoch: epoch, leaseNanoseconds: lease, mayVote: mayVote)
+            )
             return .done
         case .suspend(let epoch): return change(epoch, to: .suspended)
         case .retire(let epoch): return change(epoch, to: .retiring)

@@ -24,6 +24,8 @@ package struct Tenure: Hashable, Sendable {
     /// The highest ticket of an applied `register` or `release`. A command with a lower one was overtaken by its retry.
     var lastTicket: UInt64 = 0
     var phase = Phase.active
+    /// See `ActorClusterOptions.mayVote`.
+    var mayVote = true
 }
 
 /// The actor that has a name.
@@ -54,6 +56,8 @@ struct Ownership: Hashable, Sendable {
     func tenure(of server: NodeID) -> Tenure? { tenures.first { $0.server == server } }
 
     func tenure(epoch: UInt64?) -> Tenure? { tenures.first { $0.epoch == epoch } }
+
+    func canTakeVote(_ server: NodeID) -> Bool { tenure(of: server).map { $0.phase == .active && $0.mayVote } ?? false }
 
     /// The active candidate with the fewest singletons, and of those the oldest. Takes `avoided` only as a last resort.
     func bestOwner(among candidates: [UInt64], avoiding avoided: UInt64?) -> UInt64? {

@@ -60,12 +60,14 @@ final class ActorHost<Program: Sendable>: Sendable {
 
     let id: NodeID
     private let world: ActorWorld<Program>
+    private let mayVote: Bool
     private let state = Mutex(State())
 
     /// Only stored in the membership. The simulated networks find servers by id.
     static func address(of id: NodeID) -> String { "127.0.0.1:\(10_000 + id.rawValue)" }
 
-    init(_ id: NodeID, founders: Configuration, in world: ActorWorld<Program>) throws {
+    init(_ id: NodeID, founders: Configuration, mayVote: Bool, in world: ActorWorld<Program>) throws {
+        self.mayVote = mayVote
         self.id = id
         self.world = world
         let address = Self.address(of: id)
@@ -126,7 +128,7 @@ final class ActorHost<Program: Sendable>: Sendable {
     private func startProgram() throws {
         guard let raft = server?.running, let board = state.withLock({ $0.board }) else { return }
         var options = world.options
-        options.id = id
+        (options.id, options.mayVote) = (id, mayVote)
         let cluster = try ActorCluster(
             options,
             address: Self.address(of: id),

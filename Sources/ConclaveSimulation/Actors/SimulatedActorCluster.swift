@@ -59,15 +59,20 @@ public final class SimulatedActorCluster<Program: Sendable>: Sendable {
     /// Starts a new server with the next id and an empty disk. It waits until `ActorCluster.add` adds it.
     ///
     /// - Throws: any error from starting the server.
-    public func startJoiningServer() throws -> ActorCluster {
+    public func startJoiningServer() throws -> ActorCluster { try startJoiningServer(mayVote: true) }
+
+    /// Like ``startJoiningServer()``, with this value of `ActorClusterOptions.mayVote`.
+    ///
+    /// - Throws: any error from starting the server.
+    public func startJoiningServer(mayVote: Bool) throws -> ActorCluster {
         let id = NodeID(UInt64(servers.count + 1))
-        try start(id, founders: .unknown)
+        try start(id, founders: .unknown, mayVote: mayVote)
         guard let cluster = cluster(on: id) else { preconditionFailure("\(id) has not started") }
         return cluster
     }
 
-    private func start(_ id: NodeID, founders: Configuration) throws {
-        let host = try ActorHost(id, founders: founders, in: world)
+    private func start(_ id: NodeID, founders: Configuration, mayVote: Bool = true) throws {
+        let host = try ActorHost(id, founders: founders, mayVote: mayVote, in: world)
         hosts.withLock { $0.append(host) }
     }
 

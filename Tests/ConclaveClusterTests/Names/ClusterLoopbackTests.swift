@@ -59,6 +59,7 @@ import Testing
         let changes: [(inout ActorClusterOptions) -> Void] = [
             { $0.id = NodeID(2) }, { $0.lease = .zero }, { $0.lease = .seconds(-1) }, { $0.messageLimitBytes = 0 },
             { $0.peers[NodeID(2)] = "no port" }, { for id: UInt64 in 2...10 { $0.peers[NodeID(id)] = "localhost:1" } },
+            { $0.mayVote = false },
         ]
         var valid = ActorClusterOptions(directory: "", isNewCluster: true)
         valid.storage = .memory()

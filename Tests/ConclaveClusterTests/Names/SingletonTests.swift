@@ -4,6 +4,7 @@ import TestSupport
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveRaft
 
 @Suite struct SingletonTests {
     enum Fault: CaseIterable { case crash, pause, cut }
@@ -232,7 +233,8 @@ import Testing
     func olderMember() throws {
         let world = try CounterCluster()
         let (host, token) = (try world.cluster(world.host), world.token)
-        host.actors.steward.send(.notAdmitted(.passOn(clusterName("counter"), token: token)))
+        let gap = VersionGap(member: NodeID(2), needed: 1, found: 0)
+        host.actors.steward.send(.notAdmitted(.passOn(clusterName("counter"), token: token), gap))
         try world.wait(.seconds(1)) { world.token > token }
     }
 }

@@ -14,12 +14,17 @@ import Testing
         voters: UInt64,
         learners: [UInt64] = [],
         active: [UInt64],
+        unwilling: [UInt64] = [],
         silentSeconds: [UInt64: UInt64] = [:]
     ) -> [ConfigurationStep] {
         var plan = VoterPlan(leader: NodeID(voters), times: times)
         for (server, seconds) in silentSeconds { plan.silence[NodeID(server)] = seconds * 1_000_000_000 }
-        let configuration = Configuration(voters: (1...voters).map { NodeID($0) }, learners: learners.map { NodeID($0) })
-        let tenures = active.map { Tenure(server: NodeID($0), process: 7, epoch: $0, leaseNanoseconds: times.lease) }
+        let configuration = Configuration(
+            voters: (1...voters).map { NodeID($0) },
+            learners: learners.map { NodeID($0) }
+        )
+        var tenures = active.map { Tenure(server: NodeID($0), process: 7, epoch: $0, leaseNanoseconds: times.lease) }
+        for index in tenures.indices { tenures[index].mayVote = !unwilling.contains(active[index]) }
         return (0..<count).compactMap { _ in plan.nextStep(from: configuration, Ownership(tenures: tenures)) }
     }
 
@@ -103,5 +108,60 @@ import Testing
             }
         }
         #expect(throws: AdminError.refused(.changeInProgress)) { try result.get() }
+    }
+
+    @Test("a server that may not vote is never promoted, and gives up a vote that it has")
+    func unwilling() {
+        #expect(steps(voters: 1, learners: [2], active: [1, 2], unwilling: [2]) == [])
+        #expect(steps(voters: 3, learners: [4], active: [1, 2, 3, 4], unwilling: [2]) == [.promote(NodeID(4))])
+        #expect(steps(voters: 3, active: [1, 2, 3], unwilling: [2]) == [.demote(NodeID(2))])
+        #expect(steps(voters: 1, active: [1], unwilling: [1]) == [])
+    }
+
+    @Test("a server without a vote owns names, and its loss leaves the majority alone")
+    func neverVotes() throws {
+        let world = try CounterCluster(servers: 1)
+        let (first, guest) = (try world.cluster(NodeID(1)), try world.servers.startJoiningServer(mayVote: false))
+        try world.simulation.run { try await first.add(guest.id, at: guest.address) }
+        // The guest has not yet told whether it may vote.
+        #expect(clusterFailure { try world.simulation.run { try await first.remove(first.id) } } == .invalid)
+        try world.register("a", on: guest.id)
+        #expect(try world.askToken(through: guest.id) == world.token)
+        world.servers.kill(first.id)
+        try world.servers.restart(first.id)
+        try world.wait(.seconds(10)) { world.isSettled }
+        try world.simulation.advance(by: .seconds(1))
+        world.servers.kill(guest.id)
+        try world.register("b", on: first.id)
+        #expect(try voters(world.cluster(first.id)) == [first.id])
+    }
+
+    @Test("a server without a vote waits until all members have reported their versions")
+    func waitsForVersions() throws {
+        let world = try CounterCluster()
+        let (first, guest) = (try world.cluster(NodeID(1)), try world.servers.startJoiningServer(mayVote: false))
+        world.servers.kill(NodeID(3))
+        try world.simulation.advance(by: .seconds(3))
+        try world.simulation.run { try await first.add(guest.id, at: guest.address) }
+        try world.wait(.seconds(5)) { world.ledger.now.lines.contains { $0.hasPrefix("n4: this server has no vote") } }
+        try world.servers.restart(NodeID(3))
+        try world.wait(.seconds(5)) { world.isSettled }
+        #expect(voters(first).count == 3)
+    }
+
+    @Test("a join without a vote needs version 1, and keeps its stored bytes")
+    func storedForm() throws {
+        let lease: [UInt8] = [0, 0x94, 0x35, 0x77, 0, 0, 0, 0]
+        func word(_ byte: UInt8) -> [UInt8] { [byte, 0, 0, 0, 0, 0, 0, 0] }
+        let command = Array([[1, 1], word(2), word(7), lease].joined())
+        let snapshot = Array([[1], word(1), [1], word(2), word(7), word(1), lease, word(0), [0x81, 0]].joined())
+        let join = ClusterCommand.join(NodeID(2), process: 7, leaseNanoseconds: times.lease, mayVote: false)
+        #expect(join.encoded == command)
+        #expect(ClusterMachine.requiredVersion(of: command[...]) == 1)
+        var (state, written) = (ClusterState(), [UInt8]())
+        _ = state.apply(try ClusterCommand(decoding: command[...]))
+        state.write { written += $0 }
+        #expect(written == snapshot)
+        #expect(try ClusterState(decoding: snapshot) == state)
     }
 }
