@@ -35,7 +35,7 @@ public final class ActorCluster: Sendable {
     let routers = Guarded<[ClusterName: any AnyRoute]>([:])
     let offered = Guarded<Set<ClusterName>>([])
     private let removals = RunningCalls()
-    let hosted = Mutex<[ClusterName: (type: Any.Type, front: ActorHandle)]>([:])
+    let kinds = Mutex<[ClusterName: (type: Any.Type, front: ActorHandle, isHosted: Bool)]>([:])
 
     /// Starts the cluster's actors on a running Raft server.
     ///

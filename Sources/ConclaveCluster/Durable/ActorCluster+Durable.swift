@@ -5,8 +5,9 @@ import Synchronization
 extension ActorCluster {
     /// Lets this server run durable actors of a type, and returns the reference through which it reaches all of them.
     ///
-    /// Call this on each server. The keys spread over the servers that host the type. A second call returns the same
-    /// reference, which works like that of `KeyedActors`. A key has 1 to 255 bytes, and is compared by its bytes.
+    /// The keys spread over the servers that host the type. Other servers can call ``reference(to:)`` instead. A second
+    /// call returns the same reference, which works like that of `KeyedActors`. A key has 1 to 255 bytes, and is
+    /// compared by its bytes.
     /// The reference's `keys()` lists the stored keys, and fails, like `DurableDirectory.keys`.
     ///
     /// Messages through one reference reach a key in order, each at most once. A move loses none. While the owners
@@ -18,14 +19,35 @@ extension ActorCluster {
     /// `AskError.timeout` or `outcomeUnknown`, the message may have taken effect. A failed `send` is a dead letter.
     /// An ask that has timed out before its turn has started is never started.
     ///
-    /// - Throws: `ClusterError`, with `nameTaken` if this server hosts another type with the same kind.
+    /// - Throws: `ClusterError`, with `nameTaken` if this server uses another type with the same kind.
     public func host<Actor: DurableBehavior>(_ type: Actor.Type) throws -> ActorRef<KeyedMessage<String, Actor.Message>>
     {
-        guard !parts.isStopped else { throw ClusterError.stopped }
-        let (kind, router) = (try ClusterName(Actor.kind, as: "a kind"), actors.durable.router)
+        let kind = try ClusterName(Actor.kind, as: "a kind")
         guard (0...Int(Int32.max)).contains(Actor.version) else {
             throw ClusterError(.invalid, "the version of \(kind) is 0 to \(Int32.max), not \(Actor.version)")
         }
+        let front = try reference(to: type)
+        let wasHosted = kinds.withLock { kinds in
+            defer { kinds[kind]?.isHosted = true }
+            return kinds[kind]?.isHosted == true
+        }
+        guard !wasHosted else { return front }
+        let fields = KindFields(version: UInt64(Actor.version), digests: Set(declaredFields(of: Actor.self)))
+        let hosting = HostedKind(fields: fields) { TurnLoop<Actor>($0, stored: $1, fieldsOfVersion: $2, in: self) }
+        actors.durable.owner.send(.host(kind, hosting))
+        return front
+    }
+
+    /// Returns the reference that ``host(_:)`` returns, but runs none of the actors on this server.
+    ///
+    /// Messages wait while no active server hosts the type. This server can still call `host` later.
+    ///
+    /// - Throws: `ClusterError`, with `nameTaken` if this server uses another type with the same kind.
+    public func reference<Actor: DurableBehavior>(to type: Actor.Type) throws
+        -> ActorRef<KeyedMessage<String, Actor.Message>>
+    {
+        guard !parts.isStopped else { throw ClusterError.stopped }
+        let (kind, router) = (try ClusterName(Actor.kind, as: "a kind"), actors.durable.router)
         var options = SpawnOptions(restart: .transient, mailbox: .bounded(10_000, overflow: .suspendSender))
         // The router decides how long a stop waits for messages.
         (options.stopsAfterMail, options.shutdown) = (true, .infinite)
@@ -33,22 +55,21 @@ extension ActorCluster {
             DurableFront<Actor>(kind: kind, parts: parts, router: router, room: room, directory: directory)
         }
         ActorHandle(new).issueRoomTickets()
-        let first = hosted.withLock { hosted in
-            if hosted[kind] == nil, hosted.count < DurableLimit.kinds { hosted[kind] = (Actor.self, ActorHandle(new)) }
-            return hosted[kind]
+        let first = kinds.withLock { kinds in
+            if kinds[kind] == nil, kinds.count < DurableLimit.kinds {
+                kinds[kind] = (Actor.self, ActorHandle(new), isHosted: false)
+            }
+            return kinds[kind]
         }
         guard first?.front == ActorHandle(new) else {
             new.stop()
             guard let first else { throw ClusterError(.limit, "a cluster has at most 256 durable kinds") }
             guard first.type == Actor.self,
                 let front = first.front.reference(of: KeyedMessage<String, Actor.Message>.self)
-            else { throw ClusterError(.nameTaken, "this server hosts another type with the kind \(kind)") }
+            else { throw ClusterError(.nameTaken, "this server uses another type with the kind \(kind)") }
             return front
         }
         router.send(.adopt(ActorHandle(new)))
-        let fields = KindFields(version: UInt64(Actor.version), digests: Set(declaredFields(of: Actor.self)))
-        let hosting = HostedKind(fields: fields) { TurnLoop<Actor>($0, stored: $1, fieldsOfVersion: $2, in: self) }
-        actors.durable.owner.send(.host(kind, hosting))
         return new
     }
 
