@@ -25,9 +25,6 @@ package struct PeerLink: Behavior {
         case check
         case moved(HostAddress)
         case resolved(HostAddress, Resolution)
-        /// Stops the link after one second, to give the last frames time to be sent.
-        case retire
-        case retired
     }
 
     package struct Configuration: Sendable {
@@ -133,8 +130,6 @@ package struct PeerLink: Behavior {
             fail(.timeout, context)
         case .check: check(context)
         case .moved(let address): move(to: address, context)
-        case .retire: _ = context.after(.seconds(1), send: .retired)
-        case .retired: context.stop()
         }
     }
 

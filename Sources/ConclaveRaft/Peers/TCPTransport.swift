@@ -58,7 +58,7 @@ package final class TCPTransport: Transport {
         /// The link to each peer. A link is added before it connects, and its reference stays valid across restarts.
         /// Cleared on stop, because each reference retains this transport and its port through its parent's closure.
         var links: [NodeID: ActorRef<PeerLink.Message>] = [:]
-        /// The number of links created per peer. Keeps actor names unique while a re-added peer's old link is alive.
+        /// The number of links created per peer. Keeps their actors' names unique.
         var linkCounts: [NodeID: Int] = [:]
         /// See `numericAddress(for:)`.
         var numericAddresses: [NodeID: SocketAddress] = [:]
@@ -130,6 +130,9 @@ package final class TCPTransport: Transport {
         state.withLock { $0.numericAddresses[peer] = address }
     }
 
+    /// Called when a retired link has ended.
+    fileprivate func forgetLink(to peer: NodeID) { _ = state.withLock { $0.links.removeValue(forKey: peer) } }
+
     fileprivate func forgetActors() {
         // Release outside the lock, because this may trigger many deinitializers.
         let ended = state.withLock { state in
@@ -141,7 +144,11 @@ package final class TCPTransport: Transport {
         withExtendedLifetime(ended) {}
     }
 
-    fileprivate func startActors(_ context: borrowing Context<PeerGroup.Message>, _ sink: any TransportSink) throws {
+    fileprivate func startActors(
+        _ retired: inout RetiredLinks,
+        _ context: borrowing Context<PeerGroup.Message>,
+        _ sink: any TransportSink
+    ) throws {
         let (configuration, events, socket) = (configuration, events, socket)
         var accepting = PeerConnection.Configuration(configuration.handshake.greeting(versions: configuration.versions))
         accepting.terms = configuration.terms(toReach: configuration.handshake.node)
@@ -164,7 +171,7 @@ package final class TCPTransport: Transport {
         )
         let group = context.myself
         state.withLock { $0.group = group }
-        try updateLinks(context, sink)
+        try updateLinks(&retired, context, sink)
         try context.spawn("listener", options: .permanent) { [accepting] in
             Listener(
                 on: socket,
@@ -177,13 +184,24 @@ package final class TCPTransport: Transport {
     }
 
     /// Starts, moves and ends links, so that there is one to each peer.
-    fileprivate func updateLinks(_ context: borrowing Context<PeerGroup.Message>, _ sink: any TransportSink) throws {
+    fileprivate func updateLinks(
+        _ retired: inout RetiredLinks,
+        _ context: borrowing Context<PeerGroup.Message>,
+        _ sink: any TransportSink
+    ) throws {
         let (wanted, links) = state.withLock { ($0.peers, $0.links) }
         for (peer, link) in links.sorted(by: { $0.key < $1.key }) where wanted[peer] == nil {
-            state.withLock { $0.links[peer] = nil }
-            link.send(.retire)
+            // It still carries frames. If it reconnects now, the sink's answer to that `linkUp` must not be lost.
+            if let number = retired.add(link, to: peer) {
+                context.after(RetiredLinks.grace, send: .graceEnded(peer, number: number))
+            }
         }
-        for (peer, address) in wanted.sorted(by: { $0.key < $1.key }) {
+        for (peer, address) in wanted.sorted(by: { $0.key < $1.key }) where !retired.isStopping(peer) {
+            if let link = retired.takeBack(peer) {
+                link.send(.moved(address))
+                link.send(.connect)
+                continue
+            }
             if let link = links[peer] {
                 link.send(.moved(address))
                 continue
@@ -222,17 +240,30 @@ package final class TCPTransport: Transport {
 private struct PeerGroup: Behavior {
     enum Message: Sendable {
         case peersChanged
+        case graceEnded(NodeID, number: Int)
+        case linkEnded(NodeID)
     }
 
     let transport: TCPTransport
     let sink: any TransportSink
+    var retired = RetiredLinks()
 
     mutating func started(_ context: borrowing Context<Message>) throws {
-        try transport.startActors(context, sink)
+        try transport.startActors(&retired, context, sink)
     }
 
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) throws {
-        try transport.updateLinks(context, sink)
+        switch consume message {
+        case .peersChanged: break
+        case .graceEnded(let peer, let number):
+            guard let link = retired.beginStop(peer, number: number) else { return }
+            context.monitor(link) { _ in .linkEnded(peer) }
+            return link.stop()
+        case .linkEnded(let peer):
+            retired.stopped(peer)
+            transport.forgetLink(to: peer)
+        }
+        try transport.updateLinks(&retired, context, sink)
     }
 
     mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) {

@@ -107,6 +107,33 @@ extension Loopback {
             await c.stop()
         }
 
+        @Test("a peer that is added again within a second keeps its link")
+        func addedAgain() async throws {
+            let clock = TestClock()
+            let others = try [2, 3, 4].map { (id: UInt64) in
+                try CarryingServer(id, peers: [:], clock: TestClock()) { $0.acceptsStrangers = true }
+            }
+            let a = try CarryingServer(1, peers: [:], clock: clock)
+            func setPeers(_ places: Int...) {
+                a.setPeers(Dictionary(uniqueKeysWithValues: places.map { (others[$0].node, others[$0].address) }))
+            }
+            // Each step adds a new peer, whose link shows that the step is done.
+            setPeers(0)
+            #expect(await a.sink.inbox.next() == .up(NodeID(2)))
+            setPeers(1)
+            #expect(await a.sink.inbox.next() == .up(NodeID(3)))
+            // A link reports `linkUp` only once, so it must not discard the answer to that meanwhile.
+            a.send([0], to: 2)
+            #expect(await others[0].sink.inbox.next() == .frame([0], from: NodeID(1)))
+            setPeers(0, 2)
+            #expect(await a.sink.inbox.next() == .up(NodeID(4)))
+            clock.advance(by: .seconds(1))
+            #expect(await a.sink.inbox.next() == .down(NodeID(3)))
+            a.send([1], to: 2)
+            #expect(await others[0].sink.inbox.next() == .frame([1], from: NodeID(1)))
+            for server in [a] + others { await server.stop() }
+        }
+
         @Test("frames above a link's limit are dropped as a whole and counted")
         func bounded() async throws {
             let listener = try Socket.listen(on: .loopback(port: 0))
