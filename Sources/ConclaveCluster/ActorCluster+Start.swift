@@ -16,10 +16,12 @@ extension ActorCluster {
         let machine = ClusterMachine(options)
         // Looking up the own name and reading the log block the thread.
         let opened: OpenedServer = try await withCheckedThrowingContinuation { continuation in
-            DispatchQueue(label: "conclave.cluster").async {
+            DispatchQueue(label: "conclave.cluster").async { [options] in
                 continuation.resume(with: Result { try OpenedServer(options, machine, in: system) })
             }
         }
+        var options = options
+        options.restoreTime = opened.restoreTime
         do {
             try self.init(
                 options,
@@ -42,6 +44,7 @@ private struct OpenedServer: Sendable {
     let address: HostAddress
     let node: RaftNode<ClusterMachine>
     let transport: TCPTransport
+    let restoreTime: UInt64?
 
     init(_ options: ActorClusterOptions, _ machine: ClusterMachine, in system: ActorSystem) throws {
         var raft = try options.raftOptions()
@@ -64,6 +67,10 @@ private struct OpenedServer: Sendable {
             transport: .tcp(port, addresses: addresses, secret: options.secret, oldSecret: options.oldSecret),
             in: system
         )
+        do { restoreTime = try options.storage.restoreTime() } catch {
+            node.server.node.stop()
+            throw error
+        }
 
         // The inverted number makes Raft's links and the actors' links refuse each other.
         let identity = node.identity

@@ -85,6 +85,12 @@ public final class ActorCluster: Sendable {
     public func add(_ server: NodeID, at address: String, timeout: Duration = .seconds(10)) async throws {
         let address = try HostAddress(ofServer: address)
         guard !parts.isStopped else { throw ClusterError.stopped }
+        var timeout = timeout
+        if let restored = parts.pendingRestore {
+            let startedAt = parts.now
+            _ = try await client.submit(restored.encoded, timeout: timeout)
+            timeout = max(timeout - .nanoseconds(parts.now - startedAt), .milliseconds(1))
+        }
         do {
             try await client.add(server, at: address, as: .learner, timeout: timeout)
         } catch AdminRefusal.tooManyMembers {

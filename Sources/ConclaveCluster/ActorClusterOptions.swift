@@ -75,6 +75,8 @@ public struct ActorClusterOptions: Sendable {
 
     package var remote = RemoteOptions()
     package var durable = DurableOptions()
+    /// See `RaftStorage.restoreTime`.
+    var restoreTime: UInt64?
     /// Plants a bug: the leader evicts a suspended server without waiting for its lease.
     package var evictsEarly = false
     private var isFounder = true

@@ -22,6 +22,7 @@ final class ClusterParts: Sendable {
     let times: LeaseTimes
     let evictsEarly: Bool
     let mayVote: Bool
+    private let restoreTime: UInt64?
     let unconfirmedFounders: Set<NodeID>?
     let durable: DurableOptions
     let requestRetention: RequestRetention
@@ -54,6 +55,7 @@ final class ClusterParts: Sendable {
         errors = options.remote.errors
         root = try ActorHandle(rootOf: system)
         (unconfirmedFounders, mayVote) = (options.unconfirmedFounders, options.mayVote)
+        restoreTime = options.restoreTime.map { min($0, ClusterState.latestRestoreTime) }
         shared = Guarded(Shared(lease: Lease(process: process)))
         remote = try RemoteNode(id: id, process: process, options: options.remote, transport: transport, in: system) {
             [remoteEvents] in remoteEvents.publish($0)
@@ -70,6 +72,16 @@ final class ClusterParts: Sendable {
     var hasMajority: Bool {
         let (confirmedAt, isStopped) = shared.withLock { ($0.confirmedAt, $0.isStopped) }
         return !isStopped && confirmedAt.map { now < $0 + times.lease } ?? false
+    }
+
+    /// The command that a restored cluster must apply before it grants a token or adds a server. Nil afterwards.
+    ///
+    /// Also nil in a cluster that release 0.2.0 has grown, whose members might not admit the command.
+    var pendingRestore: ClusterCommand? {
+        guard let restoreTime, board.content.ownership.restoreTime != restoreTime,
+            server.status.current.configuration.members == [id]
+        else { return nil }
+        return .restored(at: restoreTime)
     }
 
     /// Whether `remote` can resolve an address of this process to a live reference.

@@ -236,6 +236,7 @@ struct Steward: Behavior {
 
     /// What brings this server's tenure closer to the one that it wants.
     private func tenureCommand(_ own: Tenure?, at now: UInt64) -> ClusterCommand? {
+        if let restored = parts.pendingRestore { return restored }
         guard let own else {
             guard stop == nil, raft.standing == .voter || raft.standing == .learner else { return nil }
             // There is no fallback for `mayVote`: a leader of release 0.2.0 promotes every learner that has a tenure.

@@ -23,14 +23,15 @@ enum ClusterCommand: Hashable, Sendable {
     case resign(ClusterName, token: UInt64)
     /// Like `resign`, but the candidates take turns, so that a singleton that keeps failing reaches each of them.
     case passOn(ClusterName, token: UInt64)
+    /// The cluster was restored or recovered at this time, in microseconds since 1970.
+    case restored(at: UInt64)
 }
 
 extension ClusterCommand {
     /// The `machineVersion` that introduced the command. It is the first byte.
     private var version: UInt8 {
         switch self {
-        case .join(_, _, _, mayVote: false): 1
-        case .passOn: 1
+        case .join(_, _, _, mayVote: false), .passOn, .restored: 1
         default: 0
         }
     }
@@ -56,6 +57,7 @@ extension ClusterCommand {
         case .started(let name, let token, let address): put(9, name, [token], address)
         case .resign(let name, let token): put(10, name, [token])
         case .passOn(let name, let token): put(10, name, [token])
+        case .restored(let time): put(20, nil, [time])
         }
         return writer.bytes
     }
@@ -76,6 +78,7 @@ extension ClusterCommand {
         case (0, 9): self = try .started(from.name(), token: from.number(), from.address())
         case (0, 10): self = try .resign(from.name(), token: from.number())
         case (1, 10): self = try .passOn(from.name(), token: from.number())
+        case (1, 20): self = try .restored(at: from.restoreTime())
         default: throw UnreadableClusterData()
         }
         try from.require(from.isAtEnd)

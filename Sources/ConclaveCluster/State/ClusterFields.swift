@@ -77,6 +77,12 @@ struct FieldReader {
         return nanoseconds
     }
 
+    mutating func restoreTime() throws(UnreadableClusterData) -> UInt64 {
+        let time = try number()
+        try require(time <= ClusterState.latestRestoreTime)
+        return time
+    }
+
     mutating func name() throws(UnreadableClusterData) -> ClusterName {
         guard let name = try optionalName() else { throw UnreadableClusterData() }
         return name

@@ -6,6 +6,8 @@ struct ClusterState: Equatable, Sendable {
     static let serverLimit = 9
     static let nameLimit = 1_000_000
     static let singletonLimit = 1000
+    /// Keeps epochs far below `DurableLimit.number`.
+    static let latestRestoreTime: UInt64 = 1 << 58
 
     /// The last epoch or token. Both come from this counter, so each is higher than all before it.
     private(set) var counter: UInt64 = 0
@@ -48,6 +50,7 @@ struct ClusterState: Equatable, Sendable {
             guard isOwned(name, token: token) else { return .stale }
             place(name, inTurn: true)
             return .done
+        case .restored(let time): return skipTokens(restoredAt: time)
         }
     }
 
@@ -62,6 +65,17 @@ struct ClusterState: Equatable, Sendable {
     private mutating func next() -> UInt64 {
         counter += 1
         return counter
+    }
+
+    /// Passes the tokens that the old cluster has granted since the backup.
+    ///
+    /// A cluster grants less than one token per microsecond, so no counter overtakes the time of day. A fixed step
+    /// would repeat the tokens of an earlier restore of the same backup, and is only for a clock that is behind.
+    private mutating func skipTokens(restoredAt time: UInt64) -> ClusterAnswer {
+        guard ownership.restoreTime != time else { return .stale }
+        ownership.restoreTime = time
+        counter = time > counter ? time : counter + 1 << 32
+        return .done
     }
 
     // MARK: Tenures
@@ -164,6 +178,10 @@ extension ClusterState {
         var writer = FieldWriter()
         writer.put(byte: Self.format)
         writer.put(counter)
+        if let time = ownership.restoreTime {
+            writer.put(byte: 20)
+            writer.put(time)
+        }
         for tenure in ownership.tenures {
             writer.put(byte: 1)
             writer.put(tenure)
@@ -211,6 +229,7 @@ extension ClusterState {
             let (name, binding) = (try from.name(), try from.binding())
             try from.require(names[name] == nil && ownership.tenure(epoch: binding.epoch) != nil)
             bind(name, binding)
+        case 20: ownership.restoreTime = try from.restoreTime()
         default: throw UnreadableClusterData()
         }
     }

@@ -52,6 +52,8 @@ struct Ownership: Hashable, Sendable {
     /// Invariant: ascending by epoch.
     var tenures: [Tenure] = []
     var singletons: [ClusterName: Placement] = [:]
+    /// Of the last `restored` command.
+    var restoreTime: UInt64?
 
     func tenure(of server: NodeID) -> Tenure? { tenures.first { $0.server == server } }
 

@@ -6,6 +6,18 @@ import RaftLog
 extension RaftStorage {
     /// Marks storage that is being filled. No node starts from it, and the next attempt discards its content.
     static let incompleteName = "INCOMPLETE"
+    /// Begins the name of an empty file, which ends with `restoreTime`.
+    private static let restoredPrefix = "RESTORED-"
+
+    /// When `restore` or `recover` filled this storage, in microseconds since 1970. Nil for all other storage.
+    package func restoreTime() throws(RaftNodeError) -> UInt64? {
+        do {
+            let name = try disk(createIfMissing: false).list().first { $0.hasPrefix(Self.restoredPrefix) }
+            return name.flatMap { UInt64($0.dropFirst(Self.restoredPrefix.count), radix: 16) }
+        } catch {
+            throw RaftNodeError(.storage, error)
+        }
+    }
 
     /// Starts a new cluster from a file of `RaftNode.saveBackup(to:)`. Call it for one node, whose storage is empty.
     ///
@@ -22,7 +34,8 @@ extension RaftStorage {
             let backup = try SnapshotReader(copy: name, on: source)
             try backup.verify()
             let term = backup.info.position.term
-            try begin(ClusterID(name: cluster), of: MemberRecord(id), term: term, snapshot: backup, entries: [])
+            let new = ClusterID(name: cluster)
+            try begin(new, of: MemberRecord(id), term: term, snapshot: backup, entries: [], storesTime: true)
         } catch {
             throw RaftNodeError(.storage, error)
         }
@@ -47,16 +60,22 @@ extension RaftStorage {
             guard old.identity.cluster != new else {
                 throw Unusable("the old cluster is named '\(cluster)' too. Choose a new name")
             }
-            try old.beginCluster(new, of: MemberRecord(id), in: self)
+            try old.beginCluster(new, of: MemberRecord(id), in: self, storesTime: true)
         } catch {
             throw RaftNodeError(.storage, error)
         }
     }
 
+    /// `storesTime` sets `restoreTime`.
     @discardableResult
-    func begin(_ cluster: ClusterID, of member: MemberRecord, term: Term, snapshot: SnapshotReader?, entries: [Entry])
-        throws -> LogIdentity
-    {
+    func begin(
+        _ cluster: ClusterID,
+        of member: MemberRecord,
+        term: Term,
+        snapshot: SnapshotReader?,
+        entries: [Entry],
+        storesTime: Bool
+    ) throws -> LogIdentity {
         let identity = LogIdentity(cluster: cluster, node: member.id, incarnation: .random(in: .min ... .max))
         var record = member
         record.incarnation = identity.incarnation
@@ -75,6 +94,11 @@ extension RaftStorage {
             entries: entries + [members],
             configuration: alone
         )
+        if storesTime {
+            let digits = String(max(AgreedClock().now, 1), radix: 16)
+            disk.close(try disk.create(Self.restoredPrefix + String(repeating: "0", count: 16 - digits.count) + digits))
+            try disk.syncDirectory()
+        }
         try disk.remove(Self.incompleteName)
         try disk.syncDirectory()
         return identity

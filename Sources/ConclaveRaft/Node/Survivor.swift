@@ -54,11 +54,20 @@ package struct Survivor {
     /// Fills empty storage with a cluster whose only member is `member`, under a new incarnation. Keeps all intact
     /// entries, including those that the old cluster may not have committed.
     @discardableResult
-    package func beginCluster(_ cluster: ClusterID, of member: MemberRecord, in storage: RaftStorage) throws
-        -> LogIdentity
-    {
-        let (term, entries) = (recovered.hardState.term, recovered.intactEntries)
-        return try storage.begin(cluster, of: member, term: term, snapshot: snapshot(), entries: entries)
+    package func beginCluster(
+        _ cluster: ClusterID,
+        of member: MemberRecord,
+        in storage: RaftStorage,
+        storesTime: Bool = false
+    ) throws -> LogIdentity {
+        try storage.begin(
+            cluster,
+            of: member,
+            term: recovered.hardState.term,
+            snapshot: snapshot(),
+            entries: recovered.intactEntries,
+            storesTime: storesTime
+        )
     }
 
     private func snapshot() throws -> SnapshotReader? { try recovered.snapshot.map { try log.snapshotFiles.read($0) } }
