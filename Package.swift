@@ -36,23 +36,28 @@ let package = Package(
         .target(name: "SeededRandom"),
         // Escaping and formatting of text, and the format of scenario files.
         .target(name: "ConclaveText"),
+        // The byte reader, varints and the hash that all binary formats share.
+        .target(name: "ConclaveBytes"),
         // The binary format of `Codable` messages.
-        .target(name: "ConclaveCoding", dependencies: ["ConclaveText"]),
+        .target(name: "ConclaveCoding", dependencies: ["ConclaveBytes", "ConclaveText"]),
 
         .target(name: "Conclave", dependencies: ["ConclavePlatform", "SeededRandom"]),
         .target(name: "ConclaveNet", dependencies: ["Conclave", "ConclavePlatform"]),
         .target(name: "RaftCore", dependencies: ["SeededRandom"]),
         .target(name: "RaftLog", dependencies: ["ConclavePlatform", "RaftCore"]),
-        .target(name: "ConclaveRaft", dependencies: ["Conclave", "ConclaveNet", "RaftCore", "RaftLog"]),
+        .target(
+            name: "ConclaveRaft",
+            dependencies: ["Conclave", "ConclaveBytes", "ConclaveNet", "RaftCore", "RaftLog"]
+        ),
         .target(
             name: "ConclaveRemote",
-            dependencies: ["Conclave", "ConclaveCoding", "ConclaveNet", "ConclaveRaft", "RaftCore"]
+            dependencies: ["Conclave", "ConclaveBytes", "ConclaveCoding", "ConclaveNet", "ConclaveRaft", "RaftCore"]
         ),
         .target(
             name: "ConclaveCluster",
             dependencies: [
-                "Conclave", "ConclaveCoding", "ConclaveNet", "ConclaveRaft", "ConclaveRemote", "ConclaveText",
-                "RaftCore", "RaftLog",
+                "Conclave", "ConclaveBytes", "ConclaveCoding", "ConclaveNet", "ConclaveRaft", "ConclaveRemote",
+                "ConclaveText", "RaftCore", "RaftLog",
             ]
         ),
         .target(
@@ -61,20 +66,26 @@ let package = Package(
         ),
         // C helpers that print a notice if the process crashes, and detect tasks that escape a simulation.
         .target(name: "SimulationPlatform", dependencies: ["ConclavePlatform"]),
-        .target(name: "ConclaveActorSimulation", dependencies: ["Conclave", "SeededRandom", "SimulationPlatform"]),
+        .target(
+            name: "ConclaveActorSimulation",
+            dependencies: ["Conclave", "ConclaveBytes", "SeededRandom", "SimulationPlatform"]
+        ),
         // It does not import ConclaveNet. Without the dependency it would start first and delay the longest chain of
         // the build: Conclave, ConclaveNet, ConclaveRaft, KeyValue.
         .target(name: "ConclaveLinearizability", dependencies: ["ConclaveNet", "ConclaveText"]),
         .target(
             name: "ConclaveSimulation",
             dependencies: [
-                "Conclave", "ConclaveActorSimulation", "ConclaveCluster", "ConclaveLinearizability", "ConclaveNet",
-                "ConclaveRaft", "ConclaveRemote", "ConclaveText", "PlantedBugs", "RaftCore", "RaftLog",
+                "Conclave", "ConclaveActorSimulation", "ConclaveBytes", "ConclaveCluster", "ConclaveLinearizability",
+                "ConclaveNet", "ConclaveRaft", "ConclaveRemote", "ConclaveText", "PlantedBugs", "RaftCore", "RaftLog",
             ]
         ),
         // Known bugs that `conclave sim --planted` and the tests inject.
         .target(name: "PlantedBugs", dependencies: ["RaftCore"]),
-        .target(name: "KeyValue", dependencies: ["Conclave", "ConclaveNet", "ConclaveRaft", "RaftCore"]),
+        .target(
+            name: "KeyValue",
+            dependencies: ["Conclave", "ConclaveBytes", "ConclaveNet", "ConclaveRaft", "RaftCore"]
+        ),
         // The store in a simulated cluster: its clients, and the models that check their replies.
         .target(
             name: "ConclaveStoreSimulation",
@@ -251,9 +262,9 @@ let package = Package(
         .testTarget(
             name: "ConclaveClusterTests",
             dependencies: [
-                "Conclave", "ConclaveActorSimulation", "ConclaveCluster", "ConclaveClusterSimulation", "ConclaveCoding",
-                "ConclaveDistributed", "ConclaveNet", "ConclaveRaft", "ConclaveRemote", "ConclaveSimulation",
-                "RaftCore", "SocketTestSupport", "TestSupport",
+                "Conclave", "ConclaveActorSimulation", "ConclaveBytes", "ConclaveCluster", "ConclaveClusterSimulation",
+                "ConclaveCoding", "ConclaveDistributed", "ConclaveNet", "ConclaveRaft", "ConclaveRemote",
+                "ConclaveSimulation", "RaftCore", "SocketTestSupport", "TestSupport",
             ]
         ),
         .testTarget(name: "KeyValueTests", dependencies: ["KeyValue", "TestSupport"]),

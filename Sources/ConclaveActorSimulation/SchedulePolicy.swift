@@ -1,3 +1,5 @@
+import ConclaveBytes
+
 /// How a simulation picks the next actor among those that are ready.
 public enum SchedulePolicy: Hashable, Sendable {
     /// Any ready actor, with equal probability.
@@ -45,10 +47,9 @@ struct PrioritySchedule {
 
     private func priority(_ path: String) -> UInt64 {
         if let low = lowered[path] { return low }
-        // FNV-1a, then mixed. The standard library's hashes differ between processes.
-        var hash = salt ^ 0xCBF2_9CE4_8422_2325
-        for byte in path.utf8 { hash = (hash ^ UInt64(byte)) &* 0x100_0000_01B3 }
-        var mixer = SimulationRandom(seed: hash)
+        var hash = FNV1a(salt: salt)
+        hash.add(path.utf8)
+        var mixer = SimulationRandom(seed: hash.value)
         return mixer.next() | 1 << 63
     }
 }

@@ -1,3 +1,5 @@
+import ConclaveBytes
+
 /// The last events of a run, in order.
 ///
 /// The columns are: step, virtual time in milliseconds since the start, machine, event, and actor or detail. `run`
@@ -21,13 +23,15 @@ public struct SimulationTrace: Sendable, CustomStringConvertible {
     private var events: [Event] = []
     private var olderNotes: [Event] = []
     private var oldest = 0
-    private(set) var signature: UInt64 = 0xCBF2_9CE4_8422_2325
+    private var hash = FNV1a()
+
+    var signature: UInt64 { hash.value }
 
     init(capacity: Int) { self.capacity = capacity }
 
     mutating func sign(_ number: UInt64) {
-        signature = (signature ^ number) &* 0x100_0000_01B3
-        signature ^= signature >> 29
+        hash.add(word: number)
+        hash.value ^= hash.value >> 29
     }
 
     mutating func sign(_ text: String) { for byte in text.utf8 { sign(UInt64(byte)) } }

@@ -1,3 +1,5 @@
+import ConclaveBytes
+
 /// Hashes that are the same in all processes and builds. They are stored, so they must never change.
 enum Digest {
     /// The path of the whole value.
@@ -5,11 +7,10 @@ enum Digest {
     /// The step of a path to any element of a list or dictionary.
     static var element: UInt64 { 1 }
 
-    /// FNV-1a.
     static func of(_ bytes: UnsafeRawBufferPointer) -> UInt64 {
-        var hash: UInt64 = 0xCBF2_9CE4_8422_2325
-        for index in 0..<bytes.count { hash = (hash ^ UInt64(bytes[index])) &* 0x100_0000_01B3 }
-        return hash
+        var hash = FNV1a()
+        hash.add(bytes)
+        return hash.value
     }
 
     /// Depends on the order of its arguments. The last steps are those of SplitMix64.

@@ -1,3 +1,5 @@
+import ConclaveBytes
+
 /// A value while it is encoded.
 ///
 /// Containers can be filled in any order, and their lengths are known only at the end. So `bytes` collects names and
@@ -248,12 +250,7 @@ final class Draft {
 
     @inline(__always)
     static func writeLength(_ length: Int, to write: (UInt8) -> Void) {
-        var rest = length
-        while rest >= 0x80 {
-            write(UInt8(truncatingIfNeeded: rest) | 0x80)
-            rest >>= 7
-        }
-        write(UInt8(truncatingIfNeeded: rest))
+        Varint.write(UInt64(truncatingIfNeeded: length), to: write)
     }
 
     // MARK: Errors

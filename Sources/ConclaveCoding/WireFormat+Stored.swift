@@ -58,7 +58,9 @@ extension WireBytes {
     static func wrap(_ tag: UInt8, _ content: [UInt8]) -> [UInt8] { [tag] + length(content.count) + content }
 
     static func length(_ count: Int) -> [UInt8] {
-        count < 0x80 ? [UInt8(count)] : [UInt8(count & 0x7F) | 0x80] + length(count >> 7)
+        var bytes: [UInt8] = []
+        Draft.writeLength(count) { bytes.append($0) }
+        return bytes
     }
 
     fileprivate func json(at offset: Int, _ quote: (String) -> String) throws -> String {

@@ -1,3 +1,4 @@
+import ConclaveBytes
 import RaftCore
 
 /// An encoded `RemoteAddress`. The state machine only stores and compares it.
@@ -26,6 +27,8 @@ struct FieldWriter {
         for number in numbers { withUnsafeBytes(of: number.littleEndian) { bytes.append(contentsOf: $0) } }
     }
 
+    mutating func put(short number: UInt64) { Varint.write(number) { bytes.append($0) } }
+
     mutating func put(_ name: ClusterName) {
         bytes.append(UInt8(name.count))
         name.forEachPiece { bytes.append(contentsOf: $0) }
@@ -49,22 +52,31 @@ struct FieldWriter {
 
 /// Reads what `FieldWriter` wrote. Each length is checked before it is used.
 struct FieldReader {
-    private let bytes: ArraySlice<UInt8>
-    /// The index of the next byte.
-    private(set) var position: Int
+    private var reader: ByteReader<ArraySlice<UInt8>>
     /// If set, `blob` only checks the data, and returns no bytes.
     var skipsBlobs = false
 
-    init(_ bytes: ArraySlice<UInt8>) { (self.bytes, position) = (bytes, bytes.startIndex) }
+    init(_ bytes: ArraySlice<UInt8>) { reader = ByteReader(bytes) }
 
-    var isAtEnd: Bool { position == bytes.endIndex }
+    /// The index of the next byte.
+    var position: Int { reader.position }
+
+    var isAtEnd: Bool { reader.remaining == 0 }
 
     func require(_ condition: Bool) throws(UnreadableClusterData) { if !condition { throw UnreadableClusterData() } }
 
     mutating func byte() throws(UnreadableClusterData) -> UInt8 {
-        try require(!isAtEnd)
-        position += 1
-        return bytes[position - 1]
+        guard let byte = reader.byte() else { throw UnreadableClusterData() }
+        return byte
+    }
+
+    /// A `Varint` of at most nine bytes.
+    mutating func short(atMost limit: UInt64 = DurableLimit.number) throws(UnreadableClusterData) -> UInt64 {
+        let start = position
+        guard let number = try? reader.varint(allowsPadding: true), position - start <= 9, number <= limit else {
+            throw UnreadableClusterData()
+        }
+        return number
     }
 
     mutating func number() throws(UnreadableClusterData) -> UInt64 { try integer(UInt64.self) }
@@ -111,21 +123,21 @@ struct FieldReader {
         try NameBinding(epoch: number(), token: number(), address: address())
     }
 
-    private mutating func integer<Number: FixedWidthInteger & BitwiseCopyable>(
-        _: Number.Type
-    ) throws(UnreadableClusterData) -> Number {
-        Number(littleEndian: try take(MemoryLayout<Number>.size) { $0.loadUnaligned(as: Number.self) })
+    private mutating func integer<Number: FixedWidthInteger>(_: Number.Type) throws(UnreadableClusterData) -> Number {
+        guard let number = reader.integer(Number.self) else { throw UnreadableClusterData() }
+        return number
     }
 
-    mutating func rest() -> ArraySlice<UInt8> { bytes[exchange(&position, with: bytes.endIndex)...] }
+    mutating func rest() -> ArraySlice<UInt8> {
+        defer { _ = reader.range(reader.remaining) }
+        return reader.bytes[position...]
+    }
 
     /// Passes the next bytes to `read`. They are valid only during the call.
     mutating func take<Value>(_ count: Int, _ read: (UnsafeRawBufferPointer) -> Value) throws(UnreadableClusterData)
         -> Value
     {
-        try require(count <= bytes.endIndex - position)
-        let start = position - bytes.startIndex
-        position += count
-        return bytes.withUnsafeBytes { read(UnsafeRawBufferPointer(rebasing: $0[start..<start + count])) }
+        guard let value = reader.take(count, read) else { throw UnreadableClusterData() }
+        return value
     }
 }

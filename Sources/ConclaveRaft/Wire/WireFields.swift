@@ -1,3 +1,4 @@
+import ConclaveBytes
 import RaftCore
 import RaftLog
 
@@ -60,20 +61,17 @@ struct WireWriter {
 
 /// Reads fields from a frame. Each length is checked before it is used.
 struct WireReader {
-    private let frame: UnsafeRawBufferPointer
-    private var position = 0
+    private var reader: ByteReader<UnsafeRawBufferPointer>
     /// The highest term that `takeTerm` accepts. Set to the message's term, because the sender has no later entries.
     var latestTerm = Term.latest
 
-    init(_ frame: UnsafeRawBufferPointer) { self.frame = frame }
+    init(_ frame: UnsafeRawBufferPointer) { reader = ByteReader(frame) }
 
-    var remaining: Int { frame.count - position }
+    var remaining: Int { reader.remaining }
 
     mutating func take<Number: FixedWidthInteger>() throws(WireError) -> Number {
-        let size = MemoryLayout<Number>.size
-        guard remaining >= size else { throw .truncated }
-        defer { position += size }
-        return Number(littleEndian: frame.loadUnaligned(fromByteOffset: position, as: Number.self))
+        guard let number = reader.integer(Number.self) else { throw .truncated }
+        return number
     }
 
     mutating func takeFlag() throws(WireError) -> Bool {
@@ -98,10 +96,9 @@ struct WireReader {
 
     mutating func takePayload() throws(WireError) -> [UInt8] {
         let count: UInt32 = try take()
-        guard remaining >= Int(count) else { throw .truncated }
+        guard let range = reader.range(Int(count)) else { throw .truncated }
         guard Int(count) <= WriteAheadLog.maximumPayloadBytes else { throw .payloadTooLarge(Int(count)) }
-        defer { position += Int(count) }
-        return [UInt8](frame[position..<position + Int(count)])
+        return [UInt8](reader.bytes[range])
     }
 
     mutating func takePosition() throws(WireError) -> LogPosition {

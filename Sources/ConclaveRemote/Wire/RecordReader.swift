@@ -1,30 +1,24 @@
+import ConclaveBytes
+
 /// Reads the fields of frames, and checks each length before it is used.
 struct RecordReader {
     // SAFETY: the caller keeps the bytes alive while it uses the reader and the slices that `take` returns.
-    private let bytes: UnsafeRawBufferPointer
-    private var offset = 0
+    private var reader: ByteReader<UnsafeRawBufferPointer>
 
-    init(_ bytes: UnsafeRawBufferPointer) {
-        self.bytes = bytes
-    }
+    private static var truncated: AssociationEnd { .malformed("it ends in the middle of a record") }
 
-    var remaining: Int { bytes.count - offset }
+    init(_ bytes: UnsafeRawBufferPointer) { reader = ByteReader(bytes) }
+
+    var remaining: Int { reader.remaining }
 
     mutating func byte() throws(AssociationEnd) -> UInt8 {
-        guard remaining > 0 else { throw .malformed("it ends in the middle of a record") }
-        offset += 1
-        return bytes[offset - 1]
+        guard let byte = reader.byte() else { throw Self.truncated }
+        return byte
     }
 
-    /// Seven bits in each byte, lowest first. The top bit says that another byte follows.
     mutating func varint() throws(AssociationEnd) -> UInt64 {
-        var (value, shift): (UInt64, UInt64) = (0, 0)
-        while true {
-            let byte = try byte()
-            guard shift < 63 || byte <= 1 else { throw .malformed("a number has more than 64 bits") }
-            value |= UInt64(byte & 0x7F) << shift
-            if byte < 0x80 { return value }
-            shift += 7
+        do { return try reader.varint(allowsPadding: true) } catch {
+            throw error == .truncated ? Self.truncated : .malformed("a number has more than 64 bits")
         }
     }
 
@@ -35,9 +29,8 @@ struct RecordReader {
     }
 
     mutating func take(_ count: Int) throws(AssociationEnd) -> UnsafeRawBufferPointer {
-        guard count <= remaining else { throw .malformed("it ends in the middle of a record") }
-        offset += count
-        return UnsafeRawBufferPointer(rebasing: bytes[offset - count..<offset])
+        guard let range = reader.range(count) else { throw Self.truncated }
+        return UnsafeRawBufferPointer(rebasing: reader.bytes[range])
     }
 
     mutating func text() throws(AssociationEnd) -> String {
@@ -52,14 +45,7 @@ struct RecordReader {
 }
 
 extension [UInt8] {
-    mutating func append(varint: UInt64) {
-        var rest = varint
-        while rest >= 0x80 {
-            append(UInt8(truncatingIfNeeded: rest) | 0x80)
-            rest >>= 7
-        }
-        append(UInt8(rest))
-    }
+    mutating func append(varint: UInt64) { Varint.write(varint) { append($0) } }
 
     /// Cuts the text to `WireLimit.textBytes`.
     mutating func append(text: String) {

@@ -1,3 +1,4 @@
+internal import ConclaveBytes
 internal import ConclaveLinearizability
 internal import ConclaveRaft
 internal import RaftCore
@@ -68,12 +69,12 @@ struct RegisterMachine: StateMachine, CommandStamper {
     private var stateHash: UInt64 {
         var sum: UInt64 = 0
         for (key, value) in registers {
-            var hash: UInt64 = 0xcbf2_9ce4_8422_2325
+            var hash = FNV1a()
             for text in [key, value] {
-                for byte in text.utf8 { hash = (hash ^ UInt64(byte)) &* 0x100_0000_01b3 }
-                hash = (hash ^ 0xff) &* 0x100_0000_01b3
+                hash.add(text.utf8)
+                hash.add(word: 0xFF)
             }
-            sum &+= hash
+            sum &+= hash.value
         }
         return sum
     }

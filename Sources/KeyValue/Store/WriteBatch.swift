@@ -1,3 +1,5 @@
+import ConclaveBytes
+
 /// Several writes as one entry of the replicated log, in the order in which they are applied.
 ///
 /// Layout: a version byte, a `BatchStamp`, then the writes. A write is its code, then its fields; see `BatchField`.
@@ -71,14 +73,7 @@ package struct WriteBatch: Hashable, Sendable {
         bytes.append(contentsOf: content)
     }
 
-    mutating func put(number: UInt64) {
-        var rest = number
-        while rest >= 0x80 {
-            bytes.append(UInt8(truncatingIfNeeded: rest) | 0x80)
-            rest >>= 7
-        }
-        bytes.append(UInt8(truncatingIfNeeded: rest))
-    }
+    mutating func put(number: UInt64) { Varint.write(number) { bytes.append($0) } }
 
     /// The code of each kind of write. The code of SET includes its rule, since SET is by far the most frequent.
     /// Logs contain the raw values, so add new cases only at the end. A new case needs a new

@@ -1,3 +1,5 @@
+import ConclaveBytes
+
 extension WriteBatch {
     /// The writes of a batch that this process encoded.
     static func writes(in bytes: [UInt8]) -> [KeyValueWrite] {
@@ -16,8 +18,7 @@ extension WriteBatch {
 ///
 /// Each length is checked against the remaining bytes before memory is allocated for it.
 package struct WriteBatchReader: Sendable {
-    private let bytes: Bytes
-    private var position: Int
+    private var reader: ByteReader<Bytes>
     /// Nil in a batch of version 1.
     let stamp: BatchStamp?
 
@@ -26,9 +27,8 @@ package struct WriteBatchReader: Sendable {
     /// - Throws: `unknownVersion` if the payload has another layout.
     package init(_ bytes: Bytes) throws(WriteBatchError) {
         guard bytes.first == WriteBatch.version || bytes.first == 1 else { throw .unknownVersion(bytes.first) }
-        self.bytes = bytes
         stamp = bytes.first == 1 ? nil : try BatchStamp(of: bytes)
-        position = bytes.startIndex + 1 + (stamp == nil ? 0 : BatchStamp.sizeBytes)
+        reader = ByteReader(bytes.dropFirst(1 + (stamp == nil ? 0 : BatchStamp.sizeBytes)))
     }
 
     package mutating func next() throws(WriteBatchError) -> KeyValueWrite? {
@@ -106,50 +106,28 @@ package struct WriteBatchReader: Sendable {
 extension WriteBatchReader {
     mutating func take<Field: BatchField>() throws(WriteBatchError) -> Field { try Field(from: &self) }
 
-    private mutating func takeCode() -> UInt8? {
-        guard position < bytes.endIndex else { return nil }
-        defer { position += 1 }
-        return bytes[position]
-    }
+    private mutating func takeCode() -> UInt8? { reader.byte() }
 
     /// The length of a list. Each element takes at least one byte, so a larger count is invalid.
     mutating func takeCount() throws(WriteBatchError) -> Int {
         let count = try takeNumber()
-        guard count <= UInt64(bytes.endIndex - position) else { throw .truncated }
+        guard count <= UInt64(reader.remaining) else { throw .truncated }
         return Int(count)
     }
 
     mutating func takeBytes() throws(WriteBatchError) -> Bytes {
-        bytes[try takeRange()]
+        let range = try takeRange()
+        return reader.bytes[range]
     }
 
     private mutating func takeRange() throws(WriteBatchError) -> Range<Int> {
-        let size = try takeNumber()
-        guard size <= UInt64(bytes.endIndex - position) else { throw .truncated }
-        let start = position
-        position += Int(size)
-        return start..<position
+        guard let range = reader.range(Int(clamping: try takeNumber())) else { throw .truncated }
+        return range
     }
 
     mutating func takeNumber() throws(WriteBatchError) -> UInt64 {
-        guard position < bytes.endIndex else { throw .truncated }
-        let first = bytes[position]
-        position += 1
-        return first < 0x80 ? UInt64(first) : try takeLongNumber(first)
-    }
-
-    private mutating func takeLongNumber(_ first: UInt8) throws(WriteBatchError) -> UInt64 {
-        var number = UInt64(first & 0x7F)
-        var shift: UInt64 = 7
-        while true {
-            guard position < bytes.endIndex else { throw .truncated }
-            let byte = bytes[position]
-            position += 1
-            // The tenth byte holds one bit. A last byte of zero would be a second encoding of the same number.
-            guard shift < 63 || (shift == 63 && byte <= 1), byte != 0 else { throw .invalidNumber }
-            number |= UInt64(byte & 0x7F) << shift
-            if byte < 0x80 { return number }
-            shift += 7
+        do { return try reader.varint(allowsPadding: false) } catch {
+            throw error == .truncated ? .truncated : .invalidNumber
         }
     }
 }

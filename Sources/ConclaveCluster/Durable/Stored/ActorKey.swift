@@ -1,17 +1,16 @@
+import ConclaveBytes
+
 /// Names one durable actor.
 struct ActorKey: Hashable, Comparable, Sendable, CustomStringConvertible {
     let shard: ShardID
     let key: ClusterName
 
     init(kind: ClusterName, key: ClusterName) {
-        // FNV-1a. The hash is part of the stored format.
-        var hash: UInt64 = 0xCBF2_9CE4_8422_2325
-        func add(_ bytes: UnsafeRawBufferPointer) {
-            for byte in bytes { hash = (hash ^ UInt64(byte)) &* 0x100_0000_01B3 }
-        }
-        kind.forEachPiece(add)
-        key.forEachPiece(add)
-        shard = ShardID(kind: kind, index: Int(hash.mixed % UInt64(ShardID.count)))
+        // The hash is part of the stored format.
+        var hash = FNV1a()
+        kind.forEachPiece { hash.add($0) }
+        key.forEachPiece { hash.add($0) }
+        shard = ShardID(kind: kind, index: Int(hash.value.mixed % UInt64(ShardID.count)))
         self.key = key
     }
 

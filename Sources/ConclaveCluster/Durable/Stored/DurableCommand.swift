@@ -156,16 +156,6 @@ extension FieldWriter {
     /// A guess at the size of a letter or a commit, to reserve memory.
     static let usualRecordBytes = 400
 
-    /// 7 bits in each byte, lowest first. The top bit says that another byte follows.
-    mutating func put(short number: UInt64) {
-        var rest = number
-        while rest >= 0x80 {
-            put(byte: UInt8(truncatingIfNeeded: rest) | 0x80)
-            rest >>= 7
-        }
-        put(byte: UInt8(rest))
-    }
-
     mutating func put(count: Int) { put(short: UInt64(count)) }
 
     mutating func put(blob: [UInt8]) {
@@ -256,19 +246,6 @@ extension FieldWriter {
 }
 
 extension FieldReader {
-    mutating func short(atMost limit: UInt64 = DurableLimit.number) throws(UnreadableClusterData) -> UInt64 {
-        var (number, shift): (UInt64, UInt64) = (0, 0)
-        while shift < 63 {
-            let byte = try byte()
-            number |= UInt64(byte & 0x7F) << shift
-            shift += 7
-            guard byte < 0x80 else { continue }
-            try require(number <= limit)
-            return number
-        }
-        throw UnreadableClusterData()
-    }
-
     mutating func count(atMost limit: Int) throws(UnreadableClusterData) -> Int {
         Int(try short(atMost: UInt64(limit)))
     }
