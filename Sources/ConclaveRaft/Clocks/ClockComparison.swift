@@ -57,6 +57,11 @@ struct ClockComparison {
     /// Peers whose build does not compare clocks.
     private var olderPeers: Set<NodeID> = []
 
+    /// The offset on which a majority of the clocks last agreed.
+    private var lastAgreed: Int64?
+    /// Whether no majority agrees now, as when one server is down and another has a wrong clock.
+    private var isDisputed = false
+
     private var quorum: Int { (peers.count + 1) / 2 + 1 }
 
     mutating func follow(peers: [NodeID]) {
@@ -117,10 +122,25 @@ struct ClockComparison {
 
     private var fresh: [Sample] { samples.values.filter { $0.age < Self.freshRounds } }
 
+    private var usable: [Sample] { isMajority(fresh.count) ? fresh : Array(samples.values) }
+
+    /// Remembers the time if a majority agrees on it. Call this after each change while `hasMajority`.
+    mutating func noteAgreement(own: Int64) {
+        let clocks = usable + [Sample(lowest: own, highest: own)]
+        isDisputed = !clocks.contains { clock in
+            clocks.count { max($0.lowest, clock.lowest) <= min($0.highest, clock.highest) + Self.tolerance } >= quorum
+        }
+        if !isDisputed { lastAgreed = bounds.offset(own: own) }
+    }
+
     /// Selects the latest time that a majority has reached, as a leader selects its commit index. With fewer clocks,
     /// selects the earliest.
+    ///
+    /// In a dispute, the last agreed time counts as one more clock. Otherwise one lagging clock would set the time
+    /// back, and timers that start meanwhile would end early.
     var bounds: Bounds {
-        let used = isMajority(fresh.count) ? fresh : Array(samples.values)
+        var used = usable
+        if isDisputed, let lastAgreed { used.append(Sample(lowest: lastAgreed, highest: lastAgreed)) }
         let offsets = used.map(\.lowest).sorted(by: >)
         let rank = min(quorum, offsets.count + 1)
         var bounds = Bounds()

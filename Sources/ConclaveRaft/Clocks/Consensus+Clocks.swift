@@ -74,6 +74,10 @@ extension Consensus {
         change(&changed.comparison)
         // A server that waits to be added knows no voters, and is not a majority by itself.
         let isCompared = changed.comparison.hasMajority && !core.configuration.voters.isEmpty
+        // A server is not a majority by itself either while it has not followed the voters yet.
+        if isCompared, !changed.comparison.peers.isEmpty || core.configuration.voters == [core.id] {
+            changed.comparison.noteAgreement(own: changed.clock.timeOfDay() - changed.clock.monotonic())
+        }
         changed.clock.set(changed.comparison.bounds, isCompared: isCompared)
         clocks = changed
         let knewTime = knowsTime
