@@ -13,6 +13,7 @@ struct ActorWorld<Program: Sendable>: Sendable {
     let network: SimulatedNetwork
     let options: ActorClusterOptions
     let consensus: ConsensusOptions
+    let clocks: ServerClocks
     let setUp: @Sendable (ActorCluster) async throws -> Program
 
     init(
@@ -24,6 +25,7 @@ struct ActorWorld<Program: Sendable>: Sendable {
         // Short runs should take and send snapshots too.
         (raft.snapshotAfterEntries, raft.logTailEntries) = (100, 20)
         consensus = raft.consensus
+        clocks = ServerClocks(simulation)
         site = ClusterSite(simulation, linkPatience: consensus.linkPatience)
         network = SimulatedNetwork(simulation, linkPatience: options.remote.patience) { _ in false }
         var options = options
@@ -34,14 +36,6 @@ struct ActorWorld<Program: Sendable>: Sendable {
         }
         self.options = options
         self.setUp = setUp
-    }
-
-    /// Makes a server's clock for the timers of durable actors. It shows the simulation's time, and survives restarts.
-    var clock: @Sendable () -> AgreedClock {
-        let now: AgreedClock.Reading = { [weak simulation = site.simulation] in
-            Int64((simulation?.world.now ?? 0) / 1000)
-        }
-        return { AgreedClock(timeOfDay: now, monotonic: now) }
     }
 
     var networks: [SimulatedNetwork] { [site.network, network] }
@@ -86,8 +80,8 @@ final class ActorHost<Program: Sendable>: Sendable {
                     incarnation: incarnation
                 )
             },
-            makeMachine: { [weak self, clock = world.clock, options = world.options] in
-                let machine = ClusterMachine(options, clock: clock())
+            makeMachine: { [weak self, clocks = world.clocks, options = world.options] in
+                let machine = ClusterMachine(options, clock: clocks.clock(of: id))
                 self?.state.withLock { $0.board = machine.board }
                 return machine
             },

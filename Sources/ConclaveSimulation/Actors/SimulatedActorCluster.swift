@@ -149,6 +149,10 @@ extension SimulatedActorCluster {
     /// While a server's disk is full, its files can be neither created nor extended.
     package func setDisk(of server: NodeID, isFull: Bool) { host(server).setDisk(isFull: isFull) }
 
+    /// Sets how far a server's time of day is ahead, or behind if `seconds` is negative. The shift survives restarts,
+    /// and may be set before the server's first start.
+    package func setClockShift(of server: NodeID, seconds: Int) { world.clocks.setShift(of: server, seconds: seconds) }
+
     /// The result of a run that ends now.
     package func report(operations: Int, faults: Int) -> RaftRunReport {
         let (simulation, counts) = (world.site.simulation, world.site.watch.counts)
