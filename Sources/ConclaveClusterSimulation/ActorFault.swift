@@ -1,22 +1,36 @@
 import ConclaveCluster
 import ConclaveSimulation
 
-/// What can go wrong in a run. Each fault lasts until the next repair, except for pauses and clock rates.
+/// What can go wrong in a run. Each fault lasts until the next repair, except for pauses, clocks and builds.
 enum ActorFault: CaseIterable {
     case partition, oneWayCut, deafServer, pairCut, disconnect, lossyNetwork, thinLink, pause, clockDrift
     case kill, powerCut, quickRestart, blackout, slowDisk, hungDisk
     case gracefulStop, changeOfMembers
+    case longPartition, wrongClock, joinerWithWrongClock, otherBuild, rollback
+
+    /// The faults that matter only to durable actors.
+    static let durableOnly: Set<ActorFault> = [
+        .longPartition, .wrongClock, .joinerWithWrongClock, .otherBuild, .rollback,
+    ]
 
     /// Two clocks may differ by less than a tenth.
     private static let driftPartsPerMillion = 45_000
+    private static let clockShiftsSeconds = [1, -1, 60, -60, 86_400, -86_400]
 
     func belongs(to profile: FaultProfile) -> Bool {
         switch self {
-        case .partition, .oneWayCut, .deafServer, .pairCut, .disconnect, .lossyNetwork, .thinLink, .pause, .clockDrift:
+        case .partition, .oneWayCut, .deafServer, .pairCut, .disconnect, .lossyNetwork, .thinLink, .pause, .clockDrift,
+            .longPartition, .wrongClock:
             profile == .net || profile == .all
-        case .kill, .powerCut, .quickRestart, .blackout, .slowDisk, .hungDisk: profile == .disk || profile == .all
-        case .gracefulStop, .changeOfMembers: profile == .all
+        case .kill, .powerCut, .quickRestart, .blackout, .slowDisk, .hungDisk, .otherBuild, .rollback:
+            profile == .disk || profile == .all
+        case .gracefulStop, .changeOfMembers, .joinerWithWrongClock: profile == .all
         }
+    }
+
+    /// The time until the next fault or repair. A long partition outlasts the retention of request ids.
+    func duration(_ dice: inout SimulationRandom) -> Duration {
+        self == .longPartition ? dice.milliseconds(9_000...15_000) : Self.duration(&dice)
     }
 
     /// A short time, one near the lease and the other time limits, or one beyond all of them.
@@ -37,7 +51,7 @@ enum ActorFault: CaseIterable {
         let (machine, other) = (servers.machine(of: victim), dice.pick(others) ?? victim)
         var detail = ""
         switch self {
-        case .partition:
+        case .partition, .longPartition:
             let side = [victim] + others.filter { _ in others.count > 2 && dice.oneIn(4) }
             servers.partition(Set(side))
             detail = "\(side)"
@@ -72,6 +86,11 @@ enum ActorFault: CaseIterable {
         case .hungDisk: machine.hangDisk(for: Self.duration(&dice))
         case .gracefulStop: person.stop(victim)
         case .changeOfMembers: try person.changeMembers()
+        case .wrongClock: person.shiftClock(of: victim, seconds: dice.pick([0] + Self.clockShiftsSeconds) ?? 0)
+        case .joinerWithWrongClock: try person.addServer(clockShiftSeconds: dice.pick(Self.clockShiftsSeconds) ?? 0)
+        case .otherBuild:
+            try person.install(stage.build(of: victim) == .old ? .new : .old, on: victim, isGraceful: dice.oneIn(2))
+        case .rollback: for server in person.members { try person.install(.old, on: server, isGraceful: false) }
         }
         stage.note("fault: \(self) at \(victim) \(detail)")
         return victim

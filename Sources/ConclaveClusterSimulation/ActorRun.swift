@@ -33,7 +33,9 @@ package enum ActorRun {
         do {
             switch options.workload {
             case .actors: return try play(RemoteWorkload(stage, bug: options.bug), stage, options)
-            case .durable: return try play(DurableWorkload(stage, bug: options.bug), stage, options)
+            case .durable:
+                let workload = DurableWorkload(stage, bug: options.bug)
+                return try HandlerLog.$current.withValue(workload.handlerLog) { try play(workload, stage, options) }
             }
         } catch {
             let (kind, complaint): (RaftRunFailure.Kind, String) =
@@ -98,7 +100,7 @@ private final class Rounds<Workload: ActorWorkload> {
         (self.workload, self.stage) = (workload, stage)
         person = Operator(servers, stage)
         dice = stage.simulation.makeRandom()
-        faults = ActorFault.allCases.filter { $0.belongs(to: profile) }
+        faults = ActorFault.allCases.filter { $0.belongs(to: profile) && !Workload.irrelevantFaults.contains($0) }
     }
 
     /// Returns the number of faults.
@@ -108,8 +110,9 @@ private final class Rounds<Workload: ActorWorkload> {
         repeat {
             for _ in 0..<dice.number(1...8) where now < duration {
                 await burst()
-                if try dice.pick(faults)?.inject(person, stage, &dice) != nil { faultCount += 1 }
-                await work(for: ActorFault.duration(&dice))
+                let fault = dice.pick(faults)
+                if try fault?.inject(person, stage, &dice) != nil { faultCount += 1 }
+                await work(for: fault?.duration(&dice) ?? ActorFault.duration(&dice))
                 guard dice.oneIn(2) else { continue }
                 await burst()
                 try repair()

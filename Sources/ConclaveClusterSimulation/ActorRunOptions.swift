@@ -4,7 +4,7 @@ package import ConclaveSimulation
 package enum ActorWorkloadKind: String, CaseIterable, Sendable {
     /// References, groups, names and singletons.
     case actors
-    /// Durable accounts, with transfers, timers and request ids.
+    /// Durable actors, with sends, timers, request ids, overload and two builds.
     case durable
 
     package var bugs: [ActorBug] { ActorBug.allCases.filter { $0.workload == self } }
@@ -14,11 +14,13 @@ package enum ActorWorkloadKind: String, CaseIterable, Sendable {
 package enum ActorBug: String, CaseIterable, Sendable {
     case twiceAfterReconnect, lostMonitor, earlyEviction, ignoredGap
     case noEpochCheck, earlyReply, uncheckedRead, sendOutsideCommit
+    case lateCall, ownClock, timerFirst, sharedRoom
 
     package var workload: ActorWorkloadKind {
         switch self {
         case .twiceAfterReconnect, .lostMonitor, .earlyEviction, .ignoredGap: .actors
         case .noEpochCheck, .earlyReply, .uncheckedRead, .sendOutsideCommit: .durable
+        case .lateCall, .ownClock, .timerFirst, .sharedRoom: .durable
         }
     }
 
@@ -31,6 +33,10 @@ package enum ActorBug: String, CaseIterable, Sendable {
         case .ignoredGap: "no gap"
         case .noEpochCheck, .earlyReply, .uncheckedRead: "linearizability"
         case .sendOutsideCommit: "in all, not"
+        case .lateCall: "late calls"
+        case .ownClock: "fired early"
+        case .timerFirst: "overtook"
+        case .sharedRoom: "while another key hangs"
         }
     }
 }

@@ -8,6 +8,9 @@ protocol ActorWorkload: Sendable {
     /// What one start of a server has set up.
     associatedtype Program: Sendable
 
+    /// The faults that this workload would not notice.
+    static var irrelevantFaults: Set<ActorFault> { get }
+
     init(_ stage: Stage, bug: ActorBug?)
     func configure(_ options: inout ActorClusterOptions)
     func setUp(_ cluster: ActorCluster, in process: SimulatedProcess) throws -> Program
@@ -18,6 +21,12 @@ protocol ActorWorkload: Sendable {
     /// Throws unless everything works and nothing is left over. Called after each repair, until it returns.
     /// - Parameter programs: of all members, which are up and connected.
     func verify(_ programs: [Program]) async throws
+}
+
+/// A broken guarantee: the checker's name, and what it found.
+struct Violation: Error {
+    let checker: String
+    let finding: String
 }
 
 /// Something does not work yet, or is left over. A failure only if it stays that way without faults.

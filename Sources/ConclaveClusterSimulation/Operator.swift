@@ -29,6 +29,10 @@ final class Operator<Program: Sendable> {
     private var stops: [Attempt] = []
     /// Removed servers run until the next repair, and must do no harm.
     private var removed: [NodeID] = []
+    /// The members whose clock was ever wrong, because others may still remember that clock.
+    ///
+    /// Invariant: they are a minority of the voters.
+    private var wrongClocks: [NodeID] = []
 
     init(_ servers: SimulatedActorCluster<Program>, _ stage: Stage) {
         (self.servers, self.stage) = (servers, stage)
@@ -65,23 +69,58 @@ final class Operator<Program: Sendable> {
         for server in members { try restart(server) }
     }
 
+    /// Ends the server's process, unless it has this build. After a graceful stop, the next repair restarts it.
+    func install(_ build: Build, on server: NodeID, isGraceful: Bool) throws {
+        guard stage.build(of: server) != build else { return }
+        stage.note("install the \(build) build on \(server)")
+        stage.setBuild(build, of: server)
+        guard !isGraceful else { return stop(server) }
+        crash(server)
+        try restart(server)
+    }
+
+    // MARK: Clocks
+
+    /// If one more wrong clock would be too many, shifts one that is already wrong.
+    func shiftClock(of server: NodeID, seconds: Int) {
+        let voterCount = members.count - (change == nil ? 0 : 1)
+        let isAllowed = wrongClocks.contains(server) || 2 * (wrongClocks.count + 1) < voterCount
+        if let victim = isAllowed ? server : wrongClocks.first { setClockShift(of: victim, seconds: seconds) }
+    }
+
+    private func setClockShift(of server: NodeID, seconds: Int) {
+        guard seconds != 0 || wrongClocks.contains(server) else { return }
+        if !wrongClocks.contains(server) { wrongClocks.append(server) }
+        stage.note("the clock of \(server) is off by \(seconds) s")
+        stage.noteWrongClock()
+        servers.setClockShift(of: server, seconds: seconds)
+    }
+
     // MARK: Membership
 
     /// Adds or removes a server, unless a change is under way. The size stays near that of the start.
     func changeMembers() throws {
         guard change == nil else { return }
-        let mayGrow = members.count < min(9, founderCount + 2)
         if mayGrow,
             members.count == 1 || members.count < founderCount || members.count == founderCount && dice.oneIn(2)
                 || dice.oneIn(4)
         {
-            let cluster = try servers.startJoiningServer()
-            members.append(cluster.id)
-            change = (.add(cluster.id, address: cluster.address), nil)
-        } else if let server = dice.pick(members) {
+            try addServer(clockShiftSeconds: 0)
+        } else if let server = dice.pick(2 * wrongClocks.count < members.count - 1 ? members : wrongClocks) {
             change = (.remove(server), nil)
         }
     }
+
+    /// Does nothing while a change is under way. The clock stays right if wrong ones would not be a minority.
+    func addServer(clockShiftSeconds: Int) throws {
+        guard change == nil, mayGrow else { return }
+        let cluster = try servers.startJoiningServer()
+        members.append(cluster.id)
+        change = (.add(cluster.id, address: cluster.address), nil)
+        if 2 * (wrongClocks.count + 1) < members.count { setClockShift(of: cluster.id, seconds: clockShiftSeconds) }
+    }
+
+    private var mayGrow: Bool { members.count < min(9, founderCount + 2) }
 
     /// Ends the processes that have stopped, and repeats a change that has failed.
     func tend() {
@@ -96,6 +135,7 @@ final class Operator<Program: Sendable> {
             guard case .remove(let server) = goal else { return }
             stage.note("\(server) is removed")
             members.removeAll { $0 == server }
+            wrongClocks.removeAll { $0 == server }
             removed.append(server)
         } else if outcome == false || last.map({ !stage.isRunning($0.process) }) ?? true {
             change?.attempt = begin(goal, isFirst: last == nil)

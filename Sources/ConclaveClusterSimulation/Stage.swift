@@ -11,6 +11,9 @@ struct SimulatedProcess: Hashable, Sendable, CustomStringConvertible {
     var description: String { "\(server).\(life)" }
 }
 
+/// One of two versions of a workload's program.
+enum Build { case old, new }
+
 /// What the faults and the checkers of one run share: which processes run, and what they wait for.
 final class Stage: Sendable {
     private struct State {
@@ -18,6 +21,8 @@ final class Stage: Sendable {
         var pausedUntil: [NodeID: Duration] = [:]
         var waits: [Int: (what: String, process: SimulatedProcess, since: Duration)] = [:]
         var lastWait = 0
+        var builds: [NodeID: Build] = [:]
+        var hasWrongClocks = false
         var notes: ArraySlice<(time: Duration, text: String)> = []
     }
 
@@ -56,6 +61,22 @@ final class Stage: Sendable {
     func notePause(of server: NodeID, for duration: Duration) {
         state.withLock { [end = simulation.time + duration] in $0.pausedUntil[server] = end }
     }
+
+    var endedProcessCount: Int { state.withLock { $0.lives.values.reduce(0, +) } }
+
+    /// The build of the server's next start. At first, two of three servers have the new one.
+    func build(of server: NodeID) -> Build {
+        state.withLock { $0.builds[server] } ?? ((simulation.seed &+ server.rawValue).isMultiple(of: 3) ? .old : .new)
+    }
+
+    func setBuild(_ build: Build, of server: NodeID) { state.withLock { $0.builds[server] = build } }
+
+    // MARK: Clocks
+
+    func noteWrongClock() { state.withLock { $0.hasWrongClocks = true } }
+
+    /// How far the cluster's time may differ from the true time. Zero until a time of day is wrong.
+    var clockTolerance: Duration { state.withLock { $0.hasWrongClocks } ? WorkloadSetting.allowedLead : .zero }
 
     // MARK: Waits
 
@@ -100,6 +121,9 @@ final class Stage: Sendable {
     // MARK: Findings
 
     func fail(_ checker: String, _ finding: String) { simulation.fail("\(checker): \(finding)") }
+
+    /// Fails the run if `body` throws.
+    func check(_ body: () throws(Violation) -> Void) { do { try body() } catch { fail(error.checker, error.finding) } }
 
     func note(_ text: String) {
         state.withLock { [now = simulation.time] state in

@@ -47,6 +47,7 @@ struct RemoteWorkload: ActorWorkload {
         fileprivate func endUsing(_ name: String) { _ = namesInUse.withLock { $0.remove(name) } }
     }
 
+    static let irrelevantFaults = ActorFault.durableOnly
     private static let singletons = ["singleton-a", "singleton-b"]
     private static let names = ["name-a", "name-b", "name-c"]
     private static let timeout = Duration.seconds(3)

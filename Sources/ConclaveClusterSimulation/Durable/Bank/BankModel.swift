@@ -3,22 +3,24 @@
 /// Replies name the order of the turns, so no search is needed. The calls on a key are linearizable if all replies
 /// agree with one history, each call sees all that was seen before it began, and a payment sees itself last.
 struct BankModel {
-    /// The checker's name, and what it found.
-    struct Violation: Error {
-        let checker: String
-        let finding: String
+    /// The beginning of a call.
+    struct Start {
+        /// The length of the key's history.
+        let known: Int
+        let time: Duration
     }
 
     struct Payment {
         let payer: String
         let transfer: Account.Transfer
-        /// The length of the payer's history when the first attempt began.
-        let known: Int
-        let startedAt: Duration
+        /// Of the first attempt.
+        let start: Start
         /// Set for a plain `send`. One process's sends to a key keep their order.
         var sender: SimulatedProcess?
-        /// The handler has thrown, and there is no other attempt.
+        /// The handler has thrown or the cluster has refused the call, and there is no other attempt.
         var isRefused = false
+        /// After this time, no attempt may be started. Nil for a plain `send`.
+        var deadline: Duration?
     }
 
     private struct History {
@@ -26,6 +28,8 @@ struct BankModel {
         /// The balance after each number of entries.
         var balances = [Account.openingBalance]
         var lastSend: [SimulatedProcess: Int] = [:]
+        /// When the latest call began that is known to come before all further entries.
+        var latestStart = Duration.zero
     }
 
     private struct Route: Hashable {
@@ -36,6 +40,8 @@ struct BankModel {
     /// By id.
     private(set) var payments: [Payment] = []
     private(set) var tickCount = 0
+    /// How early a timer may fire.
+    var clockTolerance = Duration.zero
     private var histories: [String: History] = [:]
     private var seen: Set<Account.Entry> = []
     private var sent: [Route: [Int]] = [:]
@@ -45,9 +51,15 @@ struct BankModel {
 
     mutating func add(_ payment: Payment) { payments.append(payment) }
 
+    func hasTakenEffect(_ id: Int) -> Bool { seen.contains(.paid(id)) }
+
+    mutating func noteAttempt(_ id: Int, deadline: Duration) {
+        payments[id].deadline = max(deadline, payments[id].deadline ?? .zero)
+    }
+
     mutating func refuse(_ id: Int) throws(Violation) {
         payments[id].isRefused = true
-        if seen.contains(.paid(id)) { throw Violation(checker: "turns", finding: "payment \(id) threw, but counts") }
+        if hasTakenEffect(id) { throw Violation(checker: "turns", finding: "payment \(id) failed, but counts") }
     }
 
     /// Takes a reply.
@@ -55,17 +67,17 @@ struct BankModel {
     /// - Parameters:
     ///   - account: the reply.
     ///   - key: its sender.
-    ///   - known: the length of the history when the call began.
+    ///   - start: of the call.
     ///   - payment: nil for a read.
     ///   - now: the time of its arrival.
-    mutating func observe(_ account: Account, of key: String, known: Int, payment: Int?, at now: Duration)
+    mutating func observe(_ account: Account, of key: String, start: Start, payment: Int?, at now: Duration)
         throws(Violation)
     {
         func violation(_ finding: String) -> Violation { Violation(checker: "linearizability", finding: finding) }
         let (entries, end) = (account.entries.map(Account.Entry.init), account.forgotten + account.entries.count)
-        guard end >= known + (payment == nil ? 0 : 1) else {
+        guard end >= start.known + (payment == nil ? 0 : 1) else {
             let before = payment == nil ? end : end - 1
-            throw violation("a call came after \(before) turns of \(key), although an earlier call saw \(known)")
+            throw violation("a call came after \(before) turns of \(key), although an earlier call saw \(start.known)")
         }
         if let payment, entries.last != .paid(payment) { throw violation("payment \(payment) got another's reply") }
         for (place, entry) in zip(account.forgotten..., entries) {
@@ -77,6 +89,22 @@ struct BankModel {
         guard account.balance == balance, balance >= 0 else {
             throw Violation(checker: "sum", finding: "\(key) has \(account.balance), but its turns give \(balance)")
         }
+        for case .paid(let id) in histories[key, default: History()].entries[end...] {
+            try requireInTime(id, after: start.time)
+        }
+        noteCall(of: key, at: start.time)
+    }
+
+    private mutating func noteCall(of key: String, at time: Duration) {
+        let latest = histories[key]?.latestStart ?? .zero
+        histories[key, default: History()].latestStart = max(latest, time)
+    }
+
+    /// A payment that was started in time comes before each call that began after its deadline.
+    private func requireInTime(_ id: Int, after callStart: Duration) throws(Violation) {
+        guard let deadline = payments[id].deadline, callStart > deadline else { return }
+        let finding = "payment \(id) took effect after a call that began \(callStart - deadline) after its deadline"
+        throw Violation(checker: "late calls", finding: finding)
     }
 
     private mutating func append(_ entry: Account.Entry, to key: String, at now: Duration) throws(Violation) {
@@ -88,6 +116,8 @@ struct BankModel {
         case .paid(let id):
             let payment = payments[id]
             if payment.isRefused { try refuse(id) }
+            try requireInTime(id, after: histories[key]?.latestStart ?? .zero)
+            noteCall(of: key, at: payment.start.time)
             if let sender = payment.sender, histories[key, default: History()].lastSend[sender] ?? -1 > id {
                 throw Violation(checker: "order", finding: "\(key) got send \(id) of \(sender) after a later one")
             }
@@ -95,7 +125,8 @@ struct BankModel {
             if payment.transfer.delayMilliseconds == nil { sent[route(of: id), default: []].append(id) }
             change = -payment.transfer.amount
         case .timerFired(let id):
-            guard now >= payments[id].startedAt + .milliseconds(payments[id].transfer.delayMilliseconds ?? 0) else {
+            let due = payments[id].start.time + .milliseconds(payments[id].transfer.delayMilliseconds ?? 0)
+            guard now >= due - clockTolerance else {
                 throw Violation(checker: "timers", finding: "the timer of payment \(id) fired early")
             }
             sent[route(of: id), default: []].append(id)

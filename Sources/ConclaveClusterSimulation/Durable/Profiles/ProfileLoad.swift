@@ -1,0 +1,82 @@
+import ConclaveCluster
+import ConclaveSimulation
+import Synchronization
+
+/// Calls profiles from both builds, while upgrades, rollbacks and moves change the build that runs each key.
+final class ProfileLoad: Sendable {
+    private enum Call {
+        /// Only the new build can send a bonus.
+        case visit(wantsBonus: Bool)
+        case planGrant(after: Duration)
+    }
+
+    private let stage: Stage
+    private let callers: Callers
+    private let keys: [String]
+    /// The highest count that a reply has shown, by key.
+    private let visitCounts = Mutex<[String: Int]>([:])
+
+    init(_ stage: Stage, _ callers: Callers) {
+        (self.stage, self.callers) = (stage, callers)
+        keys = (0..<2).map { "profile-\(stage.simulation.seed % 100)-\($0)" }
+    }
+
+    /// Whether the old build has set a grant aside, as it does after 15 minutes.
+    static func needsNewBuild(_ message: DurableDirectory.SetAsideMessage) -> Bool {
+        message.kind == ProfileCard.kind && message.messageJSON.contains("\"bonus\"")
+    }
+
+    func work(on program: DurableProgram, _ dice: inout SimulationRandom) {
+        guard let key = dice.pick(keys) else { return }
+        let call: Call =
+            dice.oneIn(4) ? .planGrant(after: dice.milliseconds(0...8_000)) : .visit(wantsBonus: dice.oneIn(2))
+        callers.call(on: program) { _ = try await self.ask(key, call, $0, timeout: $1) }
+    }
+
+    /// Both builds can change each key, and a grant that the old build cannot read is kept.
+    func verify(_ programs: [DurableProgram]) async throws {
+        for (place, key) in keys.enumerated() {
+            let program = programs[place % programs.count]
+            let view = try await ask(key, .visit(wantsBonus: false), program, timeout: Callers.usualTimeout)
+            let timers = try await program.cluster.durableActors.actor(key, of: ProfileCard.kind).timers
+            try Unsettled.unless(view.card.isGrantPlanned == !timers.isEmpty, "\(key) is \(view) with timers \(timers)")
+        }
+    }
+
+    private func ask(_ key: String, _ call: Call, _ program: DurableProgram, timeout: Duration) async throws
+        -> ProfileView
+    {
+        var (visitCount, hasBonus) = (visitCounts.withLock { $0[key] ?? 0 }, false)
+        if case .visit(let wantsBonus) = call {
+            visitCount += 1
+            if case .new = program.profiles { hasBonus = wantsBonus }
+        }
+        do {
+            let view = try await send(call, hasBonus: hasBonus, to: key, program.profiles, timeout: timeout)
+            stage.check { () throws(Violation) in try view.check(of: key, visitCount: visitCount, hadBonus: hasBonus) }
+            visitCounts.withLock { $0[key] = max($0[key] ?? 0, view.card.visitCount) }
+            return view
+        } catch let error as ClusterError where error.reason == .incompatible && !hasBonus {
+            stage.fail("builds", "\(key) has refused a message that both builds know: \(error)")
+            throw error
+        }
+    }
+
+    private func send(
+        _ call: Call,
+        hasBonus: Bool,
+        to key: String,
+        _ profiles: DurableProgram.Profiles,
+        timeout: Duration
+    ) async throws -> ProfileView {
+        switch (profiles, call) {
+        case (.old(let old), .visit): try await old.ask(key, timeout: timeout) { .visit(hasBonus: false, $0) }
+        case (.new(let new), .visit):
+            try await new.ask(key, timeout: timeout) { .visit(hasBonus: hasBonus, bonus: hasBonus ? 1 : nil, $0) }
+        case (.old(let old), .planGrant(let delay)):
+            try await old.ask(key, timeout: timeout) { .planGrant(after: delay, $0) }
+        case (.new(let new), .planGrant(let delay)):
+            try await new.ask(key, timeout: timeout) { .planGrant(after: delay, $0) }
+        }
+    }
+}
