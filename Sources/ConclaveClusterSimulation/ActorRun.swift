@@ -107,6 +107,7 @@ private final class Rounds<Workload: ActorWorkload> {
     func run(for duration: Duration) async throws -> Int {
         // Some faults hide the effects of others. So half of the seeds leave out about half of the kinds.
         if dice.oneIn(2), case let some = faults.filter({ _ in dice.oneIn(2) }), !some.isEmpty { faults = some }
+        if Workload.startUpTime > .zero { await pass(Workload.startUpTime) }
         repeat {
             for _ in 0..<dice.number(1...8) where now < duration {
                 await burst()

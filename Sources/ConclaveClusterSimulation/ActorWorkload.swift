@@ -10,6 +10,8 @@ protocol ActorWorkload: Sendable {
 
     /// The faults that this workload would not notice.
     static var irrelevantFaults: Set<ActorFault> { get }
+    /// How long a new cluster runs without load and faults.
+    static var startUpTime: Duration { get }
 
     init(_ stage: Stage, bug: ActorBug?)
     func configure(_ options: inout ActorClusterOptions)

@@ -48,6 +48,7 @@ struct RemoteWorkload: ActorWorkload {
     }
 
     static let irrelevantFaults = ActorFault.durableOnly
+    static let startUpTime = Duration.zero
     private static let singletons = ["singleton-a", "singleton-b"]
     private static let names = ["name-a", "name-b", "name-c"]
     private static let timeout = Duration.seconds(3)

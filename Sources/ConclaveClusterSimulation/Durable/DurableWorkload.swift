@@ -7,6 +7,8 @@ import Synchronization
 /// Limits are small and request ids expire soon, so that a light load reaches them.
 final class DurableWorkload: ActorWorkload {
     static let irrelevantFaults: Set<ActorFault> = []
+    /// Until a new cluster has reached all its founders, durable actors give only the guarantees of release 0.2.0.
+    static let startUpTime = Duration.seconds(1)
 
     let handlerLog: HandlerLog
     private let stage: Stage
