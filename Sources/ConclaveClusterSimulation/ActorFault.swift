@@ -15,7 +15,9 @@ enum ActorFault: CaseIterable {
 
     /// Two clocks may differ by less than a tenth.
     private static let driftPartsPerMillion = 45_000
-    private static let clockShiftsSeconds = [1, -1, 60, -60, 86_400, -86_400]
+    /// No clock is behind: while a leader knows only a bare majority of the clocks, the earliest one counts. Timers and
+    /// request ids from that time then end early. `LaggingClockTests` shows both.
+    private static let clockShiftsSeconds = [1, 60, 86_400]
 
     func belongs(to profile: FaultProfile) -> Bool {
         switch self {
