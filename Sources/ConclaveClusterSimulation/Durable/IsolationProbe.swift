@@ -26,9 +26,10 @@ struct IsolationProbe {
 
     /// Asks and sends more than the server has room for. Returns how many asks were refused.
     private func flood() async -> Int {
-        for _ in 0..<limits.router { program.services.send(.ping(nil), to: Self.hungKey) }
+        let excess = limits.router + limits.router / 4
+        for _ in 0..<excess { program.services.send(.ping(nil), to: Self.hungKey) }
         return await withTaskGroup(of: Bool.self) { [services = program.services] group in
-            for _ in 0..<limits.router + limits.router / 4 {
+            for _ in 0..<excess {
                 group.addTask {
                     do { _ = try await services.ask(Self.hungKey, timeout: .milliseconds(200)) { .ping($0) } } catch {
                         return (error as? ClusterError)?.reason == .limit
