@@ -7,15 +7,31 @@ final class Callers: Sendable {
     /// One attempt of a call, through a server's references.
     typealias Attempt = @Sendable (DurableProgram, _ timeout: Duration) async throws -> Void
 
+    /// A call with a request id.
+    private final class Request: Sendable {
+        let attempt: Attempt
+        /// No attempt begins from then on.
+        let end: Duration
+
+        init(attempt: @escaping Attempt, end: Duration) { (self.attempt, self.end) = (attempt, end) }
+    }
+
+    private struct State {
+        var dice: SimulationRandom
+        var programs: [DurableProgram] = []
+        /// The requests that may be retried, with the process of their latest attempt.
+        var open: [(request: Request, process: SimulatedProcess)] = []
+    }
+
     static let usualTimeout = Duration.seconds(4)
 
     private let stage: Stage
     private let retention: Duration
-    private let state: Mutex<(programs: [DurableProgram], dice: SimulationRandom)>
+    private let state: Mutex<State>
 
     init(_ stage: Stage, _ limits: SmallLimits) {
         (self.stage, retention) = (stage, limits.retention)
-        state = Mutex(([], stage.simulation.makeRandom()))
+        state = Mutex(State(dice: stage.simulation.makeRandom()))
     }
 
     func add(_ program: DurableProgram) {
@@ -32,23 +48,43 @@ final class Callers: Sendable {
 
     /// Retries through other servers, as long as request ids are kept. Also repeats some calls that have succeeded.
     func callAndRetry(on program: DurableProgram, _ attempt: @escaping Attempt) {
-        retry(on: program, until: stage.simulation.time + retention, attempt)
+        begin(Request(attempt: attempt, end: stage.simulation.time + retention), on: program)
     }
 
-    private func retry(on program: DurableProgram, until end: Duration, _ attempt: @escaping Attempt) {
+    /// Forgets the requests, which refer to the loads that refer to this object.
+    func end() { state.withLock { $0.open = [] } }
+
+    /// Retries the requests whose server has crashed.
+    ///
+    /// Their own tasks must not do that: a crash fails its asks in an order that the seed does not decide.
+    func retryAfterCrashes() {
+        let lost = state.withLock { $0.open.filter { !stage.isRunning($0.process) } }
+        for (request, process) in lost { retry(request, after: process) }
+    }
+
+    private func begin(_ request: Request, on program: DurableProgram) {
+        state.withLock { $0.open.append((request, program.process)) }
         call(on: program) { [self] program, timeout in
-            guard stage.simulation.time < end else { return }
-            let hasFailed = (try? await attempt(program, timeout)) == nil
+            guard stage.simulation.time < request.end else { return close(request) }
+            let hasFailed = (try? await request.attempt(program, timeout)) == nil
+            guard stage.isRunning(program.process) else { return }
             let (isRepeated, pause) = state.withLock { ($0.dice.oneIn(4), $0.dice.milliseconds(20...3_000)) }
-            guard hasFailed || isRepeated else { return }
+            guard hasFailed || isRepeated else { return close(request) }
             await stage.simulation.sleep(for: hasFailed ? pause / 20 : pause)
-            let next = state.withLock { state in
-                let running = state.programs.filter { stage.isRunning($0.process) }
-                return state.dice.pick(running.filter { $0.process != program.process }) ?? running.first
-            }
-            if let next { retry(on: next, until: end, attempt) }
+            if stage.isRunning(program.process) { retry(request, after: program.process) }
         }
     }
+
+    private func retry(_ request: Request, after process: SimulatedProcess) {
+        close(request)
+        let next = state.withLock { state in
+            let running = state.programs.filter { stage.isRunning($0.process) }
+            return state.dice.pick(running.filter { $0.process != process }) ?? running.first
+        }
+        if let next { begin(request, on: next) }
+    }
+
+    private func close(_ request: Request) { state.withLock { $0.open.removeAll { $0.request === request } } }
 
     /// Some callers give up early, and some wait longer than request ids are kept.
     private static func timeout(_ dice: inout SimulationRandom) -> Duration {

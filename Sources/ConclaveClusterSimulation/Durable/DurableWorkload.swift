@@ -33,6 +33,8 @@ final class DurableWorkload: ActorWorkload {
         profiles = ProfileLoad(stage, callers)
     }
 
+    deinit { callers.end() }
+
     func configure(_ options: inout ActorClusterOptions) {
         options.requestIDRetention = limits.retention
         options.durable.inboxLimit = limits.inbox
@@ -47,7 +49,7 @@ final class DurableWorkload: ActorWorkload {
         return program
     }
 
-    func check() {}
+    func check() { callers.retryAfterCrashes() }
 
     func work(on program: DurableProgram, _ dice: inout SimulationRandom) {
         // A write that cannot commit holds back the reads behind it, and so would hide a stale owner's answers.
