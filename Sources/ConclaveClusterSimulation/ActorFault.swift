@@ -15,8 +15,8 @@ enum ActorFault: CaseIterable {
 
     /// Two clocks may differ by less than a tenth.
     private static let driftPartsPerMillion = 45_000
-    /// No clock is behind: while a leader knows only a bare majority of the clocks, the earliest one counts. Timers and
-    /// request ids from that time then end early. `LaggingClockTests` shows both.
+    /// No clock is behind: a leader that has seen no majority of the clocks agree since its start takes the earliest
+    /// one. Timers and request ids from that time end early.
     private static let clockShiftsSeconds = [1, 60, 86_400]
 
     func belongs(to profile: FaultProfile) -> Bool {

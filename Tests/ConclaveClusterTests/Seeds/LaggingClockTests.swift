@@ -2,7 +2,7 @@ import ConclaveCluster
 import ConclaveSimulation
 import Testing
 
-/// One of three clocks is a day behind, and another server is cut off for a while. The seeded runs leave this out.
+/// One of three clocks is a day off, and another server is cut off for a while. No seeded run has a lagging clock.
 @Suite struct LaggingClockTests {
     private struct Counter: DurableBehavior {
         static let kind = "counter"
@@ -57,11 +57,7 @@ import Testing
     @Test("a timer that starts under a bare majority with a wrong clock waits", arguments: [86_400, -86_400])
     func timer(shiftSeconds: Int) throws {
         let count = try count(shiftSeconds: shiftSeconds) { _ = try await $0.ask("a") { .addInAnHour($0) } }
-        withKnownIssue("the earliest clock counts") {
-            #expect(count == 0)
-        } when: {
-            shiftSeconds < 0
-        }
+        #expect(count == 0)
     }
 
     @Test("a request id from a bare majority with a wrong clock is kept", arguments: [86_400, -86_400])
@@ -69,10 +65,6 @@ import Testing
         let count = try count(shiftSeconds: shiftSeconds) {
             _ = try await $0.ask("till", requestID: "1") { .addTo("a", $0) }
         }
-        withKnownIssue("the earliest clock counts") {
-            #expect(count == 1)
-        } when: {
-            shiftSeconds < 0
-        }
+        #expect(count == 1)
     }
 }
