@@ -6,7 +6,6 @@ enum ActorFault: CaseIterable {
     case partition, oneWayCut, deafServer, pairCut, disconnect, lossyNetwork, thinLink, pause, clockDrift
     case kill, powerCut, quickRestart, blackout, slowDisk, hungDisk
     case gracefulStop, changeOfMembers
-    case distantLinks, busyWorkers
     case longPartition, wrongClock, joinerWithWrongClock, otherBuild, rollback
 
     /// The faults that matter only to durable actors.
@@ -27,7 +26,6 @@ enum ActorFault: CaseIterable {
             profile == .net || profile == .all
         case .kill, .powerCut, .quickRestart, .blackout, .slowDisk, .hungDisk, .otherBuild, .rollback:
             profile == .disk || profile == .all
-        case .distantLinks, .busyWorkers: profile == .net || profile == .all
         case .gracefulStop, .changeOfMembers, .joinerWithWrongClock: profile == .all
         }
     }
@@ -68,7 +66,6 @@ enum ActorFault: CaseIterable {
             servers.disconnect(victim, other)
             detail = "from \(other)"
         case .lossyNetwork: servers.setNetworkFaults(.swarm(using: &dice))
-        case .distantLinks: servers.setNetworkFaults(.distant)
         case .thinLink:
             let bitsPerSecond = 20_000 << dice.number(0...7)
             servers.limitBandwidth(from: victim, to: other, bitsPerSecond: bitsPerSecond)
@@ -77,12 +74,6 @@ enum ActorFault: CaseIterable {
             let duration = Self.duration(&dice)
             stage.notePause(of: victim, for: duration)
             servers.pause(victim, for: duration)
-            detail = "for \(duration)"
-        case .busyWorkers:
-            let duration = Self.duration(&dice)
-            // An actor that is killed meanwhile handles no more messages, but ends only when it gets a worker.
-            stage.notePause(of: victim, for: duration)
-            machine.occupyWorkers(for: duration)
             detail = "for \(duration)"
         case .clockDrift:
             let rates = person.running.map { ($0, Self.driftPartsPerMillion * dice.number(-1...1)) }

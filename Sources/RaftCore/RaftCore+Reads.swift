@@ -118,14 +118,10 @@ extension RaftCore {
         }
     }
 
-    /// The question and its answer, the round under way or a new leader's first commit, the read's own round, and one
-    /// to spare. A round trip may take up to a minimum election timeout.
-    private static var forwardedReadRoundTrips: UInt64 { 4 }
-
     private mutating func askLeader() {
         let ticket = nextReadTicket
         nextReadTicket = ticket.next
-        let deadline = now + Self.forwardedReadRoundTrips * UInt64(timing.electionTicks.lowerBound)
+        let deadline = now + UInt64(timing.electionTicks.lowerBound)
         following.leader?.reads.ask(ticket, deadline: deadline)
         if let leader { send(.readIndexRequest(ticket), to: leader) }
     }
@@ -135,11 +131,7 @@ extension RaftCore {
 
 extension RaftCore {
     mutating func serveRead(of peer: NodeID, ticket: ReadTicket) {
-        // The peer was in this term after its read began. If the two are a quorum, no later leader was elected before.
-        if hasCommittedInTerm, leading.isQuorum(where: { $0.id == peer }) {
-            awaitCommit(of: commitIndex, for: peer)
-            send(.readIndexResponse(ticket, index: commitIndex), to: peer)
-        } else if role == .leader && leading.reads.count < limits.pendingReads {
+        if role == .leader && leading.reads.count < limits.pendingReads {
             leading.reads.waiting.append(.remote(peer, ticket))
         } else {
             send(.readIndexResponse(ticket, index: nil), to: peer)
@@ -246,7 +238,7 @@ extension RaftCore {
         }
     }
 
-    /// Fails reads whose question has had no answer in time.
+    /// Fails reads whose question has had no answer for a minimum election timeout.
     mutating func expireForwardedReads() {
         guard role == .follower else { return }
         while let oldest = following.leader?.reads.asked.first, oldest.deadline <= now {

@@ -51,8 +51,6 @@ package struct RaftCore: Sendable {
     /// This server has promised to elect no other leader until this tick (rule P24). Always zero without leases.
     var promiseUntil: UInt64 = 0
     var campaigns = 0
-    /// The tick at which this server last became a pre-candidate.
-    var preVoteSince: UInt64 = 0
     /// The latest read round that this server answered. Reset when a message brings a new term.
     var answeredRound = ReadRound.zero
     var nextReadTicket: ReadTicket
@@ -154,7 +152,7 @@ extension RaftCore {
     package mutating func checkTimeouts() {
         if role == .leader {
             if !hearsQuorum { return stepDown() }
-            if checkDisk() { return handOverStalledDisk() }
+            if isDiskStalled { return handOverStalledDisk() }
             if now >= timeoutAt { sendHeartbeats() }
             checkTransfer()
         } else {

@@ -29,7 +29,6 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
     /// Outside threads that briefly retain one of this scheduler's actors: the watchdog and trap clean-up.
     var visitors = 0
     var watch: Watch
-    var standby = StandbyWatch()
     /// A copy of `watch.period`, in nanoseconds, that can be read without the lock.
     let watchPeriod: Int?
     let traps: TrapWatch
@@ -92,7 +91,6 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
         if seating.seats.count > seats.count { addSeat() }
         // Sequentially consistent: see `notifyOfWork`.
         if seating.awake != before { awake.store(seating.awake, ordering: .sequentiallyConsistent) }
-        if before == 0 { scheduleStandbyCheck() }
         for _ in 0..<seating.takeFreedReservations() { ThreadBudget.giveBack() }
         return result
     }
@@ -207,7 +205,7 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
     // MARK: Actors with a thread of their own
 
     package func scheduleOnOwnThread(_ runnable: RunnableCell) {
-        runOnOwnThread(runnable.header.pointee.cell.ownQueue, isCounted: !runnable.hasStandby) { [self] in
+        runOnOwnThread(runnable.header.pointee.cell.ownQueue) { [self] in
             if runnable.runBatch() { scheduleOnOwnThread(runnable) }
         }
     }
@@ -216,19 +214,17 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
         if mayBlock { runOnOwnThread(DispatchQueue(label: "conclave.code"), code) } else { scheduleAsTask(code) }
     }
 
-    /// - Parameter isCounted: false uses the threads that `ThreadBudget` keeps in reserve, and so never waits for it.
-    func runOnOwnThread(_ queue: DispatchQueue, isCounted: Bool = true, _ code: @escaping @Sendable () -> Void) {
+    private func runOnOwnThread(_ queue: DispatchQueue, _ code: @escaping @Sendable () -> Void) {
         lock.withLock { updateSeating { $0.beginOwnThread() } }
-        let start: @Sendable () -> Void = { [self] in
+        ThreadBudget.whenTaken { [self] in
             queue.async { [self] in
                 traps.isolate(code)
-                if isCounted { ThreadBudget.giveBack() }
+                ThreadBudget.giveBack()
                 let thread = UInt(bitPattern: ThreadState.current)
                 lock.withLock { updateSeating { $0.endOwnThread(thread) } }
                 reportIfStopped()
             }
         }
-        if isCounted { ThreadBudget.whenTaken(start) } else { start() }
     }
 
     // MARK: Shutdown
