@@ -73,11 +73,10 @@ extension DispatchScheduler {
     func scheduleCheck(isWave: Bool = false) {
         guard let period = watchPeriod else { return }
         let delay = isWave ? period / 2 : period
-        let check: @Sendable () -> Void = { [weak self] in self?.check() }
         if let alarm = attachedPoller?.watchdogAlarm {
-            alarm.setAlarm(at: MonotonicClock.now + UInt64(delay), check)
+            alarm.setAlarm(at: MonotonicClock.now + UInt64(delay), runCheck)
         } else {
-            Self.watchQueue.asyncAfter(deadline: .now() + .nanoseconds(delay), execute: check)
+            Self.watchQueue.asyncAfter(deadline: .now() + .nanoseconds(delay), execute: runCheck)
         }
     }
 
@@ -96,7 +95,7 @@ extension DispatchScheduler {
     /// Whether the kernel lets another thread safely read what a thread runs.
     static let canObserveThreads = conclave_heavy_fence_prepare() != 0
 
-    private func check() { if checkWorkers() { visitorLeft() } }
+    func check() { if checkWorkers() { visitorLeft() } }
 
     /// Returns true if the check found stuck workers. The caller must then call `visitorLeft`.
     private func checkWorkers() -> Bool {

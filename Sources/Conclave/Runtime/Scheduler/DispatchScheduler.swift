@@ -31,6 +31,8 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
     var watch: Watch
     /// A copy of `watch.period`, in nanoseconds, that can be read without the lock.
     let watchPeriod: Int?
+    /// Runs the watchdog's check. Set by the initialiser and kept, for the same reason as `TimerService`'s handler.
+    private(set) var runCheck: @Sendable () -> Void = {}
     let traps: TrapWatch
     let loans = LoanWatch()
     let spinSlot = SpinSlot()
@@ -64,6 +66,7 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
         watchPeriod = watch.period
         traps = TrapWatch(trapIsolation)
         for _ in 0..<workerCount { addSeat() }
+        runCheck = { [weak self] in self?.check() }
         traps.begin { [weak self] in self?.handleTrap($0, $1, $2) }
     }
 

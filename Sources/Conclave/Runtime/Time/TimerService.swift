@@ -6,6 +6,8 @@ final class TimerService: Sendable {
         var recent = RecentTimers()
         var isReleased = false
         var alarm: UInt64?
+        /// Made once and kept. Without a weak reference, the leak sanitizer reports the service's side table.
+        var handler: (@Sendable () -> Void)?
         /// The number of threads that are firing timers. They retain entries that have left the heap, and those entries
         /// retain actors.
         var firing = 0
@@ -101,7 +103,9 @@ final class TimerService: Sendable {
     private func rearm() {
         state.withLock { state in
             guard let alarm = state.alarm else { return }
-            source.setAlarm(at: alarm) { [weak self] in self?.fireDue() }
+            let handler: @Sendable () -> Void = state.handler ?? { [weak self] in self?.fireDue() }
+            if state.handler == nil { state.handler = handler }
+            source.setAlarm(at: alarm, handler)
         }
     }
 
