@@ -1,9 +1,11 @@
 /// Reads bytes from the front, and checks each length before it is used.
 ///
 /// A method returns nil if too few bytes remain. Each format wraps a reader, and adds its fields, limits and errors.
+/// Without `@usableFromInline`, other modules could not specialise a `package` type.
 @frozen
+@usableFromInline
 package struct ByteReader<Bytes: RandomAccessCollection<UInt8>> where Bytes.Index == Int {
-    package let bytes: Bytes
+    @usableFromInline package let bytes: Bytes
     @usableFromInline var next: Int
 
     /// - Precondition: `bytes` are contiguous in memory.

@@ -3,8 +3,9 @@
 /// Unlike `Hasher`, it is the same in all processes and builds. Its values are stored, so it must never change. It does
 /// not resist deliberate collisions.
 @frozen
+@usableFromInline
 package struct FNV1a: Sendable {
-    package var value: UInt64
+    @usableFromInline package var value: UInt64
 
     @inlinable
     package init(salt: UInt64 = 0) { value = 0xCBF2_9CE4_8422_2325 ^ salt }

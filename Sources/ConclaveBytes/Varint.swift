@@ -1,7 +1,9 @@
 /// Numbers of variable length: seven bits in each byte, lowest first. The top bit says that another byte follows.
+@usableFromInline
 package enum Varint {
     /// Why `ByteReader.varint` found no number.
     @frozen
+    @usableFromInline
     package enum Failure: Error {
         case truncated
         /// The number has more than 64 bits, or has padding that the format forbids.

@@ -58,7 +58,8 @@ struct DurableFront<Actor: DurableBehavior>: Behavior {
         let (expiresAt, remaining) = expiry(of: collector.replies)
         let request = try id.map { id in
             let arguments = Actor.comparesRetriedArguments ? argumentDigest(of: message) : 0
-            let waited = id.timeout.nanoseconds - min(remaining, id.timeout.nanoseconds)
+            let timeout = id.timeout.nanoseconds
+            let waited = timeout - min(remaining, timeout)
             return try Letter.Request(
                 id: ClusterName(id.text, as: "a request id"),
                 digest: MessageDigest(caseName: caseDigest(of: bytes), arguments: arguments),
