@@ -1,3 +1,4 @@
+import Conclave
 import ConclaveCluster
 import ConclaveRemote
 import ConclaveSimulation
@@ -34,6 +35,20 @@ import Testing
         for _ in 0..<30 { router.send(.measure(Array(repeating: 0, count: 60_000))) }
         try world.simulation.advance(by: .milliseconds(20))
         #expect((9970...10_000).contains(offer(10_100, to: router)))
+    }
+
+    @Test("sendWhenRoom keeps a router's mailbox short, although it takes bursts")
+    func stream() throws {
+        let world = try CounterCluster(servers: 1)
+        _ = try world.askToken(through: world.host)
+        let router = try world.router(world.host)
+        let growth = try world.simulation.run {
+            for number in 0..<12_000 { router.send(.add(number)) }
+            let before = ActorHandle(router).waitingCount
+            try await router.sendWhenRoom(.add(0))
+            return ActorHandle(router).waitingCount - before
+        }
+        #expect(growth <= 0)
     }
 
     @Test("a sender cannot outrun a slow remote singleton")

@@ -5,6 +5,8 @@ internal import Synchronization
 /// It owns its nodes. The caller holds the lock that guards it, and destroys payloads after releasing the lock.
 struct BoundedQueue {
     private(set) var capacity: Int
+    /// A higher `capacity` is for bursts. A caller of `sendWhenRoom` still waits for a message to leave.
+    private let firstCapacity: Int
     let overflow: Mailbox.Overflow
     /// Invariant: at most `capacity`, unless the queue is closed or its capacity was lowered.
     private(set) var messageCount = 0
@@ -14,7 +16,7 @@ struct BoundedQueue {
     private(set) var overflowCount = 0
     /// How the actor ended. Nothing is added after that.
     private(set) var end: ExitReason?
-    /// Invariant: empty while `messageCount` is below `capacity`.
+    /// Invariant: empty while `messageCount` is below both capacities.
     private var waiters = RoomWaiterList()
 
     private(set) var first: NodePointer?
@@ -39,7 +41,7 @@ struct BoundedQueue {
 
     init(capacity: Int, overflow: Mailbox.Overflow) {
         precondition(capacity > 0, "the capacity of a bounded mailbox must be at least 1")
-        self.capacity = capacity
+        (self.capacity, firstCapacity) = (capacity, capacity)
         self.overflow = overflow
     }
 
@@ -68,7 +70,8 @@ struct BoundedQueue {
 
     /// Adds the message of `waiter`, or returns nil and queues the sender. Never returns `full`.
     mutating func addOrWait(_ waiter: RoomWaiter) -> Verdict? {
-        if end == nil, messageCount >= capacity, overflow != .dropOldest {
+        let limit = waiter.isSendWhenRoom ? min(capacity, firstCapacity) : capacity
+        if end == nil, messageCount >= limit, overflow != .dropOldest {
             overflowCount += 1
             waiters.append(waiter)
             return nil
