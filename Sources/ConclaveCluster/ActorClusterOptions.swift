@@ -53,9 +53,7 @@ public struct ActorClusterOptions: Sendable {
     /// trip must take less than two heartbeats. Use the same value on all servers.
     ///
     /// References to a silent server end after one and a half leases, but not before 3 s.
-    public var lease = Duration.seconds(2) {
-        didSet { remote.patience = min(max(lease, .seconds(2)), .seconds(120)) * 3 / 2 }
-    }
+    public var lease = Duration.seconds(2)
     /// The largest encoded message or reply, from 64 KiB to 256 MiB; 16 MiB by default. Use the same on all servers.
     public var messageLimitBytes: Int {
         get { remote.messageLimitBytes }
@@ -73,7 +71,16 @@ public struct ActorClusterOptions: Sendable {
     /// the same value on all servers.
     public var requestIDRetention = Duration.seconds(600)
 
-    package var remote = RemoteOptions()
+    /// Its `patience` follows the lease.
+    package var remote: RemoteOptions {
+        get {
+            var options = storedRemote
+            options.patience = min(max(lease, .seconds(2)), .seconds(120)) * 3 / 2
+            return options
+        }
+        set { storedRemote = newValue }
+    }
+    private var storedRemote = RemoteOptions()
     package var durable = DurableOptions()
     /// See `RaftStorage.restoreTime`.
     var restoreTime: UInt64?
