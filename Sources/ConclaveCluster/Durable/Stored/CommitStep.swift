@@ -35,8 +35,6 @@ extension CommitStep {
         }
     }
 
-    var changesAnInbox: Bool { receiver != nil || changesOwnInbox }
-
     var receiver: ActorKey? { if case .send(let receiver, _) = self { receiver } else { nil } }
 
     /// The item whose turn this step ends.
@@ -45,10 +43,6 @@ extension CommitStep {
         case .consume(let id), .postpone(let id, _, _), .setAside(let id, _): id
         default: nil
         }
-    }
-
-    func isOverdue(at now: Microseconds) -> Bool {
-        if case .remember(_, _, _, let deadline) = self { deadline > 0 && now >= deadline } else { false }
     }
 
     /// The step without what release 0.2.0 cannot read.

@@ -109,10 +109,16 @@ struct DurableTable: Sendable {
     {
         let actor = commit.actor
         guard map[actor.shard].epoch == commit.epoch || settings.plantedBug == .noEpochCheck else { return .stale }
-        guard !commit.steps.contains(where: { $0.isOverdue(at: now) }) else { return .tooLate }
-        var result = CommitResult.applied
-        // Most commits only save, and remember a request id.
-        if commit.steps.contains(where: \.changesAnInbox) {
+        // Most commits only save, and remember a request id. One pass without copies finds that.
+        var (result, changesAnInbox) = (CommitResult.applied, false)
+        for index in commit.steps.indices {
+            switch commit.steps[index] {
+            case .save: break
+            case .remember(_, _, _, let deadline): if deadline > 0, now >= deadline { return .tooLate }
+            default: changesAnInbox = true
+            }
+        }
+        if changesAnInbox {
             guard isInOrder(commit, at: now) else { return .outOfOrder }
             switch room(for: commit) {
             case .enough: break
@@ -125,7 +131,7 @@ struct DurableTable: Sendable {
         }
         guard mayGrow || !grows(commit) else { return .noSpace }
         for step in commit.steps { apply(step, to: actor, at: now, ownership) }
-        if commit.steps.contains(where: \.changesOwnInbox) { wake(actor) }
+        if changesAnInbox, commit.steps.contains(where: \.changesOwnInbox) { wake(actor) }
         return result
     }
 
