@@ -53,6 +53,24 @@ extension WriteAheadLog {
     /// Frees the space of the spare segments until the next `allocateSpareSegment`.
     package func removeSpareSegments() { files.removeSpares() }
 
+    /// Frees unused space of the last segment for a snapshot of about this size, which can then free the older
+    /// segments. Returns false if it has freed nothing.
+    package func freeSpace(forSnapshotBytes bytes: Int) throws(LogError) -> Bool {
+        try requireHealthy()
+        guard segmentCount > 1, needsSpareSegment else { return false }
+        do { return try files.shortenActive(freeingAtLeast: bytes) } catch { throw stop(after: error) }
+    }
+
+    /// Whether the last segment is about to be full.
+    package var isNearItsEnd: Bool { files.isNearItsEnd }
+
+    /// Makes room for more entries if the last segment is about to be full. Returns false if there is no space.
+    package func extendAhead() throws(LogError) -> Bool {
+        try requireHealthy()
+        guard isNearItsEnd else { return true }
+        do { return try files.extend() } catch { throw stop(after: error) }
+    }
+
     package var needsSpareSegment: Bool { !files.hasSpare }
 
     /// Creates a spare segment if there is not one yet, so that the next segment starts fast. Call it between batches.

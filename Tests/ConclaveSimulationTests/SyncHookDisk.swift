@@ -33,6 +33,9 @@ final class SyncHookDisk: Disk {
     func write(_ file: DiskFile, at offset: Int, _ bytes: UnsafeRawBufferPointer) throws(DiskError) {
         try disk.write(file, at: offset, bytes)
     }
+    func truncate(_ file: DiskFile, sizeBytes: Int) throws(DiskError) {
+        try disk.truncate(file, sizeBytes: sizeBytes)
+    }
     func reserve(_ file: DiskFile, sizeBytes: Int) throws(DiskError) {
         try disk.reserve(file, sizeBytes: sizeBytes)
     }

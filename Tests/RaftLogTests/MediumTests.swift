@@ -126,4 +126,33 @@ import Testing
         log.close()
         #expect(try recover(disk, options: options).entries == entries(1...10))
     }
+
+    @Test("a power failure while the last segment is shortened or extended loses nothing")
+    func shortenedSegment() throws {
+        var (offset, isComplete) = (0, false)
+        while !isComplete {
+            let disk = MemoryDisk(medium: DiskMedium(sectorBytes: 4096))
+            let (log, _) = try open(disk, options: options)
+            var count = 0
+            while log.segmentCount == 1 { try write(count + 1...count + 1, to: log, acknowledged: &count) }
+            disk.setFaults { operation, _, _ in operation == .create ? .noSpace : nil }
+            #expect(try !log.freeSpace(forSnapshotBytes: options.segmentSizeBytes / 2))
+            disk.cutPower(atOperation: disk.operationCount + offset)
+            offset += 1
+            do {
+                let hasFreed = try log.freeSpace(forSnapshotBytes: 1)
+                while !log.isNearItsEnd { try write(count + 1...count + 1, to: log, acknowledged: &count) }
+                let hasExtended = try log.extendAhead()
+                try write(count + 1...count + 2, to: log, acknowledged: &count)
+                #expect(hasFreed && hasExtended && log.segmentCount == 2)
+                isComplete = true
+            } catch {
+                try #require(offset < 200, "\(error)")
+            }
+            log.close()
+            disk.setFaults(nil)
+            disk.crash { _ in false }
+            #expect(try recover(disk, options: options).entries.starts(with: entries(1...count)), "\(offset)")
+        }
+    }
 }

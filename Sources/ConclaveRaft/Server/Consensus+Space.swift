@@ -57,6 +57,7 @@ extension Consensus {
     /// Checks a leader's memory and disk. Waiting for snapshots keeps the log from crowding out the state.
     mutating func obstacle(to payload: [UInt8]) -> Obstacle? {
         guard core.role == .leader else { return nil }
+        if disk.isRoomExhausted { return .refusal(.diskFull) }
         let (room, isLogFull) = (self.room(for: payload.count), self.isLogFull)
         if case .enough = room, !isLogFull { return nil }
         guard adds(payload) else { return nil }

@@ -17,4 +17,12 @@ package final class DiskGauge: Sendable {
     package var space: Space { level.load(ordering: .relaxed) }
 
     func setSpace(_ space: Space) { level.store(space, ordering: .relaxed) }
+
+    private let exhausted = Atomic(false)
+
+    /// Whether the room for deletions is nearly used up. A leader then appends no command, because entries that wait
+    /// for space would keep the servers from electing a leader. Relaxed: like `space`.
+    var isRoomExhausted: Bool { exhausted.load(ordering: .relaxed) }
+
+    func setRoomExhausted(_ isExhausted: Bool) { exhausted.store(isExhausted, ordering: .relaxed) }
 }

@@ -42,7 +42,8 @@ enum LogWriterMessage: Sendable {
 ///
 /// A full disk is not a failure: writes that do not fit wait, unacknowledged, until there is space. A segment is always
 /// allocated in advance, so that a full disk is noticed while there is still room for deletions. If a snapshot runs out
-/// of space, the spare segment is released. Snapshots free more than they use, and a follower may need one to catch up.
+/// of space, the spare segment is released, or else a part of the last one. Snapshots free more than they use, and a
+/// follower may need one to catch up.
 struct LogWriter: Behavior {
     typealias Message = LogWriterMessage
 
@@ -129,6 +130,9 @@ struct LogWriter: Behavior {
         case .adopt(let sealed, let metadata): try adopt(sealed, metadata)
         case .snapshotFailed(let lacksSpace):
             snapshotEnded(.failure(.refused(.snapshotFailed)))
+            if lacksSpace, gauge.space != .ample, try log.freeSpace(forSnapshotBytes: status.stateBytes) {
+                sparingUpTo = .zero
+            }
             if isSnapshotDue { trySnapshotLater(lacksSpace: lacksSpace, context) }
         case .snapshotLacksSpace: leaveSpaceToSnapshot(context)
         case .snapshotNeeded:
@@ -177,7 +181,8 @@ struct LogWriter: Behavior {
         writes = 0
         // No client waits for the following steps.
         publish()
-        if gauge.space == .none || (log.needsSpareSegment && !isLookingForSpace) {
+        let isRoomEnding = gauge.space == .low && !gauge.isRoomExhausted && log.isNearItsEnd
+        if gauge.space == .none || isRoomEnding || (log.needsSpareSegment && !isLookingForSpace) {
             try usingDisk { try provideSpace(context) }
         }
         if isSnapshotDue { takeSnapshot(context) }
@@ -315,13 +320,14 @@ struct LogWriter: Behavior {
 
     /// Preallocates the next segment. On a full disk, takes a snapshot to free old segments and rechecks later.
     private mutating func provideSpace(_ context: borrowing Context<LogWriterMessage>) throws {
+        if gauge.space != .ample { gauge.setRoomExhausted(try !log.extendAhead()) }
         if isSpaceLeftToSnapshot(context) {
             gauge.setSpace(.low)
             return lookForSpaceLater(context)
         }
         try log.allocateSpareSegment()
         gauge.setSpace(log.isLowOnSpace ? .low : .ample)
-        guard log.isLowOnSpace else { return }
+        guard log.isLowOnSpace else { return gauge.setRoomExhausted(false) }
         lookForSpaceLater(context)
         let applied = status.appliedIndex
         guard log.segmentCount > 1, applied > max(sparingUpTo, log.snapshot?.position.index ?? .zero) else { return }

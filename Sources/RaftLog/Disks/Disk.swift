@@ -28,6 +28,8 @@ package protocol Disk: AnyObject, Sendable {
     func write(_ file: DiskFile, at offset: Int, _ bytes: UnsafeRawBufferPointer) throws(DiskError)
     /// Extends the file with allocated zeros, so that the first write to each block has space. Never shrinks it.
     func reserve(_ file: DiskFile, sizeBytes: Int) throws(DiskError)
+    /// Shortens the file, and frees the space of the rest.
+    func truncate(_ file: DiskFile, sizeBytes: Int) throws(DiskError)
     /// Returns when everything written is on stable storage. After an error, the content of the file is unknown.
     func sync(_ file: DiskFile) throws(DiskError)
     /// Makes later reads of a synced file return what is on stable storage. Returns false if that is not possible.
@@ -71,7 +73,7 @@ package struct DiskError: Error, Hashable, Sendable, CustomStringConvertible {
         case openDirectory = "open directory"
         case lock, list, open, create
         case size = "read the size of"
-        case read, write, reserve, sync, rename, remove
+        case read, write, reserve, truncate, sync, rename, remove
         case syncDirectory = "sync directory"
     }
 

@@ -96,6 +96,10 @@ package final class MemoryDisk: Disk {
         }
     }
 
+    package func truncate(_ file: DiskFile, sizeBytes: Int) throws(DiskError) {
+        try onInode(.truncate, file) { $0.resize(to: sizeBytes) }
+    }
+
     package func sync(_ file: DiskFile) throws(DiskError) {
         // As on Linux: after a failed sync the pages count as clean, and later syncs ignore them.
         try onInode(.sync, file, whenRefused: { $0.unsynced = [] }, { $0.apply { true } })

@@ -153,6 +153,12 @@ package final class PosixDisk: Disk {
         #endif
     }
 
+    package func truncate(_ file: DiskFile, sizeBytes: Int) throws(DiskError) {
+        while ftruncate(file.number, off_t(sizeBytes)) != 0 {
+            guard errno == EINTR else { throw failure(.truncate, file.name, errno) }
+        }
+    }
+
     package func sync(_ file: DiskFile) throws(DiskError) {
         #if canImport(Darwin)
             // On Darwin, fsync leaves the data in the drive's cache (rule P33).

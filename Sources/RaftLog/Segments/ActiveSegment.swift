@@ -17,7 +17,7 @@ struct ActiveSegment {
     let base: LogPosition
     /// The header's checksum. It seeds the checksums of the batches.
     let seed: UInt32
-    let sizeBytes: Int
+    var sizeBytes: Int
     /// The offset of the next batch.
     var end: Int
     /// The offset up to which all blocks were written before. See `writeZerosAhead`.

@@ -315,7 +315,8 @@ extension SegmentFiles {
     }
 
     /// - Parameter length: the size of the first batch, in bytes.
-    mutating func startNextSegment(atLeast length: Int = 0) throws(LogError) {
+    /// - Parameter wantedBytes: the size of a new file, if it is not to be the usual one.
+    mutating func startNextSegment(atLeast length: Int = 0, sizeBytes wantedBytes: Int? = nil) throws(LogError) {
         let fitsSpare = SegmentHeader.batchesOffset + length <= options.segmentSizeBytes
         let spare = fitsSpare ? spares.take() : nil
         let header = SegmentHeader(
@@ -329,7 +330,7 @@ extension SegmentFiles {
             hardState: hardState,
             snapshot: snapshot
         )
-        let sizeBytes = max(options.segmentSizeBytes, SegmentHeader.batchesOffset + length)
+        let sizeBytes = max(wantedBytes ?? options.segmentSizeBytes, SegmentHeader.batchesOffset + length)
         let next: ActiveSegment
         do {
             if let spare {
@@ -433,6 +434,53 @@ extension SegmentFiles {
         }
         spares.add(name)
         isLowOnSpace = false
+    }
+}
+
+// MARK: A full disk
+
+extension SegmentFiles {
+    /// Frees half of the active segment's unused space. Returns false, and changes nothing, if that is less than
+    /// `bytes`, or if the segment was shortened before.
+    mutating func shortenActive(freeingAtLeast bytes: Int) throws(LogError) -> Bool {
+        let freed = (active.sizeBytes - active.end) / 2 / Self.blockBytes * Self.blockBytes
+        guard acceptsBatches, active.sizeBytes >= options.segmentSizeBytes, freed >= max(bytes, active.sizeBytes / 8)
+        else { return false }
+        do { try disk.truncate(active.file, sizeBytes: active.sizeBytes - freed) } catch {
+            guard error.isShortage else { throw .failed(error) }
+            return false
+        }
+        active.sizeBytes -= freed
+        active.zeroedEnd = min(active.zeroedEnd, active.sizeBytes)
+        do { try disk.sync(active.file) } catch { throw .failed(error) }
+        return true
+    }
+
+    /// Whether less than 1/64 of a segment is left for batches with payload: by default 256 small ones.
+    var isNearItsEnd: Bool {
+        let margin = max(options.segmentSizeBytes / 64, sectorBytes)
+        return active.end > SegmentHeader.batchesOffset && payloadEnd - active.end < margin
+    }
+
+    /// Starts the next segment early, or takes back what `shortenActive` has freed. Returns false without space.
+    mutating func extend() throws(LogError) -> Bool {
+        // A small segment is enough to let a snapshot free this one.
+        for sizeBytes in [options.segmentSizeBytes, options.segmentSizeBytes / 4] {
+            do {
+                try startNextSegment(sizeBytes: sizeBytes)
+                return true
+            } catch {
+                guard case .diskFull = error else { throw error }
+            }
+        }
+        guard active.sizeBytes < options.segmentSizeBytes else { return false }
+        do { try disk.reserve(active.file, sizeBytes: options.segmentSizeBytes) } catch {
+            guard error.isShortage else { throw .failed(error) }
+            return false
+        }
+        do { try disk.sync(active.file) } catch { throw .failed(error) }
+        active.sizeBytes = options.segmentSizeBytes
+        return true
     }
 }
 

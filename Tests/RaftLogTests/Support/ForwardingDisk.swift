@@ -24,6 +24,9 @@ class ForwardingDisk: Disk, @unchecked Sendable {
     func write(_ file: DiskFile, at offset: Int, _ bytes: UnsafeRawBufferPointer) throws(DiskError) {
         try base.write(file, at: offset, bytes)
     }
+    func truncate(_ file: DiskFile, sizeBytes: Int) throws(DiskError) {
+        try base.truncate(file, sizeBytes: sizeBytes)
+    }
     func reserve(_ file: DiskFile, sizeBytes: Int) throws(DiskError) {
         try base.reserve(file, sizeBytes: sizeBytes)
     }

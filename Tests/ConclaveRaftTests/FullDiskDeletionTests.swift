@@ -1,0 +1,70 @@
+import RaftCore
+import RaftLog
+import Testing
+
+@testable import ConclaveRaft
+
+@Suite("Deletions on full disks") struct FullDiskDeletionTests {
+    private let cluster: SteppedCluster
+    private let leader: NodeID
+    private let segmentBytes = RaftStorage.memory().logOptions.segmentSizeBytes
+
+    init() throws {
+        cluster = try SteppedCluster(3) { _ in }
+        leader = cluster.elect()
+    }
+
+    /// Proposes a command that begins with `number`, and takes 1/128 of a segment.
+    private func propose(_ number: UInt8, on id: NodeID) throws -> RaftError? {
+        let command = [UInt8](repeating: number, count: segmentBytes / 128)
+        let result: Result<Int, RaftError> = try cluster.awaitResult {
+            cluster.server(id).propose(command, CommandCompletion<CountingMachine>($0))
+        }
+        return if case .failure(let error) = result { error } else { nil }
+    }
+
+    private func writeUntilRefused() throws {
+        for _ in 0..<200 where cluster.server(leader).disk.space == .ample {
+            _ = try propose(CountingMachine.overwriting, on: leader)
+        }
+        try #require(cluster.server(leader).disk.space == .low)
+    }
+
+    @Test("a snapshot gets space from the last segment, so deletions continue")
+    func smallState() throws {
+        for disk in cluster.disks.values {
+            disk.setCapacity(try disk.list().reduce(0) { sum, name in sum + (try size(of: name, on: disk)) })
+        }
+        try writeUntilRefused()
+        for count in 1...300 {
+            try #require(try propose(255, on: leader) == nil, "deletion \(count)")
+            cluster.pass(.milliseconds(20))
+        }
+    }
+
+    private func size(of name: String, on disk: MemoryDisk) throws -> Int {
+        let file = try disk.open(name)
+        defer { disk.close(file) }
+        return try disk.size(of: file)
+    }
+
+    @Test("without a snapshot, deletions are refused in time, and reads and elections work")
+    func noSnapshot() throws {
+        for disk in cluster.disks.values { disk.setCapacity(0) }
+        try writeUntilRefused()
+        var refusal: RaftError?
+        for _ in 0..<200 where refusal == nil { refusal = try propose(255, on: leader) }
+        #expect(refusal == .diskFull)
+        cluster.pass(.seconds(3))
+        for id in cluster.ids { _ = try cluster.awaitResult { cluster.server(id).read(ReadBarrier($0)) }.get() }
+
+        cluster.network.isolate(leader)
+        cluster.pass(.seconds(3))
+        for id in cluster.ids where id != leader {
+            _ = try cluster.awaitResult { cluster.server(id).read(ReadBarrier($0)) }.get()
+        }
+        for disk in cluster.disks.values { disk.setCapacity(nil) }
+        cluster.pass(.seconds(3))
+        for id in cluster.ids where id != leader { #expect(try propose(1, on: id) == nil) }
+    }
+}
