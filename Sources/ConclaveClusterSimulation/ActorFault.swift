@@ -6,6 +6,7 @@ enum ActorFault: CaseIterable {
     case partition, oneWayCut, deafServer, pairCut, disconnect, lossyNetwork, thinLink, pause, clockDrift
     case kill, powerCut, quickRestart, blackout, slowDisk, hungDisk
     case gracefulStop, changeOfMembers
+    case distantLinks
     case longPartition, wrongClock, joinerWithWrongClock, otherBuild, rollback
 
     /// The faults that matter only to durable actors.
@@ -26,6 +27,7 @@ enum ActorFault: CaseIterable {
             profile == .net || profile == .all
         case .kill, .powerCut, .quickRestart, .blackout, .slowDisk, .hungDisk, .otherBuild, .rollback:
             profile == .disk || profile == .all
+        case .distantLinks: profile == .net || profile == .all
         case .gracefulStop, .changeOfMembers, .joinerWithWrongClock: profile == .all
         }
     }
@@ -66,6 +68,7 @@ enum ActorFault: CaseIterable {
             servers.disconnect(victim, other)
             detail = "from \(other)"
         case .lossyNetwork: servers.setNetworkFaults(.swarm(using: &dice))
+        case .distantLinks: servers.setNetworkFaults(.distant)
         case .thinLink:
             let bitsPerSecond = 20_000 << dice.number(0...7)
             servers.limitBandwidth(from: victim, to: other, bitsPerSecond: bitsPerSecond)

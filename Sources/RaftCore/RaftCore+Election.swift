@@ -92,6 +92,7 @@ extension RaftCore {
     /// Asks the voters whether they would elect this server. No term changes, so a working leader is safe (rule P16).
     mutating func startPreVote() {
         campaigns += 1
+        if role != .preCandidate { preVoteSince = now }
         timeoutAt = now + retryTicks()
         var tally = VoteTally(configuration)
         tally.record(id, granted: true)
@@ -106,10 +107,13 @@ extension RaftCore {
     /// could lose entries and term in a crash, campaign in the same term with a shorter log, and win by a late answer
     /// to its first request.
     mutating func startElection(isTransfer: Bool = false) {
+        // The votes take as long as the pre-votes did. A transfer has no pre-votes, and no rival to retry against.
+        let roundTrip = min(now - preVoteSince, UInt64(timing.electionTicks.lowerBound))
+        let patience = isTransfer ? random.ticks(in: timing.electionTicks) : retryTicks() + roundTrip
         (hardState.term, hardState.vote) = (term.next, id)
         hardStateChanged = true
         enter(RoleState(VoteTally(configuration), isPreVote: false))
-        timeoutAt = now + retryTicks()
+        timeoutAt = now + patience
         broadcast(.voteRequest(last: log.last, isTransfer: isTransfer), afterPersist: true)
     }
 
@@ -146,6 +150,10 @@ extension RaftCore {
         // Yield to a candidate with a more up-to-date log, which could not win otherwise (rule P18).
         if granted && last > log.last && (role == .candidate || role == .preCandidate) {
             becomeFollower(term: term, leader: nil)
+        } else if granted && role == .preCandidate && candidate < id {
+            // On distant links, most pre-votes overlap. If both servers continued, they would split the vote.
+            becomeFollower(term: term, leader: nil)
+            timeoutAt = now + random.ticks(in: timing.electionTicks)
         }
     }
 

@@ -118,10 +118,14 @@ extension RaftCore {
         }
     }
 
+    /// The question and its answer, the round under way or a new leader's first commit, the read's own round, and one
+    /// to spare. A round trip may take up to a minimum election timeout.
+    private static var forwardedReadRoundTrips: UInt64 { 4 }
+
     private mutating func askLeader() {
         let ticket = nextReadTicket
         nextReadTicket = ticket.next
-        let deadline = now + UInt64(timing.electionTicks.lowerBound)
+        let deadline = now + Self.forwardedReadRoundTrips * UInt64(timing.electionTicks.lowerBound)
         following.leader?.reads.ask(ticket, deadline: deadline)
         if let leader { send(.readIndexRequest(ticket), to: leader) }
     }
@@ -131,7 +135,11 @@ extension RaftCore {
 
 extension RaftCore {
     mutating func serveRead(of peer: NodeID, ticket: ReadTicket) {
-        if role == .leader && leading.reads.count < limits.pendingReads {
+        // The peer was in this term after its read began. If the two are a quorum, no later leader was elected before.
+        if hasCommittedInTerm, leading.isQuorum(where: { $0.id == peer }) {
+            awaitCommit(of: commitIndex, for: peer)
+            send(.readIndexResponse(ticket, index: commitIndex), to: peer)
+        } else if role == .leader && leading.reads.count < limits.pendingReads {
             leading.reads.waiting.append(.remote(peer, ticket))
         } else {
             send(.readIndexResponse(ticket, index: nil), to: peer)
@@ -238,7 +246,7 @@ extension RaftCore {
         }
     }
 
-    /// Fails reads whose question has had no answer for a minimum election timeout.
+    /// Fails reads whose question has had no answer in time.
     mutating func expireForwardedReads() {
         guard role == .follower else { return }
         while let oldest = following.leader?.reads.asked.first, oldest.deadline <= now {

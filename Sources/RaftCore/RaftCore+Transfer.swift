@@ -2,7 +2,7 @@
 
 struct LeadershipTransfer: Sendable {
     let target: NodeID
-    let deadline: UInt64
+    var deadline: UInt64
     var isTold = false
 }
 
@@ -33,6 +33,9 @@ extension RaftCore {
             leading.peers[place].match == log.lastIndex
         else { return }
         leading.transfer?.isTold = true
+        // Catching up may have taken most of the time, and the target's vote request needs one more round trip.
+        let deadline = max(transfer.deadline, now + UInt64(timing.electionTicks.lowerBound))
+        leading.transfer?.deadline = deadline
         // Voters will elect the target even though this leader is alive.
         leading.reads.leaseIsForfeited = true
         send(.timeoutNow, to: transfer.target)

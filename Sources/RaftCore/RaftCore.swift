@@ -51,6 +51,8 @@ package struct RaftCore: Sendable {
     /// This server has promised to elect no other leader until this tick (rule P24). Always zero without leases.
     var promiseUntil: UInt64 = 0
     var campaigns = 0
+    /// The tick at which this server last became a pre-candidate.
+    var preVoteSince: UInt64 = 0
     /// The latest read round that this server answered. Reset when a message brings a new term.
     var answeredRound = ReadRound.zero
     var nextReadTicket: ReadTicket

@@ -11,7 +11,7 @@ package struct RaftTiming: Hashable, Sendable {
     /// first. The delay can be short, because voters that still hear the leader refuse.
     package var disconnectGraceTicks: Range<Int>
     /// The range of random delays before retrying the first `quickCampaigns` failed campaigns. Later retries use
-    /// `electionTicks`. The delay should exceed a round trip plus a disk write.
+    /// `electionTicks`. A candidate also waits as long as its pre-votes took.
     package var retryTicks: Range<Int>
     package var quickCampaigns: Int
     /// How far the clocks of two servers may drift apart, in percent, so that leaders can answer reads under a lease.

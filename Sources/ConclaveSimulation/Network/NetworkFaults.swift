@@ -19,6 +19,13 @@ public struct NetworkFaults: Hashable, Sendable {
     /// No faults, and the default delay.
     public init() {}
 
+    /// No faults, and a round trip of up to 200 ms: the most that the default times allow.
+    package static var distant: NetworkFaults {
+        var faults = NetworkFaults()
+        faults.delay = .milliseconds(98) ... .milliseconds(100)
+        return faults
+    }
+
     /// Draws the rates for a run. Each fault is off in half of all runs, and rare to frequent in the others.
     public static func swarm(using random: inout SimulationRandom) -> NetworkFaults {
         var faults = NetworkFaults()

@@ -66,6 +66,10 @@ package enum RaftSimulation {
         if options.hasWrongClocks, options.profile.hasNetworkFaults, Bool.random(using: &random) {
             plan.addWrongClocks(nodes: nodes, until: options.faultPhase, using: &random)
         }
+        random = SimulationRandom(seed: ~seed &+ 2 << 40)
+        if options.profile.hasNetworkFaults, Int.random(in: 0..<4, using: &random) == 0 {
+            plan.addSlowness(nodes: nodes, until: options.faultPhase, using: &random)
+        }
         return plan
     }
 }
@@ -230,6 +234,39 @@ private struct ClusterRun<Workload: ClusterWorkload>: Sendable {
             throw failure(.liveness, "server \(server) was not repaired within \(options.settlingBound)")
         }
         try checkCatchingUp()
+        if options.profile.hasNetworkFaults, seed.isMultiple(of: 2) { try checkProgressAtDistance() }
+    }
+
+    /// Every server must answer a read and a write over the longest links that the default times allow.
+    private func checkProgressAtDistance() throws {
+        world.network.setFaults(.distant)
+        defer { world.network.setFaults(NetworkFaults()) }
+        let end = simulation.time + options.livenessBound * 2
+        let failing: NodeID? = try simulation.run {
+            var (waiting, number) = (world.ids, 0)
+            while let id = waiting.first, simulation.time < end {
+                number += 1
+                if let server = world.server(id), await confirmsRead(server),
+                    await workload.write("distant-\(number)", on: server, id)
+                {
+                    waiting.removeFirst()
+                } else {
+                    await simulation.sleep(for: .milliseconds(100))
+                }
+            }
+            return waiting.first
+        }
+        if let failing {
+            throw failure(.liveness, "server \(failing) did not answer a read and a write at a round trip of 200 ms")
+        }
+        // The last commit index is still on its way to the followers.
+        try simulation.advance(by: .milliseconds(300))
+    }
+
+    private func confirmsRead(_ server: RaftServer<Workload.Machine>) async -> Bool {
+        await withCheckedContinuation { continuation in
+            server.read(ReadBarrier { continuation.resume(returning: (try? $0.get()) != nil) })
+        }
     }
 
     /// Every server must catch up, not only a majority (rule P17).

@@ -208,4 +208,16 @@ import Testing
         for _ in 0..<40 { core.tick() }
         #expect(core.role == .preCandidate)
     }
+
+    @Test("a candidate waits for votes at least as long as its pre-votes took", arguments: 1...20 as ClosedRange<UInt64>)
+    func distantVoters(seed: UInt64) {
+        var core = RaftCore.lone(seed: seed)
+        while core.role == .follower { core.tick() }
+        for _ in 0..<10 { core.tick() }
+        core.hear(.preVoteResponse(granted: true, campaignTerm: core.term), from: n2)
+        core.sync()
+        for _ in 0..<12 { core.tick() }
+        core.hear(.voteResponse(granted: true), from: n2)
+        #expect(core.role == .leader)
+    }
 }

@@ -177,7 +177,7 @@ import Testing
             (
                 "time",
                 { core, _ in
-                    for _ in 0..<15 {
+                    for _ in 0..<60 {
                         core.tick()
                         core.hear(append(after: .start), from: n2)
                     }
@@ -208,5 +208,31 @@ import Testing
         core.win()
         for read in 1...UInt64(3) { core.read(ReadID(read)) }
         #expect(core.takeOutput().readsFailed == [ReadID(3)])
+    }
+
+    @Test("a forwarded read may take three round trips of nearly an election timeout")
+    func distantLeader() {
+        var core = follower(of: n2)
+        core.read(ReadID(1))
+        guard case .readIndexRequest(let ticket) = core.takeOutput().early(to: n2).first else {
+            return #expect(Bool(false))
+        }
+        for _ in 0..<3 * 14 {
+            core.tick()
+            core.hear(append(after: .start), from: n2)
+        }
+        core.hear(.readIndexResponse(ticket, index: LogIndex(1)), from: n2)
+        #expect(core.takeOutput().readsReady == [ReadyRead(id: ReadID(1), index: LogIndex(1))])
+    }
+
+    @Test("a forwarded read needs no round if the leader and its sender are a quorum", arguments: [3, 4, 5])
+    func senderConfirms(voters: Int) {
+        var core = RaftCore.lone(voters: voters)
+        core.win()
+        let answer = RaftMessage.Kind.readIndexResponse(ReadTicket(7), index: LogIndex(1))
+        for peer in [n2, n3] { core.hear(accepted(1), from: peer) }
+        core.sync()
+        core.hear(.readIndexRequest(ReadTicket(7)), from: n2)
+        #expect(core.takeOutput().early(to: n2).contains(answer) == (voters == 3))
     }
 }

@@ -1,0 +1,42 @@
+import ConclaveCluster
+import ConclaveSimulation
+import Testing
+
+/// Distance, load and slow disks are not failures.
+@Suite struct SlowClusterTests {
+    /// Registers an actor on each of `servers`, runs `trouble`, and expects that the actors are still alive.
+    private func expectNamesSurvive(_ world: CounterCluster, on servers: [NodeID], _ trouble: () throws -> Void) throws {
+        let actors = try servers.map { try world.register("on-\($0)", on: $0).actor }
+        try trouble()
+        for actor in actors {
+            let token = try world.simulation.run { try? await actor.ask { .token($0) } }
+            #expect(token != nil, "seed \(world.simulation.seed): \(world.ledger.now.lines.suffix(8))")
+        }
+    }
+
+    private func leader(of world: CounterCluster) throws -> NodeID {
+        try #require(try world.cluster(NodeID(1)).status.leader)
+    }
+
+    @Test("at a round trip of 200 ms, all servers keep their lease and find names", arguments: [3, 5])
+    func distantLinks(servers count: Int) throws {
+        let world = try CounterCluster(servers: count)
+        world.servers.setNetworkFaults(.distant)
+        try expectNamesSurvive(world, on: world.servers.servers) {
+            try world.simulation.advance(by: .seconds(6))
+            for server in world.servers.servers { #expect(try world.owner(of: "on-\(NodeID(1))", from: server) == 1) }
+        }
+        #expect(world.ledger.now.starts.count == 1)
+    }
+
+    @Test("at a round trip of 200 ms, a lease outlasts the failure of the leader", arguments: 1...6 as ClosedRange<UInt64>)
+    func distantElection(seed: UInt64) throws {
+        let world = try CounterCluster(seed: seed)
+        world.servers.setNetworkFaults(.distant)
+        let leader = try leader(of: world)
+        try expectNamesSurvive(world, on: world.others(than: leader)) {
+            if seed.isMultiple(of: 2) { world.servers.kill(leader) } else { world.servers.partition([leader]) }
+            try world.simulation.advance(by: .seconds(4))
+        }
+    }
+}
