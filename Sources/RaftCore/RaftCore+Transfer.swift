@@ -81,9 +81,33 @@ extension RaftCore {
         output.events.append(.diskStalled)
     }
 
-    /// Gives up leadership. Otherwise a leader that cannot commit would stay in office through heartbeats (rule P36).
-    mutating func handOverStalledDisk() {
+    /// Election timeouts after which a leader with a stalled disk assumes that silent voters could replace it.
+    private static var stallPatience: UInt64 { 10 }
+
+    /// Returns whether this leader's disk is stalled, and the other servers can do better (rule P36).
+    ///
+    /// An election needs working disks, and reads do not. So the others must first commit an entry that is newer than
+    /// the stall. If all disks stall, the leader stays and answers reads.
+    mutating func checkDisk() -> Bool {
+        guard isDiskStalled else {
+            leading.diskProbe = nil
+            return false
+        }
         reportStalledDisk()
+        if let probe = leading.diskProbe {
+            if commitIndex >= probe { return true }
+        } else if commitIndex > persistedIndex, leading.transfer == nil {
+            leading.diskProbe = appendOwn(.noop)
+        }
+        // A voter with a working disk may reach others that this leader does not.
+        guard oldestWriteAge ?? 0 >= Self.stallPatience * UInt64(timing.electionTicks.upperBound) else { return false }
+        let voters = peers.filter { $0.votes.contains(.voters) }
+        let working = voters.count { isHeard($0) && $0.match >= handedToDisk && $0.match > persistedIndex }
+        return working > 0 && working + voters.count { !isHeard($0) } > configuration.voters.count / 2
+    }
+
+    /// Gives up leadership. Otherwise a leader that cannot write would stay in office through heartbeats.
+    mutating func handOverStalledDisk() {
         if let successor = bestSuccessor { send(.timeoutNow, to: successor) }
         stepDown()
     }

@@ -154,7 +154,7 @@ extension RaftCore {
     package mutating func checkTimeouts() {
         if role == .leader {
             if !hearsQuorum { return stepDown() }
-            if isDiskStalled { return handOverStalledDisk() }
+            if checkDisk() { return handOverStalledDisk() }
             if now >= timeoutAt { sendHeartbeats() }
             checkTransfer()
         } else {

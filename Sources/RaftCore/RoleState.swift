@@ -72,6 +72,8 @@ package struct LeaderState: Sendable {
     /// Payload bytes of the entries after the commit index.
     var uncommittedBytes: Int
     var transfer: LeadershipTransfer?
+    /// The entry that tests the other servers' disks while this one's is stalled.
+    var diskProbe: LogIndex?
     /// The index of this term's first entry, the no-op.
     package var termStart: LogIndex
     var reads = LeaderReads()

@@ -9,7 +9,7 @@ extension RaftEvent {
             leader.map { "follows \($0) in \(term)" } ?? "knows no leader in \(term)"
         case .configurationChanged(let configuration, let index): "goes by \(configuration) of \(index)"
         case .transferAborted(let target): "gives up handing over to \(target)"
-        case .diskStalled: "has a stalled disk and hands over"
+        case .diskStalled: "has a stalled disk"
         case .lossFound(let lost): "has lost what it acknowledged, \(lost.lowerBound) to \(lost.upperBound)"
         case .quarantineOver: "has back what it lost"
         case .foundersAwaited: "has no data, and awaits the other founders"

@@ -39,4 +39,15 @@ import Testing
             try world.simulation.advance(by: .seconds(4))
         }
     }
+
+    @Test("names survive if all disks stall during a registration", arguments: [1, 3, 5])
+    func stalledDisks(servers count: Int) throws {
+        let world = try CounterCluster(servers: count)
+        try expectNamesSurvive(world, on: world.servers.servers) {
+            for server in world.servers.servers { world.servers.machine(of: server).hangDisk(for: .seconds(8)) }
+            _ = try? world.register("late", on: NodeID(1))
+            try world.simulation.advance(by: .seconds(10))
+        }
+        #expect(world.ledger.now.starts.count == 1)
+    }
 }

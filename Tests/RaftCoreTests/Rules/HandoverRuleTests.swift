@@ -196,20 +196,27 @@ import Testing
         let stalled = core.takeOutput()
         for tick in 1...UInt64(30) {
             #expect(core.role == .leader && core.oldestWriteAge == tick - 1)
-            for peer in [n2, n3] { core.hear(accepted(1), from: peer) }
+            for peer in [n2, n3] { core.hear(accepted(2), from: peer) }
             core.tick()
         }
+        let probe = core.takeOutput()
+        #expect(core.role == .leader && probe.events.contains(.diskStalled))
+        for peer in [n2, n3] { core.hear(accepted(3), from: peer) }
+        core.tick()
         let output = core.takeOutput()
-        #expect(core.role == .follower && output.events.contains(.diskStalled))
+        #expect(core.role == .follower)
         #expect(output.messages.filter { $0.kind == .timeoutNow }.map(\.to) == [n2])
         for _ in 0..<200 { core.tick() }
         #expect(core.role == .follower)
-        core.persisted(try #require(stalled.ticket))
+        for write in [stalled, probe] { core.persisted(try #require(write.ticket)) }
         for _ in 0..<40 { core.tick() }
         #expect(core.role == .preCandidate)
     }
 
-    @Test("a candidate waits for votes at least as long as its pre-votes took", arguments: 1...20 as ClosedRange<UInt64>)
+    @Test(
+        "a candidate waits for votes at least as long as its pre-votes took",
+        arguments: 1...20 as ClosedRange<UInt64>
+    )
     func distantVoters(seed: UInt64) {
         var core = RaftCore.lone(seed: seed)
         while core.role == .follower { core.tick() }
@@ -219,5 +226,34 @@ import Testing
         for _ in 0..<12 { core.tick() }
         core.hear(.voteResponse(granted: true), from: n2)
         #expect(core.role == .leader)
+    }
+
+    // With 2, the other disks stall just after they have stored the entry on which the leader's disk stalls.
+    @Test("P36: a leader stays and answers reads if all disks stall", arguments: [1, 2] as [UInt64])
+    func allDisksStalled(stored: UInt64) {
+        var core = settledLeader()
+        _ = core.propose([1])
+        for _ in 0..<400 {
+            _ = core.takeOutput()
+            for peer in [n2, n3] { core.hear(accepted(stored), from: peer) }
+            core.tick()
+        }
+        core.read(ReadID(1))
+        _ = core.takeOutput()
+        core.hear(accepted(stored, round: core.startedReadRound.rawValue), from: n2)
+        #expect(core.takeOutput().readsReady.map(\.id) == [ReadID(1)])
+    }
+
+    @Test("P36: a stalled leader that reaches only one working voter hands over late")
+    func stalledBehindBridge() {
+        var core = settledLeader()
+        _ = core.propose([1])
+        for _ in 0..<300 {
+            #expect(core.role == .leader)
+            _ = core.takeOutput()
+            core.hear(accepted(2), from: n2)
+            core.tick()
+        }
+        #expect(core.role == .follower)
     }
 }
