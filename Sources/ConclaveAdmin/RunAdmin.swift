@@ -238,12 +238,21 @@ private func showHealth(_ options: AdminOptions, _ write: (String) -> Void) thro
         let infos = try askAll(options, ["RAFT.INFO"])
         for place in old { answers[place] = infos.first { $0.endpoint == answers[place].endpoint } ?? answers[place] }
     }
+    let replies = answers.compactMap(\.reply)
     let rows = answers.map { answer in
-        let fault = answer.fault ?? answer.reply.map(errors) ?? ""
+        let fault = answer.fault ?? answer.reply.map { healthErrors(in: $0, among: replies) } ?? ""
         return [answer.endpoint, "\(fault.isEmpty)", fault]
     }
     write(AdminTable(["endpoint", "health", "errors"], rows).output(json: options.json))
     return rows.allSatisfy { $0[1] == "true" } ? .success : .errorReply
+}
+
+/// A server's errors, and its missing links to servers that run. Two followers need their link when the leader stops.
+func healthErrors(in info: RESPReply, among replies: [RESPReply]) -> String {
+    let running = replies.compactMap { $0.field("node_id")?.number }
+    let unlinked = (info.field("unlinked")?.elements ?? []).compactMap(\.number).filter(running.contains)
+    let links = unlinked.map { "no link to server \($0), which is running: see the logs of both" }
+    return ([errors(in: info)].filter { !$0.isEmpty } + links).joined(separator: "; ")
 }
 
 /// States can only be compared at the same index. While clients write, this takes several attempts.

@@ -77,40 +77,12 @@ package struct RESPClient: ~Copyable {
             throw unreachable(host, port, String(cString: gai_strerror(result)))
         }
         defer { freeaddrinfo(found) }
-        var fault: Int32 = 0
-        for address in sequence(first: found, next: \.pointee.ai_next) {
-            let descriptor = socket(address.pointee.ai_family, streamSocketType, 0)
-            guard descriptor >= 0 else {
-                fault = errno
-                continue
-            }
-            fault = connect(descriptor, to: address.pointee, patienceSeconds: patienceSeconds)
-            if fault == 0 { return descriptor }
-            close(descriptor)
+        let addresses = sequence(first: found, next: \.pointee.ai_next).map(\.pointee)
+        var attempts = ConnectionAttempts()
+        if let descriptor = attempts.connect(toAnyOf: addresses, within: .seconds(patienceSeconds)) {
+            return descriptor
         }
-        throw unreachable(host, port, errorText(fault))
-    }
-
-    /// Connects within a time limit, because a server that hangs with a full backlog does not refuse the connection.
-    /// - Returns: zero or an error number.
-    private static func connect(_ descriptor: Int32, to address: addrinfo, patienceSeconds: Int) -> Int32 {
-        let flags = fcntl(descriptor, F_GETFL)
-        _ = fcntl(descriptor, F_SETFL, flags | O_NONBLOCK)
-        defer { _ = fcntl(descriptor, F_SETFL, flags) }
-        #if canImport(Glibc)
-            let result = Glibc.connect(descriptor, address.ai_addr, address.ai_addrlen)
-        #else
-            let result = Darwin.connect(descriptor, address.ai_addr, address.ai_addrlen)
-        #endif
-        if result == 0 { return 0 }
-        guard errno == EINPROGRESS else { return errno }
-        var waiting = pollfd(fd: descriptor, events: Int16(POLLOUT), revents: 0)
-        var count = poll(&waiting, 1, Int32(patienceSeconds * 1_000))
-        while count < 0 && errno == EINTR { count = poll(&waiting, 1, Int32(patienceSeconds * 1_000)) }
-        guard count > 0 else { return count == 0 ? ETIMEDOUT : errno }
-        var fault: Int32 = 0
-        var size = socklen_t(MemoryLayout<Int32>.size)
-        return getsockopt(descriptor, SOL_SOCKET, SO_ERROR, &fault, &size) == 0 ? fault : errno
+        throw unreachable(host, port, errorText(attempts.fault))
     }
 
     private static func unreachable(_ host: String, _ port: UInt16, _ reason: String) -> CommandFailure {

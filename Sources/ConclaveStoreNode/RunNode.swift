@@ -10,8 +10,8 @@ import RaftCore
 /// - It listens only on `options.access.host`, on `options.clientPort` and `options.peerPort`.
 /// - With `options.json`, standard output has one line per `NodeEvent` or `ReportRequest`. Human-readable text goes to
 ///   standard error.
-/// - It returns after SIGTERM or SIGINT, when everything is stopped and on disk. The exit code is then 0. With
-///   `--until-stdin-closes`, the end of standard input has the same effect.
+/// - It returns after SIGTERM or SIGINT, when everything is stopped and on disk. A leader first transfers its role. The
+///   exit code is then 0. With `--until-stdin-closes`, the end of standard input has the same effect.
 /// - It throws `CommandFailure`: `.dataError` for corrupt data or data of another cluster, `.unavailable` for a port in
 ///   use, `.ioError` for a file that cannot be read or written.
 /// - Its files are in `options.dataDirectory`, where the names `pid` and `log` belong to the launcher.
@@ -40,7 +40,10 @@ package func runNode(_ options: NodeOptions, probe: (any ServerProbe)?) async th
         throw options.failure(of: error)
     }
     for await reason in ends {
-        if reason == nil { await service.finish(within: .seconds(1)) }
+        if reason == nil {
+            await service.handOverLeadership(within: .seconds(2))
+            await service.finish(within: .seconds(1))
+        }
         await system.shutdown()
         guard let reason else { return }
         throw CommandFailure(code: .ioError, message: "server \(options.id.rawValue) stopped: \(reason)")

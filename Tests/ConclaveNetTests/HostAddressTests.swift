@@ -71,4 +71,16 @@ struct HostAddressTests {
         #expect(tried == [1, 2, 3, 1, 4])
         #expect(steps == [.connect, .proceed, .proceed, .proceed, .connect])
     }
+
+    @Test("until a lookup succeeds, a link tries the host from which its peer has connected")
+    func observedAddress() throws {
+        var named = PeerAddresses(of: try HostAddress("a.test:1"))
+        #expect(named.resolved(named.peer, .failure(failure)) == .fail(failure))
+        named.peerConnected(from: .loopback(port: 50_000))
+        #expect(named.current == .loopback(port: 1))
+        #expect(named.resolved(named.peer, .failure(failure)) == .proceed)
+        #expect(named.resolved(named.peer, addresses(2)) == .connect)
+        named.peerConnected(from: .loopback(port: 50_000))
+        #expect(named.current == .loopback(port: 2))
+    }
 }

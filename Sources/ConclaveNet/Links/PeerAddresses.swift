@@ -2,7 +2,7 @@
 ///
 /// Each attempt to connect starts a lookup, unless one is running. The attempt does not wait for it if an earlier
 /// lookup found addresses, and a failed lookup keeps them. So a slow or dead name server does not separate peers that
-/// have not moved.
+/// have not moved. Until a lookup succeeds, the link also tries the host from which the peer has connected.
 package struct PeerAddresses: Sendable {
     package enum Step: Equatable, Sendable {
         /// The lookup changes nothing for the attempt in progress.
@@ -17,6 +17,10 @@ package struct PeerAddresses: Sendable {
     /// In the order in which to try them.
     private var known: [SocketAddress]
     private var isLookingUp = false
+    /// Whether the last lookup that has ended was successful.
+    private var isResolved = false
+    /// The one of `known` that no lookup has returned.
+    private var observed: SocketAddress?
 
     package init(of peer: HostAddress) {
         self.peer = peer
@@ -33,6 +37,15 @@ package struct PeerAddresses: Sendable {
         return true
     }
 
+    /// The peer has connected from `source`, and has proved who it is.
+    package mutating func peerConnected(from source: SocketAddress) {
+        let address = source.with(port: peer.port)
+        guard peer.numeric == nil, !isResolved, !known.contains(address) else { return }
+        known.removeAll { $0 == observed }
+        known.insert(address, at: 0)
+        observed = address
+    }
+
     /// An attempt ended before the link was up, so the next address gets its turn.
     package mutating func attemptFailed() {
         if !known.isEmpty { known.append(known.removeFirst()) }
@@ -43,8 +56,11 @@ package struct PeerAddresses: Sendable {
         guard name == peer else { return .proceed }
         isLookingUp = false
         switch resolution {
-        case .failure(let failure): return known.isEmpty ? .fail(failure) : .proceed
+        case .failure(let failure):
+            isResolved = false
+            return known.isEmpty ? .fail(failure) : .proceed
         case .success(let found):
+            (isResolved, observed) = (true, nil)
             // Name servers shuffle their answers. Keeping the order gives each address its turn.
             let before = current
             known = known.filter(found.contains) + found.filter { !known.contains($0) }

@@ -16,9 +16,10 @@ package struct PeerLink: Behavior {
         case send([UInt8], since: ProtocolVersion)
         /// Like `send`, for a small frame that may overtake those of `send`. Urgent frames keep their own order.
         case sendUrgent([UInt8], since: ProtocolVersion)
-        /// Time to connect, perhaps because the peer has just connected to this process. Replaces an attempt in
-        /// progress, whose first packet may have been lost.
+        /// Time to connect. Replaces an attempt in progress, whose first packet may have been lost.
         case connect
+        /// Like `connect`, because the peer has just connected from this address.
+        case peerConnected(from: SocketAddress?)
         case socketReady
         case timeout
         /// Time to find out whether the peer is alive.
@@ -115,6 +116,9 @@ package struct PeerLink: Behavior {
         case .socketReady:
             socketReady(context)
         case .connect: if abandonAttempt(context) { connect(context) }
+        case .peerConnected(let source):
+            if let source, configuration.proxy == nil { addresses.peerConnected(from: source) }
+            if abandonAttempt(context) { connect(context) }
         case .resolved(let name, let resolution):
             switch addresses.resolved(name, resolution) {
             case .proceed: break

@@ -37,7 +37,7 @@ struct Administration<Client> {
     private var waiting: [Waiting] = []
     /// On the leader: changes that are in the log.
     private var committing: [Committing] = []
-    private var transfer: (target: NodeID, requester: Requester, deadline: UInt64)?
+    private var transfer: (target: NodeID, term: Term, requester: Requester, deadline: UInt64)?
     private var forwarded: [UInt64: (client: Client, command: AdminCommand, leader: NodeID, deadline: UInt64)] = [:]
     private var lastRequest: UInt64
     private let memberLimit: Int
@@ -99,6 +99,11 @@ struct Administration<Client> {
         var actions: [Action] = []
         settle(core, &actions)
         guard core.role == .leader else {
+            // A leader that has lost its quorum. A transfer that was already ordered may still succeed.
+            if let ended = transfer, ended.term == core.term {
+                transfer = nil
+                actions.append(.answer(ended.requester, .failure(.request(.timeout))))
+            }
             // Waiting requests are not in the log yet, so refusing them is safe.
             for request in waiting { actions.append(.answer(request.requester, .failure(.refused(.notLeader)))) }
             waiting = []
@@ -195,7 +200,7 @@ struct Administration<Client> {
         guard core.configuration.members.contains(target) else { return .refused(.unknownServer) }
         switch core.transferLeadership(to: target) {
         case .started:
-            transfer = (target, request.requester, request.deadline)
+            transfer = (target, core.term, request.requester, request.deadline)
             return .begun
         case .notLeader: preconditionFailure("a leader does not lead")
         case .notVoter: return .refused(.notVoter)

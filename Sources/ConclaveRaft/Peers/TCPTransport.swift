@@ -167,7 +167,9 @@ package final class TCPTransport: Transport {
             sink: sink,
             onEvent: configuration.onEvent,
             // A peer that connects is alive, so the link to it need not wait for its next attempt.
-            onPeer: { [weak self] peer in self?.state.withLock { $0.links[peer] }?.send(.connect) }
+            onPeer: { [weak self] peer, source in
+                self?.state.withLock { $0.links[peer] }?.send(.peerConnected(from: source))
+            }
         )
         let group = context.myself
         state.withLock { $0.group = group }
@@ -178,7 +180,7 @@ package final class TCPTransport: Transport {
                 maximumConnections: configuration.maximumConnections,
                 events: events,
                 onEvent: { configuration.onEvent(.listener($0)) },
-                makeActor: { PeerConnection(accepting, socket: $0, events: events, owner: owner) }
+                makeActor: { PeerConnection(accepting, socket: $0, events: events, owner: owner.of($0)) }
             )
         }
     }
@@ -307,14 +309,22 @@ private struct ConnectionsFromPeers: PeerConnectionOwner {
     let expected: Handshake.Expected
     let sink: any TransportSink
     let onEvent: @Sendable (NetworkEvent) -> Void
-    let onPeer: @Sendable (NodeID) -> Void
+    let onPeer: @Sendable (NodeID, _ source: SocketAddress?) -> Void
+    var source: SocketAddress?
+
+    /// The owner of one connection.
+    func of(_ socket: Socket) -> Self {
+        var owner = self
+        owner.source = socket.remoteAddress
+        return owner
+    }
 
     func accept(_ introduction: [UInt8]) throws(LinkRefusal) -> AcceptedPeer {
         let handshake = Handshake(introduction)
         if let refusal = own.refusal(of: handshake, expecting: expected) ?? sink.refusal(of: handshake) {
             throw refusal
         }
-        onPeer(handshake.node)
+        onPeer(handshake.node, source)
         var peer = AcceptedPeer(patience: handshake.timing.linkPatience) { [sink] frame in
             try sink.received(frame, from: handshake.node)
         }

@@ -166,6 +166,7 @@ struct Consensus: Behavior {
             guard links.remove(peer) else { break }
             membership.linkDown(peer, hasMoved: hasMoved, core)
             renewVersion(of: peer, isLinked: false)
+            publishStatus()
         case .membership(.linkUp(let peer, let incarnation)): linkUp(peer, incarnation: incarnation)
         case .membership(let message): passToMembership(message)
         case .bytesArrived(let peer): core.bytesArrived(from: peer)
@@ -289,6 +290,7 @@ struct Consensus: Behavior {
         compareClock(withLinked: peer)
         passToMembership(.linkUp(peer, incarnation: incarnation))
         if wasAwaited { leaderFound() }
+        publishStatus()
     }
 
     private mutating func leaderFound() {
@@ -593,7 +595,11 @@ struct Consensus: Behavior {
 
     private mutating func publishStatus() {
         let standing = core.standing
-        status.update { $0.follow(core, standing) }
+        let unlinked = core.configuration.members.filter { $0 != core.id && !links.reaches($0) }
+        status.update {
+            $0.follow(core, standing)
+            $0.unlinked = unlinked
+        }
         status.setLatestPlausibleTerm(core.latestPlausibleTerm)
         guard standing != self.standing else { return }
         self.standing = standing

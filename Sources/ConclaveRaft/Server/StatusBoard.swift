@@ -35,6 +35,8 @@ public struct RaftStatus: Hashable, Sendable {
     public package(set) var logSizeBytes = 0
     /// The last entry in the server's snapshot. Zero if it has none.
     public package(set) var snapshotIndex = LogIndex.zero
+    /// The other members to which this server has no open link.
+    package var unlinked: [NodeID] = []
 
     package init(id: NodeID, configuration: Configuration) {
         self.id = id

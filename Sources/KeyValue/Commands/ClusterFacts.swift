@@ -30,6 +30,7 @@ package struct ClusterFacts: Sendable {
     /// The reply to RAFT.INFO and RAFT.HEALTH: a map. `errors` is a list of strings, empty if there is no problem.
     package var info: RESPReply {
         let errors = problems.map(\.description) + timeProblems
+        let unlinked = status.unlinked.map { RESPReply.integer(Int64(clamping: $0.rawValue)) }
         let leader = status.leader
         let leaderAddress = leader.flatMap { status.configuration.record(of: $0)?.clientAddress } ?? ""
         return .map([
@@ -49,6 +50,7 @@ package struct ClusterFacts: Sendable {
             pair("applied_index", status.appliedIndex.rawValue),
             pair("snapshot_index", status.snapshotIndex.rawValue),
             pair("log_size", UInt64(status.logSizeBytes)),
+            RESPReply.Pair(.bulk(text: "unlinked"), .array(unlinked)),
             RESPReply.Pair(.bulk(text: "errors"), .array(errors.map { .bulk(text: $0) })),
         ])
     }

@@ -117,6 +117,19 @@ package final class KeyValueService: Sendable {
         timeout.cancel()
     }
 
+    /// Transfers leadership if this server leads, so that its stop costs no election. Waits at most for `limit`.
+    package func handOverLeadership(within limit: Duration) async {
+        guard server.status.current.role == .leader else { return }
+        let (isOver, end) = AsyncStream.makeStream(of: Void.self)
+        server.administrate(.transferLeadership(to: nil), AdminCompletion { _ in end.finish() })
+        let timeout = Task {
+            try await Task.sleep(for: limit)
+            end.finish()
+        }
+        for await _ in isOver {}
+        timeout.cancel()
+    }
+
     // MARK: For the connections
 
     /// Answers a non-empty prefix of `reads`. See `KeyValueMachine.answer`.

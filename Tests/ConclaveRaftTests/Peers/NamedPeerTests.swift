@@ -51,6 +51,29 @@ extension Loopback {
             await after.stop()
         }
 
+        @Test("without a name server, a link goes to the host from which its peer connects")
+        func noNameServer() async throws {
+            let socket = try Socket.reservePort()
+            let name = try HostAddress("peer.test:\(socket.port)")
+            let secure: (inout TCPTransport.Configuration) -> Void = { [resolver] in
+                ($0.resolver, $0.secret, $0.acceptsStrangers, $0.patience) = (
+                    resolver, Secret([1]), true, .seconds(600)
+                )
+            }
+            let restarted = try CarryingServer(1, peers: [:]) {
+                secure(&$0)
+                $0.peers = [NodeID(2): name]
+            }
+            let leader = try CarryingServer(2, on: .loopback(port: socket.port), peers: [:]) {
+                secure(&$0)
+                $0.peers = [NodeID(1): HostAddress(restarted.address)]
+            }
+            #expect(await restarted.sink.inbox.next() == .up(NodeID(2)))
+            await restarted.stop()
+            await leader.stop()
+            withExtendedLifetime(socket) {}
+        }
+
         @Test("only a peer that cannot resolve names is given this server's IP address")
         func oldPeer() async throws {
             for newest in [ProtocolVersion.v5, .v6] {
