@@ -84,6 +84,8 @@ public struct SpawnOptions: Sendable {
     public var intensity: RestartIntensity
     /// How many messages may wait for it, and what happens to messages beyond that.
     public var mailbox: Mailbox
+    /// Whether it runs even if other actors occupy all workers. Only for a few actors with synchronous handlers.
+    package var standby = Standby.none
 
     /// All options have defaults.
     public init(
@@ -106,6 +108,12 @@ public struct SpawnOptions: Sendable {
         self.runsOn = runsOn
         self.intensity = intensity
         self.mailbox = mailbox
+    }
+
+    package func with(standby: Standby) -> SpawnOptions {
+        var options = self
+        options.standby = standby
+        return options
     }
 
     /// Restarted whenever it ends by itself.

@@ -99,4 +99,10 @@ public final class SimulatedMachine: Sendable {
         world.note(.disk, machine: number, "hangs for \(duration)")
         world.hangDisk(of: number, until: world.now + duration.nanoseconds)
     }
+
+    /// Simulates handlers that occupy all workers for this long. Only actors with a standby or their own thread run.
+    package func occupyWorkers(for duration: Duration) {
+        world.note(.pause, machine: number, "busy workers for \(duration)")
+        world.occupyWorkers(of: number, until: world.now + duration.nanoseconds)
+    }
 }

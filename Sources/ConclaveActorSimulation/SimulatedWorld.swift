@@ -186,4 +186,8 @@ package final class SimulatedWorld: @unchecked Sendable {
     func slowDisk(of machine: Int, by delay: UInt64) { locked { $0.slowDisk(of: machine, by: delay) } }
 
     func hangDisk(of machine: Int, until moment: UInt64) { locked { $0.hangDisk(of: machine, until: moment) } }
+
+    func occupyWorkers(of machine: Int, until moment: UInt64) {
+        locked { $0.occupyWorkers(of: machine, until: moment) }
+    }
 }

@@ -48,6 +48,8 @@ struct WorldState {
         /// Delay of each batch of an actor that uses the disk.
         var diskDelay: UInt64 = 0
         var diskHangsUntil: UInt64 = 0
+        /// Until then, only actors with a standby or a thread of their own run.
+        var workersBusyUntil: UInt64 = 0
 
         mutating func forgetAlarm() { (alarm, handler) = (.max, nil) }
     }
@@ -75,7 +77,7 @@ struct WorldState {
     private var held: [Runnable] = []
     /// Pending events, sorted so that the next one due is last.
     private var events: [Event] = []
-    /// Actors that wait for a disk, each with the `order` of the event that ends its wait.
+    /// Actors that wait for a disk or for busy workers, each with the `order` of the event that ends its wait.
     private var waitingForDisk: [(order: Int, Runnable)] = []
     private var nextOrder = 0
     private(set) var clock: UInt64
@@ -89,6 +91,9 @@ struct WorldState {
 
     /// The initial time in nanoseconds. It is not zero, so that a zero is never mistaken for a valid time.
     static let start: UInt64 = 1_000_000_000
+
+    /// How long an actor waits for its standby thread, in nanoseconds.
+    private static let standbyDelay: UInt64 = 2_000_000
 
     init(_ configuration: Simulation.Configuration, _ random: SimulationRandom) {
         self.configuration = configuration
@@ -111,8 +116,15 @@ extension WorldState {
     var isQuiet: Bool { ready.isEmpty && events.isEmpty && (due ?? findDue()).machine < 0 }
 
     mutating func add(_ runnable: Runnable) {
-        guard case .actor(_, let machine, usesDisk: true) = runnable else { return makeReady(runnable) }
-        let moment = max(clock + machines[machine].diskDelay, machines[machine].diskHangsUntil)
+        let (machine, busyUntil) = (runnable.machine, machines[runnable.machine].workersBusyUntil)
+        let moment =
+            switch runnable {
+            case .actor(_, _, usesDisk: true):
+                max(clock + machines[machine].diskDelay, machines[machine].diskHangsUntil)
+            case .actor(let cell, _, _) where busyUntil > clock && cell.hasStandby:
+                min(busyUntil, clock + Self.standbyDelay)
+            case .actor, .job: busyUntil
+            }
         guard moment > clock else { return makeReady(runnable) }
         waitingForDisk.append((nextOrder + 1, runnable))
         addEvent(at: moment, .diskDone)
@@ -283,6 +295,7 @@ extension WorldState {
     /// Prepares a machine for a crash. Work that waits for the disk or for the end of a pause becomes ready.
     mutating func beginEnd(of machine: Int) {
         forgetAlarm(of: machine)
+        machines[machine].workersBusyUntil = 0
         resume(machine)
         ready += waitingForDisk.filter { $0.1.machine == machine }.map(\.1)
         waitingForDisk.removeAll { $0.1.machine == machine }
@@ -328,6 +341,8 @@ extension WorldState {
     mutating func slowDisk(of machine: Int, by delay: UInt64) { machines[machine].diskDelay = delay }
 
     mutating func hangDisk(of machine: Int, until moment: UInt64) { machines[machine].diskHangsUntil = moment }
+
+    mutating func occupyWorkers(of machine: Int, until moment: UInt64) { machines[machine].workersBusyUntil = moment }
 
     // MARK: The trace
 

@@ -15,6 +15,8 @@ struct ClusterActors: Sendable {
             // Otherwise the log would warn of their dropped messages at each shutdown.
             var options = SpawnOptions()
             options.stopsAfterMail = true
+            // Not for their children, which run the program's singletons and durable actors.
+            options.standby = .actor
             let names = try context.spawn("names", options: options) { NameKeeper(parts) }
             let groups = try context.spawn("groups", options: options) { GroupKeeper(parts) }
             let steward = try context.spawn("steward", options: options) { Steward(parts, names: names) }

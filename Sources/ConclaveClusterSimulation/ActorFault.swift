@@ -6,7 +6,7 @@ enum ActorFault: CaseIterable {
     case partition, oneWayCut, deafServer, pairCut, disconnect, lossyNetwork, thinLink, pause, clockDrift
     case kill, powerCut, quickRestart, blackout, slowDisk, hungDisk
     case gracefulStop, changeOfMembers
-    case distantLinks
+    case distantLinks, busyWorkers
     case longPartition, wrongClock, joinerWithWrongClock, otherBuild, rollback
 
     /// The faults that matter only to durable actors.
@@ -27,7 +27,7 @@ enum ActorFault: CaseIterable {
             profile == .net || profile == .all
         case .kill, .powerCut, .quickRestart, .blackout, .slowDisk, .hungDisk, .otherBuild, .rollback:
             profile == .disk || profile == .all
-        case .distantLinks: profile == .net || profile == .all
+        case .distantLinks, .busyWorkers: profile == .net || profile == .all
         case .gracefulStop, .changeOfMembers, .joinerWithWrongClock: profile == .all
         }
     }
@@ -77,6 +77,12 @@ enum ActorFault: CaseIterable {
             let duration = Self.duration(&dice)
             stage.notePause(of: victim, for: duration)
             servers.pause(victim, for: duration)
+            detail = "for \(duration)"
+        case .busyWorkers:
+            let duration = Self.duration(&dice)
+            // An actor that is killed meanwhile handles no more messages, but ends only when it gets a worker.
+            stage.notePause(of: victim, for: duration)
+            machine.occupyWorkers(for: duration)
             detail = "for \(duration)"
         case .clockDrift:
             let rates = person.running.map { ($0, Self.driftPartsPerMillion * dice.number(-1...1)) }

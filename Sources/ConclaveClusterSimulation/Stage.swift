@@ -59,7 +59,9 @@ final class Stage: Sendable {
     }
 
     func notePause(of server: NodeID, for duration: Duration) {
-        state.withLock { [end = simulation.time + duration] in $0.pausedUntil[server] = end }
+        state.withLock { [end = simulation.time + duration] in
+            $0.pausedUntil[server] = max(end, $0.pausedUntil[server] ?? end)
+        }
     }
 
     var endedProcessCount: Int { state.withLock { $0.lives.values.reduce(0, +) } }

@@ -31,7 +31,9 @@ package final class RemoteNode: Sendable {
         let directory = Directory(id: id, process: process, options, root: try ActorHandle(rootOf: system), onEvent)
         self.directory = directory
         self.transport = transport
-        supervisor = try system.spawn("remote-\(id)") { NodeBehavior(directory: directory, transport: transport) }
+        supervisor = try system.spawn("remote-\(id)", options: SpawnOptions().with(standby: .tree)) {
+            NodeBehavior(directory: directory, transport: transport)
+        }
         ActorHandle(supervisor).watch { _ in directory.close() }
     }
 

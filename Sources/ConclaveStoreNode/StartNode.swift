@@ -27,6 +27,8 @@ func startNode(
     raft.internals.clientAddress = options.access.advertisedHost.with(port: clientPort)
     raft.internals.observer = ReportingObserver(id: options.id, reporter: reporter, onFailure: onFailure)
     raft.internals.probe = probe
+    // All other actors of this process have short handlers.
+    raft.internals.hasStandby = false
     let store = StoreBoard(clock: try ClockShiftFile.clock(reading: options.clockShiftFile))
     let node = try RaftNode(
         raft,

@@ -229,6 +229,7 @@ public struct RaftNode<Machine: StateMachine>: Sendable {
         )
         configuration.options = consensus
         configuration.isNewCluster = options.isNewCluster
+        configuration.hasStandby = options.internals.hasStandby
         clock = (machine as? any CommandStamper)?.clock ?? options.internals.clock ?? AgreedClock()
         configuration.clock = clock
         configuration.own = transport.record(of: identity, clientAddress: options.internals.clientAddress)

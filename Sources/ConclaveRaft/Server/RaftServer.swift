@@ -18,6 +18,8 @@ package struct RaftServerConfiguration: Sendable {
     package var process: UInt64
     /// Compared with the other servers' clocks, unless the machine is a `CommandStamper` with a clock of its own.
     package var clock: AgreedClock?
+    /// Whether the server's actors run even if other actors occupy all workers.
+    package var hasStandby = true
     /// Called for each event. Must return quickly and never block.
     package var onEvent: @Sendable (RaftEvent) -> Void = { _ in }
     /// Called at the start and when this server's standing changes. Must return quickly and never block.
@@ -124,7 +126,8 @@ package final class RaftServer<Machine: StateMachine>: Sendable {
         )
         let started = Handover<ServerActors<Machine>.References>()
         // No child may restart: the transport must not, and the other four are linked to the node. See `RaftServer`.
-        node = try system.spawn("node", options: SpawnOptions(intensity: RestartIntensity(0, per: .seconds(1)))) {
+        let supervision = SpawnOptions(intensity: RestartIntensity(0, per: .seconds(1)))
+        node = try system.spawn("node", options: supervision.with(standby: configuration.hasStandby ? .tree : .none)) {
             Supervisor { context in started.put(try actors.start(under: context)) }
         }
         let references = started.take()

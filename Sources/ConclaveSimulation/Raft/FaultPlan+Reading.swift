@@ -91,7 +91,7 @@ extension Fault {
             .failRead(let place), .slowDisk(let place, _), .hangDisk(let place, _), .fillDisk(let place),
             .freeDisk(let place), .rot(let place), .rotIdentity(let place), .rotSnapshot(let place),
             .misdirectWrite(let place), .loseWrites(let place), .oldCopy(let place), .wipe(let place),
-            .replace(let place), .demote(let place), .transfer(let place):
+            .replace(let place), .demote(let place), .transfer(let place), .busyWorkers(let place, _):
             [place]
         }
     }

@@ -22,6 +22,8 @@ package enum Fault: Hashable, Sendable {
     // Machines and clocks
 
     case pause(NodeID, Duration)
+    /// Other actors occupy all workers of a server.
+    case busyWorkers(NodeID, Duration)
     /// Ends a server's process. Its disk keeps all writes.
     case kill(NodeID)
     /// Cuts a server's power, which may lose any unsynced write.

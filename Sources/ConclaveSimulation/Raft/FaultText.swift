@@ -29,6 +29,7 @@ extension Fault: CustomStringConvertible {
         case .disconnect(let one, let other): "disconnect \(one.rawValue) \(other.rawValue)"
         case .heal: "heal"
         case .pause(let node, let duration): "pause \(node.rawValue) \(duration.milliseconds) ms"
+        case .busyWorkers(let node, let duration): "busy-workers \(node.rawValue) \(duration.milliseconds) ms"
         case .kill(let node): "kill \(node.rawValue)"
         case .powerCut(let node): "power-cut \(node.rawValue)"
         case .restart(let node): "restart \(node.rawValue)"
@@ -125,6 +126,7 @@ extension Fault: CustomStringConvertible {
         switch (name, nodes.count) {
         case ("slow-link", 2): self = .slowLink(from: nodes[0], to: nodes[1], .milliseconds(number))
         case ("pause", 1): self = .pause(nodes[0], .milliseconds(number))
+        case ("busy-workers", 1): self = .busyWorkers(nodes[0], .milliseconds(number))
         case ("clock-jump", 1): self = .clockJump(nodes[0], .milliseconds(number))
         case ("slow-disk", 1): self = .slowDisk(nodes[0], .milliseconds(number))
         case ("hang-disk", 1): self = .hangDisk(nodes[0], .milliseconds(number))

@@ -30,6 +30,7 @@ extension RaftWorld {
         case .powerCut(let place): if let id = id(place) { crash(id, losesPower: true) }
         case .restart(let place): if let id = id(place) { restart(id) }
         case .pause(let place, let duration): onMachine(place) { $0.pause(for: duration) }
+        case .busyWorkers(let place, let duration): onMachine(place) { $0.occupyWorkers(for: duration) }
         case .clockRate(let place, let rate): onMachine(place) { $0.setClockRate(partsPerMillion: rate) }
         case .clockJump(let place, let duration): onMachine(place) { $0.jumpClock(by: duration) }
         case .wrongClock(let place, let seconds):

@@ -5,7 +5,8 @@ import Testing
 /// Distance, load and slow disks are not failures.
 @Suite struct SlowClusterTests {
     /// Registers an actor on each of `servers`, runs `trouble`, and expects that the actors are still alive.
-    private func expectNamesSurvive(_ world: CounterCluster, on servers: [NodeID], _ trouble: () throws -> Void) throws {
+    private func expectNamesSurvive(_ world: CounterCluster, on servers: [NodeID], _ trouble: () throws -> Void) throws
+    {
         let actors = try servers.map { try world.register("on-\($0)", on: $0).actor }
         try trouble()
         for actor in actors {
@@ -29,7 +30,10 @@ import Testing
         #expect(world.ledger.now.starts.count == 1)
     }
 
-    @Test("at a round trip of 200 ms, a lease outlasts the failure of the leader", arguments: 1...6 as ClosedRange<UInt64>)
+    @Test(
+        "at a round trip of 200 ms, a lease outlasts the failure of the leader",
+        arguments: 1...6 as ClosedRange<UInt64>
+    )
     func distantElection(seed: UInt64) throws {
         let world = try CounterCluster(seed: seed)
         world.servers.setNetworkFaults(.distant)
@@ -47,6 +51,20 @@ import Testing
             for server in world.servers.servers { world.servers.machine(of: server).hangDisk(for: .seconds(8)) }
             _ = try? world.register("late", on: NodeID(1))
             try world.simulation.advance(by: .seconds(10))
+        }
+        #expect(world.ledger.now.starts.count == 1)
+    }
+
+    @Test("busy workers on all servers cost no lease and no election", arguments: [1, 3])
+    func busyWorkers(servers count: Int) throws {
+        let world = try CounterCluster(servers: count)
+        let first = try leader(of: world)
+        try expectNamesSurvive(world, on: world.servers.servers) {
+            for server in world.servers.servers { world.servers.machine(of: server).occupyWorkers(for: .seconds(10)) }
+            for _ in 0..<110 {
+                try world.simulation.advance(by: .milliseconds(100))
+                try #require(try leader(of: world) == first && world.isSettled)
+            }
         }
         #expect(world.ledger.now.starts.count == 1)
     }

@@ -91,6 +91,7 @@ struct Failure: Error, CustomStringConvertible {
             return try await cluster.system.onWorkers {
                 try await durable.fill(numbers[0]..<numbers[1], callers: numbers[2])
             }
+        case ("occupy-workers", 1): try BusyLoad.start(actors: numbers[0], in: cluster.system)
         case ("use-tokens", 0): try TokenLoad(cluster: cluster, journal: journal).start()
         case ("use-bank", 0): try bank.start()
         case ("use-bank-with-timers", 0): try bank.start(usesTimers: true)

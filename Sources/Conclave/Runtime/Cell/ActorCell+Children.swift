@@ -50,6 +50,7 @@ extension ActorCell {
         options.onStop = onStop
         options.stopsAfterMail = stopsAfterMail
         options.runsOn = header.pointee.runsOnOwnThread ? .ownThread : .workers
+        options.standby = header.pointee.standby
         options.borrowsTaskThreads = borrowsTaskThreads.load(ordering: .relaxed)  // relaxed: see `canBorrowThread`
         if let relations {
             options.intensity = relations.intensity

@@ -80,13 +80,17 @@ final class ActorCell: @unchecked Sendable {
         owningSystem = system
         parentReference = parent?.retain()
         self.factory = factory
+        let isInTree = parent?._withUnsafeGuaranteedRef { $0.header.pointee.standby == .tree } == true
+        let standby = isInTree ? .tree : options.standby
         lane = BoundedLane.make(options.mailbox)
         let isInstrumented = system._withUnsafeGuaranteedRef { $0.instrument != nil }
         restart = options.restart
         life = Lifecycle(restart: parent == nil ? .temporary : options.restart)
         isSignificant = options.isSignificant
         onRestart = options.onRestart
-        borrowsTaskThreads = Atomic(system._withUnsafeGuaranteedRef { $0.lendsTaskThreads(to: options) })
+        borrowsTaskThreads = Atomic(
+            standby == .none && system._withUnsafeGuaranteedRef { $0.lendsTaskThreads(to: options) }
+        )
         let stopsAsUsual = options.shutdown == nil && options.onStop == .cancelHandler && !options.stopsAfterMail
         particulars = name == nil && stopsAsUsual ? nil : Particulars(name: name, options, proxy: proxy)
         let incarnation: IncarnationPointer
@@ -99,7 +103,7 @@ final class ActorCell: @unchecked Sendable {
             to: CellHeader(
                 runtime: runtime,
                 workersID: Atomic(
-                    options.runsOn == .ownThread
+                    options.runsOn == .ownThread || standby != .none
                         ? 0 : system._withUnsafeGuaranteedRef { UInt(bitPattern: ObjectIdentifier($0.scheduler)) }
                 ),
                 cellReference: .passUnretained(self),
@@ -108,12 +112,17 @@ final class ActorCell: @unchecked Sendable {
                 incarnationAddress: Atomic(incarnation),
                 isTerminated: Atomic(false),
                 isInstrumented: isInstrumented,
-                runsOnOwnThread: options.runsOn == .ownThread
+                runsOnOwnThread: options.runsOn == .ownThread,
+                standby: standby
             )
         )
         if options.intensity != .default { require().intensity = options.intensity }
         if let backoff = options.backoff { require().backoff = BackoffHistory(backoff) }
-        if options.runsOn == .ownThread { makeOwnQueue() }
+        if options.runsOn == .ownThread {
+            makeOwnQueue()
+        } else if standby != .none, let scheduler = self.system.scheduler as? DispatchScheduler {
+            require().standby = (scheduler, scheduler.makeStandbySlot())
+        }
         system._withUnsafeGuaranteedRef { $0.cellCount.add(1, thread) }
     }
 

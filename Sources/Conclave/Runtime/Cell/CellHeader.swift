@@ -16,8 +16,8 @@ public import Synchronization
 struct CellHeader: ~Copyable {
     /// Calls the behaviour's specialised code. A metatype, to avoid reference counting. Only `Proxy` changes it.
     @usableFromInline var runtime: any BehaviorRuntime.Type
-    /// The `schedulerID` of the workers that may run this actor next. 0 if it has its own thread, has terminated or
-    /// has called `runAfterReadyActors`.
+    /// The `schedulerID` of the workers that may run this actor next. 0 if it has its own thread or a standby, has
+    /// terminated or has called `runAfterReadyActors`.
     @usableFromInline let workersID: Atomic<UInt>
     /// The rest of the actor. Not retained, because it owns this memory.
     @usableFromInline let cellReference: Unmanaged<ActorCell>
@@ -34,6 +34,7 @@ struct CellHeader: ~Copyable {
     /// The system has an instrument: messages carry a mark, and the mailbox loop reports each one.
     @usableFromInline let isInstrumented: Bool
     @usableFromInline let runsOnOwnThread: Bool
+    let standby: Standby
     /// Whether `ActorCell.life` is in the phase `running`. A copy for the mailbox loop.
     @usableFromInline var isReceiving = false
     /// The batch was over its time limit when it last read the clock. The next one is timed from its first message.

@@ -52,6 +52,8 @@ final class CellRelations {
     /// System mail that was taken out of its lane and waits until the running code returns.
     @exclusivity(unchecked) var unreadMail: ArraySlice<SystemMail> = []
     var ownQueue: DispatchQueue?
+    /// Set at the start, for an actor that has a standby and runs on real workers.
+    var standby: (scheduler: DispatchScheduler, slot: StandbySlot)?
 
     func clearTimers(_ service: TimerService) {
         if let endTimer { service.cancel(endTimer) }

@@ -96,6 +96,9 @@ extension UnsafeMutablePointer where Pointee == CellHeader {
         // If the stack overflowed in here, no other thread would ever schedule the actor.
         conclave_enter_section()
         defer { conclave_leave_section() }
+        if pointee.standby != .none, let (scheduler, slot) = pointee.cell.relations?.standby {
+            return scheduler.schedule(self, in: slot)
+        }
         if ThreadState.current.pointee.worker == nil, !pointee.runsOnOwnThread, handToSpinner() { return }
         let scheduler = pointee.cell.system.scheduler
         if pointee.runsOnOwnThread {
@@ -103,7 +106,7 @@ extension UnsafeMutablePointer where Pointee == CellHeader {
         } else if let worker = ThreadState.current.pointee.worker,
             worker.pointee.schedulerID == UInt(bitPattern: ObjectIdentifier(scheduler))
         {
-            worker.wakeLast(self)
+            worker.wakeLast(bits: UInt(bitPattern: self))
         } else {
             scheduler.schedule(RunnableCell(self))
         }
@@ -170,7 +173,10 @@ extension Context {
     /// By default a woken actor runs next. An actor with many senders would then handle only one message per batch.
     package func runAfterReadyActors() {
         // Relaxed: see `wake`, which now takes its slow path.
-        call { $0.header.pointee.workersID.store(0, ordering: .relaxed) }
+        call { cell in
+            cell.header.pointee.workersID.store(0, ordering: .relaxed)
+            cell.relations?.standby?.slot.runsLast.store(true, ordering: .relaxed)
+        }
     }
 
     /// If other actors are ready on this worker, lets them run before the next message, and returns true.

@@ -155,7 +155,7 @@ extension DispatchScheduler {
             conclave_patient_fence()  // see `wakeNext`
             lock.lock()
             shareItems(of: seat.worker)
-        } else if incarnation.pointee.header.pointee.runsOnOwnThread,
+        } else if incarnation.pointee.header.pointee.runsOnOwnThread || thread.pointee.isStandby,
             thread.pointee.running.load(ordering: .relaxed) == UInt(bitPattern: incarnation)
         {
             return updateSeating { $0.abandonOwnThread(UInt(bitPattern: thread), limit: limit) }

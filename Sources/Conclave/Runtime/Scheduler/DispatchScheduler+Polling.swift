@@ -16,6 +16,10 @@ extension DispatchScheduler {
         var seat: Seat?
         /// Whether a seat has released the right since the watchdog's last check.
         var wasUsed = false
+        /// Like `wasUsed`, for the standby's last check.
+        var wasUsedSinceStandby = false
+        /// The standby has the right, and no seat.
+        var isHeldByStandby = false
     }
 
     var attachedPoller: (any ReadinessPoller)? { lock.withLock { polling.poller } }
@@ -59,7 +63,9 @@ extension DispatchScheduler {
 
     /// Gives a seat the right to poll, if it is free. The caller holds the lock.
     func claimPolling(_ seat: Seat) -> (any ReadinessPoller)? {
-        guard let poller = polling.poller, polling.seat == nil, !isStopping else { return nil }
+        guard let poller = polling.poller, polling.seat == nil, !polling.isHeldByStandby, !isStopping else {
+            return nil
+        }
         polling.seat = seat
         isPollingDue.store(false, ordering: .relaxed)
         return poller
@@ -69,6 +75,7 @@ extension DispatchScheduler {
     func returnPolling() {
         polling.seat = nil
         polling.wasUsed = true
+        polling.wasUsedSinceStandby = true
         // Without a watchdog, nothing notices a handler that holds this thread. So another worker waits from now on.
         if watchPeriod == nil { requirePolling() }
     }

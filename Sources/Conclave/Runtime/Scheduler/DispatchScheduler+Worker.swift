@@ -60,6 +60,12 @@ extension DispatchScheduler {
                     admitWaiting(worker)
                     worker.queue(bits: item.bits)
                 }
+            } else if let slot = item.takeSlot() {
+                if let header = slot.redeem(), RunnableCell(header).runBatch() {
+                    if !isUrgent { urgent = takeShared() }
+                    admitWaiting(worker)
+                    if let ticket = slot.offer(header) { worker.queue(bits: ticket.bits) }
+                }
             } else {
                 run(item.job, thread)
             }

@@ -29,6 +29,7 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
     /// Outside threads that briefly retain one of this scheduler's actors: the watchdog and trap clean-up.
     var visitors = 0
     var watch: Watch
+    var standby = StandbyWatch()
     /// A copy of `watch.period`, in nanoseconds, that can be read without the lock.
     let watchPeriod: Int?
     /// Runs the watchdog's check. Set by the initialiser and kept, for the same reason as `TimerService`'s handler.
@@ -94,6 +95,7 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
         if seating.seats.count > seats.count { addSeat() }
         // Sequentially consistent: see `notifyOfWork`.
         if seating.awake != before { awake.store(seating.awake, ordering: .sequentiallyConsistent) }
+        if before == 0 { scheduleStandbyCheck() }
         for _ in 0..<seating.takeFreedReservations() { ThreadBudget.giveBack() }
         return result
     }
@@ -208,7 +210,7 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
     // MARK: Actors with a thread of their own
 
     package func scheduleOnOwnThread(_ runnable: RunnableCell) {
-        runOnOwnThread(runnable.header.pointee.cell.ownQueue) { [self] in
+        runOnOwnThread(runnable.header.pointee.cell.ownQueue, isCounted: !runnable.hasStandby) { [self] in
             if runnable.runBatch() { scheduleOnOwnThread(runnable) }
         }
     }
@@ -217,17 +219,19 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
         if mayBlock { runOnOwnThread(DispatchQueue(label: "conclave.code"), code) } else { scheduleAsTask(code) }
     }
 
-    private func runOnOwnThread(_ queue: DispatchQueue, _ code: @escaping @Sendable () -> Void) {
+    /// - Parameter isCounted: false uses the threads that `ThreadBudget` keeps in reserve, and so never waits for it.
+    func runOnOwnThread(_ queue: DispatchQueue, isCounted: Bool = true, _ code: @escaping @Sendable () -> Void) {
         lock.withLock { updateSeating { $0.beginOwnThread() } }
-        ThreadBudget.whenTaken { [self] in
+        let start: @Sendable () -> Void = { [self] in
             queue.async { [self] in
                 traps.isolate(code)
-                ThreadBudget.giveBack()
+                if isCounted { ThreadBudget.giveBack() }
                 let thread = UInt(bitPattern: ThreadState.current)
                 lock.withLock { updateSeating { $0.endOwnThread(thread) } }
                 reportIfStopped()
             }
         }
+        if isCounted { ThreadBudget.whenTaken(start) } else { start() }
     }
 
     // MARK: Shutdown

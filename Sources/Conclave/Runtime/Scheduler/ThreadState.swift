@@ -34,6 +34,8 @@ struct ThreadState: ~Copyable {
     /// `trail` belongs to the next message that is sent, and to no other.
     var isTrailDecoded = false
     @usableFromInline var worker: WorkerPointer?
+    /// Whether this thread stands in for busy workers. See `Standby`.
+    var isStandby = false
     /// The incarnation whose handler runs on this thread, if any.
     @usableFromInline var current: IncarnationPointer?
     /// The `FirstStart` of the actor that is being spawned, until its behaviour is made.

@@ -1,4 +1,5 @@
-/// The address of a `CellHeader`, or of a task's job with the lowest bit set. Both are at least 8-byte aligned.
+/// The address of a `CellHeader`, of a task's job with `jobBit`, or of a `StandbySlot` with `ticketBit`. All are at
+/// least 8-byte aligned.
 struct WorkItem {
     let bits: UInt
 
@@ -6,16 +7,27 @@ struct WorkItem {
     init(_ header: CellPointer) { bits = UInt(bitPattern: header) }
     // SAFETY: an unowned job is one pointer to an aligned object that lives until the job has run.
     init(_ job: UnownedJob) { bits = unsafeBitCast(job, to: UInt.self) | Self.jobBit }
+    // SAFETY: the ticket retains its slot until `takeSlot`.
+    init(_ slot: StandbySlot) { bits = UInt(bitPattern: Unmanaged.passRetained(slot).toOpaque()) | Self.ticketBit }
 
-    var header: CellPointer? { bits & Self.jobBit == 0 ? CellPointer(bitPattern: bits) : nil }
+    var header: CellPointer? { bits & (Self.jobBit | Self.ticketBit) == 0 ? CellPointer(bitPattern: bits) : nil }
 
-    /// The job. Valid only if `header` is nil.
+    /// The slot, if this is a ticket. Call it once.
+    func takeSlot() -> StandbySlot? {
+        guard bits & Self.ticketBit != 0, let slot = UnsafeRawPointer(bitPattern: bits & ~Self.ticketBit) else {
+            return nil
+        }
+        return Unmanaged.fromOpaque(slot).takeRetainedValue()
+    }
+
+    /// The job. Valid only if this is neither an actor nor a ticket.
     var job: UnownedJob {
         // SAFETY: made from a job by the initialiser above.
         unsafeBitCast(bits & ~Self.jobBit, to: UnownedJob.self)
     }
 
     private static let jobBit: UInt = 1
+    private static let ticketBit: UInt = 2
 }
 
 /// A first-in, first-out ring that grows as needed. Its owner guards it.

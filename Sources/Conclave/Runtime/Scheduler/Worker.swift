@@ -68,10 +68,10 @@ extension UnsafeMutablePointer where Pointee == WorkerState {
     }
 
     /// Runs an actor after all others that wait for this worker. Called by the worker's own thread.
-    func wakeLast(_ header: CellPointer) {
+    func wakeLast(bits: UInt) {
         // Relaxed: only this thread fills the slot.
         let isAlone = pointee.nextSlot.load(ordering: .relaxed) == 0 && pointee.runQueue.isEmpty
-        if isAlone { wakeNext(header) } else { queue(bits: UInt(bitPattern: header)) }
+        if isAlone { wakeNext(bits: bits) } else { queue(bits: bits) }
     }
 
     @usableFromInline @inline(never)
