@@ -145,7 +145,9 @@ import Testing
 
     @Test("a flipped bit in an acknowledged entry is found and repaired (P34)")
     func rotten() throws {
-        let reports = try Self.run("5000 ms rot 2", seeds: 5) { $0.repairs > 0 }
+        // Most bits of a segment are padding, so a single fault often finds none that matters.
+        let plan = (1...6).map { "\($0 * 1_000) ms rot 2" }.joined(separator: "\n")
+        let reports = try Self.run(plan, seeds: 5) { $0.repairs > 0 }
         #expect(reports.contains { $0.repairs > 0 })
     }
 
@@ -250,7 +252,9 @@ import Testing
                 kinds.insert(String("\(step.fault)".prefix { $0 != " " }))
             }
         }
-        #expect(kinds.count == FaultKind.allCases.count - 1 + LinkShape.allCases.count)
+        // Each shape has a name of its own. Busy workers are drawn apart from the other kinds.
+        #expect(kinds.subtracting(["busy-workers"]).count == FaultKind.allCases.count - 1 + LinkShape.allCases.count)
+        #expect(kinds.contains("busy-workers"))
         let article = try Documentation.article("Faults")
         for kind in kinds { #expect(article.contains("`\(kind)"), "\(kind)") }
     }

@@ -15,7 +15,7 @@ package struct PeerAddresses: Sendable {
 
     package let peer: HostAddress
     /// In the order in which to try them.
-    private var known: [SocketAddress]
+    private var known: [SocketAddress] = []
     private var isLookingUp = false
     /// Whether the last lookup that has ended was successful.
     private var isResolved = false
@@ -24,7 +24,7 @@ package struct PeerAddresses: Sendable {
 
     package init(of peer: HostAddress) {
         self.peer = peer
-        known = peer.numeric.map { [$0] } ?? []
+        if let address = peer.numeric { known.append(address) }
     }
 
     /// The address to try. Nil until a lookup has succeeded.
