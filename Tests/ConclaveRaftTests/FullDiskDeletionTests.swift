@@ -48,6 +48,19 @@ import Testing
         return try disk.size(of: file)
     }
 
+    @Test("if only the followers are full, deletions are refused in time too")
+    func followersFirst() throws {
+        let followers = cluster.ids.filter { $0 != leader }
+        for id in followers { cluster.disks[id]?.setCapacity(0) }
+        var refusal: RaftError?
+        for _ in 0..<400 where refusal == nil { refusal = try propose(255, on: leader) }
+        #expect(refusal == .diskFull)
+
+        cluster.network.isolate(leader)
+        cluster.pass(.seconds(3))
+        for id in followers { _ = try cluster.awaitResult { cluster.server(id).read(ReadBarrier($0)) }.get() }
+    }
+
     @Test("without a snapshot, deletions are refused in time, and reads and elections work")
     func noSnapshot() throws {
         for disk in cluster.disks.values { disk.setCapacity(0) }

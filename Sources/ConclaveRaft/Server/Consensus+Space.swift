@@ -57,13 +57,26 @@ extension Consensus {
     /// Checks a leader's memory and disk. Waiting for snapshots keeps the log from crowding out the state.
     mutating func obstacle(to payload: [UInt8]) -> Obstacle? {
         guard core.role == .leader else { return nil }
-        if disk.isRoomExhausted { return .refusal(.diskFull) }
+        if disk.isRoomExhausted || lacksQuorumWithRoom() { return .refusal(.diskFull) }
         let (room, isLogFull) = (self.room(for: payload.count), self.isLogFull)
         if case .enough = room, !isLogFull { return nil }
         guard adds(payload) else { return nil }
         if case .none(let refusal) = room { return .refusal(refusal) }
         if isLogFull { askForSnapshot() }
         return .wait
+    }
+
+    mutating func noteLackOfRoom(on peer: NodeID) {
+        guard core.configuration.isVoter(peer) else { return }
+        lacksRoomUntil[peer] = now + UInt64(options.timing.electionTicks.lowerBound)
+    }
+
+    /// Whether a new entry would need a follower that has no room. The next leader could not commit after that entry.
+    private mutating func lacksQuorumWithRoom() -> Bool {
+        if lacksRoomUntil.isEmpty { return false }
+        lacksRoomUntil = lacksRoomUntil.filter { [now] in $0.value > now }
+        let able = core.configuration.members.filter { $0 == core.id || links.reaches($0) && lacksRoomUntil[$0] == nil }
+        return !lacksRoomUntil.isEmpty && !core.configuration.isQuorum(Set(able))
     }
 
     /// Requests a snapshot to shrink the log in memory. The snapshot policy is not enough, because it does not count

@@ -48,10 +48,12 @@ struct Consensus: Behavior {
     /// The next time to transfer leadership because of a full disk, in ticks.
     var handoverDueAt: UInt64 = 0
     var handoverCount = 0
+    /// The followers that have reported a lack of room, each with the tick at which its report expires.
+    var lacksRoomUntil: [NodeID: UInt64] = [:]
     /// Queries that wait for a read index. All queries of a batch share one read of the core.
     private var reads = PendingReads<Completion>()
     private var leaderWait: LeaderWait<MembershipMessage>
-    private var links: OpenLinks
+    private(set) var links: OpenLinks
     var health = HealthChecks<EntryCompletion<RaftHealth>>()
     private var openWrites = 0
     /// Snapshots fully received in this batch. The one to install goes to the log writer; the rest are deleted.
@@ -127,6 +129,7 @@ struct Consensus: Behavior {
             // A server that is low on disk space declines a leadership transfer.
             if case .timeoutNow = message.kind, disk.space != .ample { break }
             if unreadableLogs.ignores(message) { break }
+            if case .appendEntries = message.kind, disk.isRoomExhausted { outbox.send(.hasNoRoom, to: message.from) }
             core.step(message)
         case .forwarded(let proposal, let peer): accept(proposal, from: peer)
         case .refused(let refused): wasRefused(refused)
@@ -135,6 +138,7 @@ struct Consensus: Behavior {
         case .attempts(let attempts): for attempt in attempts { begin(attempt) }
         case .versions(let message): receive(message)
         case .clock(let reading, let peer): receive(reading, from: peer)
+        case .hasNoRoom(let peer): noteLackOfRoom(on: peer)
         case .olderBuild(let peer): linkedToOlderBuild(peer)
         case .read(let completion): read(completion)
         case .reportProgress(let completion): reportProgress(to: completion)

@@ -11,6 +11,7 @@ enum ConsensusMessage: RoutineMessage, Sendable {
     case attempts([ClientAttempt])
     case versions(VersionMessage)
     case clock(ClockReading, from: NodeID)
+    case hasNoRoom(NodeID)
     /// Follows `linkUp` if the peer's protocol has neither clocks nor versions.
     case olderBuild(NodeID)
     case read(Completion)

@@ -320,7 +320,10 @@ struct LogWriter: Behavior {
 
     /// Preallocates the next segment. On a full disk, takes a snapshot to free old segments and rechecks later.
     private mutating func provideSpace(_ context: borrowing Context<LogWriterMessage>) throws {
-        if gauge.space != .ample { gauge.setRoomExhausted(try !log.extendAhead()) }
+        if gauge.space != .ample {
+            // A snapshot may need the space that the log would take.
+            gauge.setRoomExhausted(isSnapshotUnderWay ? log.isNearItsEnd : try !log.extendAhead())
+        }
         if isSpaceLeftToSnapshot(context) {
             gauge.setSpace(.low)
             return lookForSpaceLater(context)

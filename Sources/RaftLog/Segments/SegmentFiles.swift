@@ -444,7 +444,7 @@ extension SegmentFiles {
     /// `bytes`, or if the segment was shortened before.
     mutating func shortenActive(freeingAtLeast bytes: Int) throws(LogError) -> Bool {
         let freed = (active.sizeBytes - active.end) / 2 / Self.blockBytes * Self.blockBytes
-        guard acceptsBatches, active.sizeBytes >= options.segmentSizeBytes, freed >= max(bytes, active.sizeBytes / 8)
+        guard acceptsBatches, active.sizeBytes >= options.segmentSizeBytes, freed >= max(bytes, marginBytes)
         else { return false }
         do { try disk.truncate(active.file, sizeBytes: active.sizeBytes - freed) } catch {
             guard error.isShortage else { throw .failed(error) }
@@ -456,11 +456,11 @@ extension SegmentFiles {
         return true
     }
 
-    /// Whether less than 1/64 of a segment is left for batches with payload: by default 256 small ones.
-    var isNearItsEnd: Bool {
-        let margin = max(options.segmentSizeBytes / 64, sectorBytes)
-        return active.end > SegmentHeader.batchesOffset && payloadEnd - active.end < margin
-    }
+    /// By default the room for 256 small batches.
+    private var marginBytes: Int { max(options.segmentSizeBytes / 64, sectorBytes) }
+
+    /// Whether less than `marginBytes` is left for batches with payload.
+    var isNearItsEnd: Bool { active.end > SegmentHeader.batchesOffset && payloadEnd - active.end < marginBytes }
 
     /// Starts the next segment early, or takes back what `shortenActive` has freed. Returns false without space.
     mutating func extend() throws(LogError) -> Bool {
@@ -476,6 +476,8 @@ extension SegmentFiles {
         guard active.sizeBytes < options.segmentSizeBytes else { return false }
         do { try disk.reserve(active.file, sizeBytes: options.segmentSizeBytes) } catch {
             guard error.isShortage else { throw .failed(error) }
+            // ext4 keeps the part that it could allocate. Recovery accepts either size.
+            try? disk.truncate(active.file, sizeBytes: active.sizeBytes)
             return false
         }
         do { try disk.sync(active.file) } catch { throw .failed(error) }
