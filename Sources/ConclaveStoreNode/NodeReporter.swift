@@ -71,8 +71,8 @@ struct NodeReporter: Behavior {
         case .changed(.diskStalled):
             StandardStreams.log(
                 """
-                the disk of server \(id.rawValue) has not finished a write for an election timeout. Until then, \
-                it leads only if no other one can. Check for a failing or overloaded disk
+                the disk of server \(id.rawValue) has not finished a write for an election timeout. \
+                Until the write finishes, the server leads only if no other one can. Check for a failing or overloaded disk
                 """
             )
         case .changed(.foundersAwaited):

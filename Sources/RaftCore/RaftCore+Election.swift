@@ -150,8 +150,9 @@ extension RaftCore {
         // Yield to a candidate with a more up-to-date log, which could not win otherwise (rule P18).
         if granted && last > log.last && (role == .candidate || role == .preCandidate) {
             becomeFollower(term: term, leader: nil)
-        } else if granted && role == .preCandidate && candidate < id {
-            // On distant links, most pre-votes overlap. If both servers continued, they would split the vote.
+        } else if granted && role == .preCandidate && candidate < id && campaigns <= timing.quickCampaigns {
+            // On distant links, most pre-votes overlap. If both servers continued, they would split the vote. Not
+            // forever, because the other server may be unable to reach a majority.
             becomeFollower(term: term, leader: nil)
             timeoutAt = now + random.ticks(in: timing.electionTicks)
         }

@@ -28,7 +28,8 @@ extension RaftCore {
     /// Whether the learner can be promoted without delaying commits.
     private func hasCaughtUp(_ id: NodeID) -> Bool {
         guard let place = place(of: id) else { return false }
-        let lag = log.lastIndex - leading.peers[place].match
+        // Not the last index: on a distant link, the entries in flight alone can exceed the limit.
+        let lag = commitIndex - min(leading.peers[place].match, commitIndex)
         return leading.peers[place].isReplicating && isHeard(leading.peers[place]) && lag <= limits.promotionLagEntries
     }
 

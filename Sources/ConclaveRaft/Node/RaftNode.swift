@@ -25,8 +25,8 @@ public struct RaftNodeOptions: Sendable {
     /// The election timeout: 2 to 100 heartbeats (3 by default), and the same on all nodes.
     ///
     /// A follower starts an election when the leader has been silent for one to two timeouts. A leader steps down after
-    /// one timeout without replies from a majority. The timeout must exceed both 1.5 round trips and a node's
-    /// longest pause. With 250 ms of latency each way, use at least 1 s.
+    /// one timeout without replies from a majority. The timeout must be at least 1.5 round trips, and exceed a
+    /// node's longest pause. With 250 ms of latency each way, use at least 1 s.
     public var electionTimeout: Duration?
     /// The timeout for each attempt; a client retries until its own timeout expires.
     ///
