@@ -62,6 +62,8 @@ package final class TCPTransport: Transport {
         var linkCounts: [NodeID: Int] = [:]
         /// See `numericAddress(for:)`.
         var numericAddresses: [NodeID: SocketAddress] = [:]
+        /// From where each peer without a link has connected. The link may start later, and find no name server.
+        var sources: [NodeID: SocketAddress] = [:]
         /// The supervisor. Nil while it does not run.
         var group: ActorRef<PeerGroup.Message>?
     }
@@ -130,6 +132,24 @@ package final class TCPTransport: Transport {
         state.withLock { $0.numericAddresses[peer] = address }
     }
 
+    private func peerConnected(_ peer: NodeID, from source: SocketAddress?) {
+        let link = state.withLock { state in
+            if state.links[peer] == nil, state.sources.count < configuration.maximumConnections {
+                state.sources[peer] = source
+            }
+            return state.links[peer]
+        }
+        link?.send(.peerConnected(from: source))
+    }
+
+    private func linkStarted(_ link: ActorRef<PeerLink.Message>, to peer: NodeID) {
+        let source = state.withLock { state in
+            state.links[peer] = link
+            return state.sources.removeValue(forKey: peer)
+        }
+        if let source { link.send(.peerConnected(from: source)) }
+    }
+
     /// Called when a retired link has ended.
     fileprivate func forgetLink(to peer: NodeID) { _ = state.withLock { $0.links.removeValue(forKey: peer) } }
 
@@ -167,9 +187,7 @@ package final class TCPTransport: Transport {
             sink: sink,
             onEvent: configuration.onEvent,
             // A peer that connects is alive, so the link to it need not wait for its next attempt.
-            onPeer: { [weak self] peer, source in
-                self?.state.withLock { $0.links[peer] }?.send(.peerConnected(from: source))
-            }
+            onPeer: { [weak self] in self?.peerConnected($0, from: $1) }
         )
         let group = context.myself
         state.withLock { $0.group = group }
@@ -219,7 +237,7 @@ package final class TCPTransport: Transport {
             linking.backoff = configuration.backoff
             linking.proxy = configuration.proxy.map { ($0, configuration.handshake.node.rawValue, peer.rawValue) }
             linking.patience = configuration.patience
-            linking.onStart = { [weak self] link in self?.state.withLock { $0.links[peer] = link } }
+            linking.onStart = { [weak self] in self?.linkStarted($0, to: peer) }
             let owner = LinkToPeer(
                 peer: peer,
                 own: configuration.handshake,

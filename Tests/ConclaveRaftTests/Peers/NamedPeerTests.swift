@@ -51,8 +51,8 @@ extension Loopback {
             await after.stop()
         }
 
-        @Test("without a name server, a link goes to the host from which its peer connects")
-        func noNameServer() async throws {
+        @Test("without a name server, a link goes to the host from which its peer connects", arguments: [false, true])
+        func noNameServer(linkStartsLater: Bool) async throws {
             let socket = try Socket.reservePort()
             let name = try HostAddress("peer.test:\(socket.port)")
             let secure: (inout TCPTransport.Configuration) -> Void = { [resolver] in
@@ -62,11 +62,15 @@ extension Loopback {
             }
             let restarted = try CarryingServer(1, peers: [:]) {
                 secure(&$0)
-                $0.peers = [NodeID(2): name]
+                if !linkStartsLater { $0.peers = [NodeID(2): name] }
             }
             let leader = try CarryingServer(2, on: .loopback(port: socket.port), peers: [:]) {
                 secure(&$0)
                 $0.peers = [NodeID(1): HostAddress(restarted.address)]
+            }
+            if linkStartsLater {
+                #expect(await leader.sink.inbox.next() == .up(NodeID(1)))
+                restarted.setPeer(NodeID(2), named: name)
             }
             #expect(await restarted.sink.inbox.next() == .up(NodeID(2)))
             await restarted.stop()

@@ -89,6 +89,8 @@ final class CarryingServer: Sendable {
         transport.withLock { $0 }?.setPeers(peers.mapValues { HostAddress($0) })
     }
 
+    func setPeer(_ peer: NodeID, named name: HostAddress) { transport.withLock { $0 }?.setPeers([peer: name]) }
+
     func send(_ frame: [UInt8], to peer: UInt64) { transport.withLock { $0 }?.send(frame, to: NodeID(peer)) }
 
     func send(_ frame: [UInt8], to peer: UInt64, since version: ProtocolVersion) {
