@@ -32,10 +32,11 @@ import Testing
 
     @Test(
         "at a round trip of 200 ms, a lease outlasts the failure of the leader",
-        arguments: 1...6 as ClosedRange<UInt64>
+        arguments: 1...6 as ClosedRange<UInt64>,
+        [3, 5]
     )
-    func distantElection(seed: UInt64) throws {
-        let world = try CounterCluster(seed: seed)
+    func distantElection(seed: UInt64, servers count: Int) throws {
+        let world = try CounterCluster(seed: seed, servers: count)
         world.servers.setNetworkFaults(.distant)
         let leader = try leader(of: world)
         try expectNamesSurvive(world, on: world.others(than: leader)) {

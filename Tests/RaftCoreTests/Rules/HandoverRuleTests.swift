@@ -228,6 +228,32 @@ import Testing
         #expect(core.role == .leader)
     }
 
+    @Test("a pre-candidate yields to a lower id, but only in its first campaigns")
+    func yields() {
+        var core = RaftCore(id: n3, voters: [n1, n2, n3], seed: 1)
+        var roles: [Bool] = []
+        for _ in 0...core.timing.quickCampaigns {
+            while core.role == .follower { core.tick() }
+            core.hear(.preVoteRequest(last: .start), from: n1)
+            roles.append(core.role == .follower)
+        }
+        #expect(roles == [true, true, true, false])
+    }
+
+    @Test("entries in flight do not keep a learner from being promoted")
+    func distantLearner() {
+        var core = RaftCore.lone(limits: RaftLimits(promotionLagEntries: 4))
+        let learner = NodeID(4)
+        core.win()
+        core.hear(accepted(1), from: n2)
+        _ = core.change([.addLearner(learner)])
+        core.sync()
+        for peer in [n2, learner] { core.hear(accepted(2), from: peer) }
+        for _ in 0..<10 { _ = core.propose([1]) }
+        core.sync()
+        #expect(core.change([.promote(learner)]) == .appended(index: LogIndex(13), term: core.term))
+    }
+
     // With 2, the other disks stall just after they have stored the entry on which the leader's disk stalls.
     @Test("P36: a leader stays and answers reads if all disks stall", arguments: [1, 2] as [UInt64])
     func allDisksStalled(stored: UInt64) {
