@@ -27,7 +27,7 @@ extension ActorCluster {
                 options,
                 address: opened.address.description,
                 server: opened.node.server,
-                board: machine.board,
+                replicaView: machine.replicaView,
                 transport: opened.transport,
                 process: .random(in: .min ... .max),
                 in: system

@@ -43,7 +43,7 @@ public final class ActorCluster: Sendable {
     ///   - options: only those that do not concern Raft, storage or sockets are used.
     ///   - address: the value of `address`.
     ///   - server: its members' `clientAddress` is where `transport` reaches them.
-    ///   - board: of the machine that `server` was started with.
+    ///   - replicaView: of the machine that `server` was started with.
     ///   - transport: carries the actors' messages. Not started yet.
     ///   - process: a random number for this start.
     ///   - system: the system of `server`.
@@ -52,14 +52,14 @@ public final class ActorCluster: Sendable {
         _ options: ActorClusterOptions,
         address: String,
         server: RaftServer<ClusterMachine>,
-        board: ClusterBoard,
+        replicaView: ReplicaView,
         transport: any Transport,
         process: UInt64,
         in system: ActorSystem
     ) throws {
         self.address = address
         client = try RaftClient(server, in: system)
-        parts = try ClusterParts(options, server, board, transport, process: process, in: system)
+        parts = try ClusterParts(options, server, replicaView, transport, process: process, in: system)
         actors = try ClusterActors(parts)
         // A server whose Raft still answered would never be suspended, so its singletons would never move.
         ActorHandle(actors.supervisor).watch { [node = server.node] in if !$0.isNormal { node.stop() } }
@@ -123,11 +123,11 @@ public final class ActorCluster: Sendable {
     private func promoteSuccessor(timeout: Duration) async throws {
         let startedAt = parts.now
         while case let raft = parts.server.status.current, raft.voters == [id] {
-            let ownership = parts.board.content.ownership
+            let ownership = parts.replicaView.content.ownership
             if let successor = raft.learners.first(where: ownership.canTakeVote) {
                 return try await client.promote(successor, timeout: timeout)
             }
-            guard raft.learners.contains(where: { ownership.tenure(of: $0)?.phase != .active }) else {
+            guard raft.learners.contains(where: { ownership.membership(of: $0)?.phase != .active }) else {
                 throw ClusterError(.invalid, "the only server that may vote cannot be removed. Stop it instead")
             }
             guard !parts.isStopped else { throw ClusterError.stopped }

@@ -7,7 +7,7 @@ struct ClusterActors: Sendable {
     let supervisor: ActorRef<Never>
     let names: ActorRef<NameKeeper.Message>
     let groups: ActorRef<GroupKeeper.Message>
-    let steward: ActorRef<Steward.Message>
+    let membershipActor: ActorRef<MembershipActor.Message>
     let durable: DurableActors
 
     init(_ parts: ClusterParts) throws {
@@ -19,25 +19,27 @@ struct ClusterActors: Sendable {
             options.standby = .actor
             let names = try context.spawn("names", options: options) { NameKeeper(parts) }
             let groups = try context.spawn("groups", options: options) { GroupKeeper(parts) }
-            let steward = try context.spawn("steward", options: options) { Steward(parts, names: names) }
+            let membershipActor = try context.spawn("steward", options: options) {
+                MembershipActor(parts, names: names)
+            }
             let inbox = try context.spawn("inbox", options: options) {
-                PeerInbox(remote: parts.remote, groups: groups, steward: steward)
+                PeerInbox(remote: parts.remote, groups: groups, membershipActor: membershipActor)
             }
             let durable = try DurableActors(parts, options, under: context)
             // Children stop in reverse order, so the others still run while this one stops.
             try context.spawn("handover", options: SpawnOptions(shutdown: .infinite)) {
-                Farewell(parts: parts, steward: steward)
+                HandoverStep(parts: parts, membershipActor: membershipActor)
             }
             try durable.drainFirst(parts, under: context)
             context.link(names)
             context.link(groups)
-            context.link(steward)
+            context.link(membershipActor)
             parts.remote.serve(inbox, as: PeerMessage.service)
-            steward.send(.begin)
-            return (names, groups, steward, durable)
+            membershipActor.send(.begin)
+            return (names, groups, membershipActor, durable)
         }
         self.supervisor = supervisor
-        (names, groups, steward, durable) = children
+        (names, groups, membershipActor, durable) = children
     }
 }
 
@@ -61,31 +63,31 @@ extension RemoteNode {
 private struct PeerInbox: Behavior {
     let remote: RemoteNode
     let groups: ActorRef<GroupKeeper.Message>
-    let steward: ActorRef<Steward.Message>
+    let membershipActor: ActorRef<MembershipActor.Message>
 
     func receive(_ message: consuming PeerMessage, _ context: borrowing Context<PeerMessage>) {
         switch consume message {
         case .groups(let server, let updates): groups.send(.announced(NodeID(server), updates))
-        case .drained(let server, let epoch): steward.send(.drained(NodeID(server), epoch: epoch))
+        case .drained(let server, let epoch): membershipActor.send(.drained(NodeID(server), epoch: epoch))
         case .isAlive(let address, let reply): reply(remote.hasLivingActor(at: address))
         }
     }
 }
 
-/// Delays the end of the other actors until the steward has handed everything over.
-private struct Farewell: AsyncBehavior {
+/// Delays the end of the other actors until the membership actor has handed everything over.
+private struct HandoverStep: AsyncBehavior {
     let parts: ClusterParts
-    let steward: ActorRef<Steward.Message>
+    let membershipActor: ActorRef<MembershipActor.Message>
 
     func receive(_ message: consuming Never, _ context: borrowing Context<Never>) async {}
 
     func stopping(_ reason: ExitReason, _ context: borrowing Context<Never>) async throws {
-        // The asks fail at once if the steward has failed.
+        // The asks fail at once if the membership actor has failed.
         let patience = Duration.nanoseconds(parts.times.patience)
-        try? await steward.ask(timeout: patience) { .flush($0) }
+        try? await membershipActor.ask(timeout: patience) { .flush($0) }
         // `GracefulStop` has its own deadlines.
-        try? await steward.ask(timeout: .seconds(86_400)) { .handOver($0) }
-        try? await steward.ask(timeout: patience) { .flush($0) }
+        try? await membershipActor.ask(timeout: .seconds(86_400)) { .handOver($0) }
+        try? await membershipActor.ask(timeout: patience) { .flush($0) }
         // The end of an association drops what waits for it.
         let deadline = parts.now + parts.times.patience
         while parts.now < deadline, parts.remote.traffic.contains(where: { $0.queuedBytes > 0 }) {

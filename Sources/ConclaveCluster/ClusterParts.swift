@@ -30,7 +30,7 @@ final class ClusterParts: Sendable {
     let system: ActorSystem
     let root: ActorHandle
     let server: RaftServer<ClusterMachine>
-    let board: ClusterBoard
+    let replicaView: ReplicaView
     let remote: RemoteNode
     /// Subscribe before the first `setPeers`.
     let remoteEvents = Topic<RemoteEvent>()
@@ -39,18 +39,18 @@ final class ClusterParts: Sendable {
     let foreignMembers = Guarded(ForeignMembers())
     let groups = Guarded(GroupTable())
     /// An actor may have joined or left the group with this name.
-    let groupChanges = Topic<(ClusterName, any AnyGroupSeat)>()
+    let groupChanges = Topic<(ClusterName, any AnyGroupCandidate)>()
 
     init(
         _ options: ActorClusterOptions,
         _ server: RaftServer<ClusterMachine>,
-        _ board: ClusterBoard,
+        _ replicaView: ReplicaView,
         _ transport: any Transport,
         process: UInt64,
         in system: ActorSystem
     ) throws {
         (id, times, evictsEarly) = (options.id, options.times, options.evictsEarly)
-        (self.process, self.system, self.server, self.board) = (process, system, server, board)
+        (self.process, self.system, self.server, self.replicaView) = (process, system, server, replicaView)
         (durable, requestRetention) = (options.durable.fitting(options.remote), options.requestRetention)
         errors = options.remote.errors
         root = try ActorHandle(rootOf: system)
@@ -78,7 +78,7 @@ final class ClusterParts: Sendable {
     ///
     /// Also nil in a cluster that release 0.2.0 has grown, whose members might not admit the command.
     var pendingRestore: ClusterCommand? {
-        guard let restoreTime, board.content.ownership.restoreTime != restoreTime,
+        guard let restoreTime, replicaView.content.ownership.restoreTime != restoreTime,
             server.status.current.configuration.members == [id]
         else { return nil }
         return .restored(at: restoreTime)
@@ -92,7 +92,7 @@ final class ClusterParts: Sendable {
     /// The form in which a durable actor's error travels and is stored. Release 0.2.0 reads only its description.
     func packDurable(_ error: any Error) -> RemoteError {
         var packed = errors.pack(error)
-        if packed.original != nil, !board.content.shards.isUpgraded { packed.original = nil }
+        if packed.original != nil, !replicaView.content.shards.isUpgraded { packed.original = nil }
         return packed
     }
 

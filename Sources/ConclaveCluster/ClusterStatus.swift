@@ -86,14 +86,14 @@ extension SystemSnapshot {
 
 extension ClusterParts {
     var members: [ClusterStatus.Member] {
-        let (configuration, ownership) = (server.status.current.configuration, board.content.ownership)
+        let (configuration, ownership) = (server.status.current.configuration, replicaView.content.ownership)
         let allTraffic = remote.traffic
         return configuration.members.map { member in
             let traffic = allTraffic.first { $0.server == member } ?? RemoteTraffic(server: member)
             return ClusterStatus.Member(
                 id: member,
                 isVoter: configuration.isVoter(member),
-                isActive: ownership.tenure(of: member)?.phase == .active && (member != id || epoch != nil),
+                isActive: ownership.membership(of: member)?.phase == .active && (member != id || epoch != nil),
                 isConnected: member == id || traffic.process != nil,
                 messagesSent: traffic.messagesSent,
                 messagesReceived: traffic.messagesReceived,
@@ -105,9 +105,13 @@ extension ClusterParts {
     }
 
     var status: ClusterStatus {
-        let content = board.content
+        let content = replicaView.content
         func entry(_ name: ClusterName, _ epoch: UInt64?, _ token: UInt64) -> ClusterStatus.Name {
-            ClusterStatus.Name(name: name.text, server: content.ownership.tenure(epoch: epoch)?.server, token: token)
+            ClusterStatus.Name(
+                name: name.text,
+                server: content.ownership.membership(epoch: epoch)?.server,
+                token: token
+            )
         }
         let singletons = content.ownership.singletons.sorted { $0.key < $1.key }
         return ClusterStatus(

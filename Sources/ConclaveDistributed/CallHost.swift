@@ -4,7 +4,7 @@ import Distributed
 import Synchronization
 
 /// A distributed actor of this process, which it does not keep alive, and its host.
-final class Resident: Sendable {
+final class LocalActor: Sendable {
     private struct State {
         weak var actor: (any DistributedActor)?
         var host: ActorRef<CallHost.Message>?
@@ -38,18 +38,18 @@ struct CallHost: Behavior {
         var count = 0
     }
 
-    private let resident: Resident
+    private let localActor: LocalActor
     private let system: ClusterActorSystem
     private let running = Running()
 
-    init(_ resident: Resident, _ system: ClusterActorSystem) {
-        self.resident = resident
+    init(_ localActor: LocalActor, _ system: ClusterActorSystem) {
+        self.localActor = localActor
         self.system = system
     }
 
     func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
         guard case .call(let target, let arguments, let reply) = message else { return }
-        guard let actor = resident.actor else { return reply(throwing: AskError.noProcess) }
+        guard let actor = localActor.actor else { return reply(throwing: AskError.noProcess) }
         guard running.count < Running.limit else { return reply(throwing: AskError.mailboxFull) }
         running.count += 1
         context.run { [system] in

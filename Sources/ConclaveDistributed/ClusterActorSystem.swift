@@ -25,7 +25,7 @@ public final class ClusterActorSystem: Sendable {
     let cluster: ActorCluster
     private let callTimeout: Duration
     /// The actors between `assignID` and `resignID`.
-    private let residents = Mutex<[ActorID: Resident]>([:])
+    private let localActors = Mutex<[ActorID: LocalActor]>([:])
     /// Counts down, so that it meets no number of an exported actor.
     private let lastUnusedExport = Atomic(UInt64.max)
 
@@ -77,7 +77,7 @@ public final class ClusterActorSystem: Sendable {
         try await host(of: id).terminated()
     }
 
-    var residentCount: Int { residents.withLock { $0.count } }
+    var localActorCount: Int { localActors.withLock { $0.count } }
 
     var coder: PayloadCoder { PayloadCoder(cluster.remote, userInfo: [.actorSystemKey: self]) }
 
@@ -96,30 +96,30 @@ extension ClusterActorSystem: DistributedActorSystem {
 
     /// Called by Swift when it makes an actor. After the cluster's system has shut down, the actor works only locally.
     public func assignID<Actor: DistributedActor>(_ actorType: Actor.Type) -> ActorID where Actor.ID == ActorID {
-        let (resident, remote) = (Resident(), cluster.remote)
-        guard let host = try? cluster.system.spawn(nil, { CallHost(resident, self) }) else {
+        let (localActor, remote) = (LocalActor(), cluster.remote)
+        guard let host = try? cluster.system.spawn(nil, { CallHost(localActor, self) }) else {
             // Relaxed: only the uniqueness of the number matters.
             let export = lastUnusedExport.subtract(1, ordering: .relaxed).newValue
             return ActorID(RemoteAddress(server: remote.id, process: remote.process, export: export))
         }
         let id = ActorID(remote.export(host))
-        resident.host = host
-        residents.withLock { $0[id] = resident }
+        localActor.host = host
+        localActors.withLock { $0[id] = localActor }
         return id
     }
 
     /// Called by Swift when an actor is initialized.
     public func actorReady<Actor: DistributedActor>(_ actor: Actor) where Actor.ID == ActorID {
-        residents.withLock { $0[actor.id] }?.actor = actor
+        localActors.withLock { $0[actor.id] }?.actor = actor
     }
 
     /// Called by Swift when an actor is released, or its initializer has failed.
-    public func resignID(_ id: ActorID) { residents.withLock { $0.removeValue(forKey: id) }?.host?.stop() }
+    public func resignID(_ id: ActorID) { localActors.withLock { $0.removeValue(forKey: id) }?.host?.stop() }
 
     /// Called by an actor's `resolve(id:using:)`. Returns nil unless the actor lives in this system and has this type.
     public func resolve<Actor: DistributedActor>(id: ActorID, as actorType: Actor.Type) -> Actor?
     where Actor.ID == ActorID {
-        residents.withLock { $0[id] }?.actor as? Actor
+        localActors.withLock { $0[id] }?.actor as? Actor
     }
 
     /// Called by Swift at the start of a remote call.

@@ -52,7 +52,7 @@ struct DurableActors: Sendable {
     let router: ActorRef<DurableRouter.Message>
     let room: RouterRoom
 
-    /// Call this before the steward's handover is spawned: after that has moved the shards, the owner answers the
+    /// Call this before the `HandoverStep` is spawned: after that has moved the shards, the owner answers the
     /// letters that are still on their way.
     init<Message>(_ parts: ClusterParts, _ options: SpawnOptions, under context: borrowing Context<Message>) throws {
         var buffer = options

@@ -52,11 +52,12 @@ public struct DurableDirectory: Sendable {
 
     /// All kinds that a server has hosted or a turn has sent to, sorted by name.
     public func kinds(timeout: Duration = .seconds(10)) async throws -> [Kind] {
-        let (table, ownership) = try await read(timeout) { ($0, parts.board.content.ownership) }
+        let (table, ownership) = try await read(timeout) { ($0, parts.replicaView.content.ownership) }
         let contents = Dictionary(grouping: table.shards, by: \.key.kind)
         return Set(contents.keys).union(table.map.kinds.keys).sorted().map { name in
             let shards = contents[name]?.map(\.value) ?? []
-            let owners = table.map.kinds[name]?.shards.compactMap { ownership.tenure(epoch: $0.owner)?.server } ?? []
+            let owners =
+                table.map.kinds[name]?.shards.compactMap { ownership.membership(epoch: $0.owner)?.server } ?? []
             return Kind(
                 name: name.text,
                 actorCount: shards.reduce(0) { $0 + $1.states.count },
@@ -82,7 +83,7 @@ public struct DurableDirectory: Sendable {
     public func actor(_ key: String, of kind: String, timeout: Duration = .seconds(10)) async throws -> Actor {
         let actor = try ActorKey(kind: kind, key: key)
         let (owner, state, inbox) = try await read(timeout) { table in
-            let owner = parts.board.content.ownership.tenure(epoch: table.map[actor.shard].owner)
+            let owner = parts.replicaView.content.ownership.membership(epoch: table.map[actor.shard].owner)
             return (owner?.server, table.state(of: actor), table.inbox(of: actor) ?? Inbox())
         }
         return Actor(

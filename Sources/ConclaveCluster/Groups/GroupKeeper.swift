@@ -15,7 +15,7 @@ struct GroupKeeper: Behavior {
     enum Message: RoutineMessage, Sendable {
         /// The group already has the members in `joined`, which may have left since.
         case opened(ClusterName, joined: [RemoteAddress])
-        case changed(ClusterName, any AnyGroupSeat)
+        case changed(ClusterName, any AnyGroupCandidate)
         case announced(NodeID, [GroupUpdate])
         case remote(RemoteEvent)
         case retry
@@ -43,7 +43,7 @@ struct GroupKeeper: Behavior {
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
         switch consume message {
         case .opened(let name, let joined): open(name, joined)
-        case .changed(let name, let seat): look(at: seat, in: name)
+        case .changed(let name, let candidate): look(at: candidate, in: name)
         case .announced(let server, let updates): for update in updates { apply(update, of: server) }
         case .remote(.associated(let server, _)): backlogs[server] = allMembers
         case .remote(.lost(let server, let reason)):
@@ -79,14 +79,14 @@ struct GroupKeeper: Behavior {
         return ([.reset] + joined)[...]
     }
 
-    private mutating func look(at seat: any AnyGroupSeat, in name: ClusterName) {
+    private mutating func look(at candidate: any AnyGroupCandidate, in name: ClusterName) {
         let update: GroupUpdate
-        if let group = group(name), let address = seat.address(in: group, parts.remote) {
-            guard address.server == parts.id, own[name, default: [:]].updateValue(address, forKey: seat.key) == nil
+        if let group = group(name), let address = candidate.address(in: group, parts.remote) {
+            guard address.server == parts.id, own[name, default: [:]].updateValue(address, forKey: candidate.key) == nil
             else { return }
             (update, ownCount) = (.joined(group: name.bytes, address), ownCount + 1)
         } else {
-            guard let address = own[name]?.removeValue(forKey: seat.key) else { return }
+            guard let address = own[name]?.removeValue(forKey: candidate.key) else { return }
             if own[name]?.isEmpty == true { own[name] = nil }
             (update, ownCount) = (.left(group: name.bytes, address), ownCount - 1)
         }

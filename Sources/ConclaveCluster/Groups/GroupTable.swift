@@ -12,10 +12,10 @@ struct TypedGroup<Message: Codable & Sendable>: AnyGroup {
     private(set) var group = Group<Message>()
 
     /// Publishes each change from now on. The events do not retain the group.
-    func report(as name: ClusterName, to events: Topic<(ClusterName, any AnyGroupSeat)>) {
+    func report(as name: ClusterName, to events: Topic<(ClusterName, any AnyGroupCandidate)>) {
         group.changes.observe { change in
             switch change {
-            case .joined(let actor), .left(let actor): events.publish((name, GroupSeat(actor: actor)))
+            case .joined(let actor), .left(let actor): events.publish((name, GroupCandidate(actor: actor)))
             }
         }
     }
@@ -39,13 +39,13 @@ struct TypedGroup<Message: Codable & Sendable>: AnyGroup {
 }
 
 /// An actor that may be in a group. Changes on several threads are published in any order, so the keeper looks.
-protocol AnyGroupSeat: Sendable {
+protocol AnyGroupCandidate: Sendable {
     var key: AnyHashable { get }
     /// Nil if the actor is not a member now.
     func address(in group: any AnyGroup, _ remote: RemoteNode) -> RemoteAddress?
 }
 
-private struct GroupSeat<Message: Codable & Sendable>: AnyGroupSeat {
+private struct GroupCandidate<Message: Codable & Sendable>: AnyGroupCandidate {
     let actor: ActorRef<Message>
 
     var key: AnyHashable { actor }

@@ -3,7 +3,7 @@ import ConclaveRaft
 import ConclaveRemote
 import RaftCore
 
-/// Writes the steward's observations to `ActorSystem.onLog`.
+/// Writes the membership actor's observations to `ActorSystem.onLog`.
 struct ClusterLog {
     private static let trafficIntervalNanoseconds: UInt64 = 60_000_000_000
 
@@ -50,14 +50,14 @@ struct ClusterLog {
             guard reportedMessages.updateValue(count, forKey: member.id) ?? 0 != count else { continue }
             parts.log(.info, "traffic with \(member.id): \(member.traffic)", ["peer": "\(member.id)"])
         }
-        let names = parts.board.content.nameCount
+        let names = parts.replicaView.content.nameCount
         if exchange(&reportedNames, with: names) != names {
             parts.log(.info, "registered names in the cluster: \(names)", ["count": "\(names)"])
         }
     }
 
     private mutating func warnOfMissingConnections(_ raft: RaftStatus, at now: UInt64) {
-        let active = parts.hasMajority ? ownership.tenures.filter { $0.phase == .active } : []
+        let active = parts.hasMajority ? ownership.memberships.filter { $0.phase == .active } : []
         let unreached = active.filter { $0.server != parts.id && !parts.reaches($0.server, process: $0.process) }
         for server in missing.overdue(among: unreached.map(\.server), at: now) {
             guard let address = raft.configuration.records.first(where: { $0.id == server })?.clientAddress else {
@@ -75,22 +75,23 @@ struct ClusterLog {
         guard parts.hasMajority else { return }
         if exchange(&hasMajority, with: true) != true { parts.log(.info, "a majority answers") }
         let old = exchange(&ownership, with: new)
-        for tenure in old.tenures where new.tenure(epoch: tenure.epoch) == nil {
-            let text = "\(tenure.server) has left or was evicted. Its names are free, and its singletons move"
-            parts.log(.info, text, ["peer": "\(tenure.server)"])
+        for membership in old.memberships where new.membership(epoch: membership.epoch) == nil {
+            let text = "\(membership.server) has left or was evicted. Its names are free, and its singletons move"
+            parts.log(.info, text, ["peer": "\(membership.server)"])
         }
-        for tenure in new.tenures where old.tenure(epoch: tenure.epoch)?.phase != tenure.phase {
+        for membership in new.memberships where old.membership(epoch: membership.epoch)?.phase != membership.phase {
             let (level, text): (LogLine.Level, String) =
-                switch tenure.phase {
+                switch membership.phase {
                 case .active: (.info, "has joined")
                 case .retiring: (.info, "is stopping")
                 case .suspended: (.warning, "is suspended, because it was silent or has restarted")
                 }
-            parts.log(level, "\(tenure.server) \(text)", ["peer": "\(tenure.server)"])
+            parts.log(level, "\(membership.server) \(text)", ["peer": "\(membership.server)"])
         }
         guard old.singletons != new.singletons else { return }
         for (name, placement) in new.singletons.sorted(by: { $0.key < $1.key }) {
-            guard old.singletons[name]?.token != placement.token, let owner = new.tenure(epoch: placement.owner) else {
+            guard old.singletons[name]?.token != placement.token, let owner = new.membership(epoch: placement.owner)
+            else {
                 continue
             }
             let fields = ["name": name.text, "peer": "\(owner.server)", "token": "\(placement.token)"]
@@ -122,7 +123,8 @@ struct ClusterLog {
         switch event {
         case .associated(let server, _): parts.log(.info, "actors reach \(server)", ["peer": "\(server)"])
         case .lost(let server, let reason):
-            let isExpected = reason == .stopped || parts.board.content.ownership.tenure(of: server)?.phase != .active
+            let isExpected =
+                reason == .stopped || parts.replicaView.content.ownership.membership(of: server)?.phase != .active
             let traffic = parts.members.first { $0.id == server }.map { ". Traffic: \($0.traffic)" } ?? ""
             let text = "actors no longer reach \(server): \(reason)\(traffic)"
             parts.log(isExpected ? .info : .warning, text, ["peer": "\(server)"])

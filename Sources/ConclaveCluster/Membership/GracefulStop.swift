@@ -3,7 +3,7 @@
 ///     draining → stoppingSingletons → leaving → passingLeadership → done
 ///
 /// Each step ends after `LeaseTimes.patience`, except that singletons and named actors have their own timeouts. If a
-/// server crashes at any step, its tenure is suspended and evicted as usual.
+/// server crashes at any step, its membership is suspended and evicted as usual.
 struct GracefulStop {
     enum Step {
         /// `retire` is proposed. All routers pause, and report when their last message has left.
@@ -19,8 +19,8 @@ struct GracefulStop {
     /// What the server knows at the moment.
     struct Facts {
         var hasLease = true
-        /// Nil if the replica has no tenure of this process.
-        var phase: Tenure.Phase?
+        /// Nil if the replica has no membership of this process.
+        var phase: MembershipEntry.Phase?
         var isDrained = false
         var runsSingletons = false
         var runsNamedActors = false

@@ -1,6 +1,6 @@
 import RaftCore
 
-/// Decides which tenures the leader suspends and evicts. A pure value; times are nanoseconds of this server's clock.
+/// Decides which memberships the leader suspends and evicts. A pure value; times are this server's nanoseconds.
 ///
 /// Only the wait before an eviction matters for safety. A wrong suspension costs a move.
 struct LeaderWatch {
@@ -28,31 +28,31 @@ struct LeaderWatch {
 
     /// The epochs to suspend. Call it at each tick while this server leads.
     /// - Parameter silence: how long each other member of Raft has not answered.
-    mutating func suspects(in tenures: [Tenure], silence: [NodeID: UInt64], at now: UInt64) -> [UInt64] {
+    mutating func suspects(in memberships: [MembershipEntry], silence: [NodeID: UInt64], at now: UInt64) -> [UInt64] {
         let first = reports.flatMap { now - $0.last <= 3 * times.tick ? $0.first : nil } ?? now
         reports = (first, now)
         let watched = now - first
-        return tenures.filter { tenure in
-            guard tenure.phase != .suspended, tenure.server != id else { return false }
+        return memberships.filter { membership in
+            guard membership.phase != .suspended, membership.server != id else { return false }
             // A server without a report was removed.
-            guard let silent = silence[tenure.server] else { return true }
+            guard let silent = silence[membership.server] else { return true }
             if min(silent, watched) >= times.patience { return true }
             // The silence of a failed leader began before the election. It gets three heartbeats to answer.
-            guard let formerLeader, formerLeader.id == tenure.server else { return false }
+            guard let formerLeader, formerLeader.id == membership.server else { return false }
             return watched >= 3 * times.tick && silent >= watched && now >= formerLeader.heardAt + times.patience
                 && first < formerLeader.heardAt + times.lease
         }.map(\.epoch)
     }
 
-    /// The epochs whose leases are certainly over, and when the next one will be. Call it whenever `tenures` changes.
-    mutating func evictions(in tenures: [Tenure], at now: UInt64) -> (due: [UInt64], next: UInt64?) {
+    /// The epochs whose leases are certainly over, and when the next one will be. Call it after each change.
+    mutating func evictions(in memberships: [MembershipEntry], at now: UInt64) -> (due: [UInt64], next: UInt64?) {
         var (seen, due, next) = ([UInt64: UInt64](), [UInt64](), UInt64?.none)
-        for tenure in tenures where tenure.phase == .suspended {
-            let since = suspendedAt[tenure.epoch] ?? now
-            seen[tenure.epoch] = since
-            let wait = tenure.leaseNanoseconds + LeaseTimes(lease: tenure.leaseNanoseconds).margin
+        for membership in memberships where membership.phase == .suspended {
+            let since = suspendedAt[membership.epoch] ?? now
+            seen[membership.epoch] = since
+            let wait = membership.leaseNanoseconds + LeaseTimes(lease: membership.leaseNanoseconds).margin
             if evictsEarly || now >= since + wait {
-                due.append(tenure.epoch)
+                due.append(membership.epoch)
             } else {
                 next = min(next ?? .max, since + wait)
             }

@@ -18,7 +18,7 @@ struct LeaseTimes: Sendable {
 
 /// This process's right to run named actors and singletons. A pure value; times are nanoseconds of the system's clock.
 ///
-/// A renewal is a linearizable query that finds the tenure unsuspended. So it began before any suspension was
+/// A renewal is a linearizable query that finds the membership unsuspended. So it began before any suspension was
 /// committed, and the lease ends at most one length after that commit. `LeaderWatch` waits longer before it evicts.
 struct Lease: Sendable {
     private let process: UInt64
@@ -42,15 +42,15 @@ struct Lease: Sendable {
     }
 
     /// Takes the answer to a query that began at `askedAt`.
-    mutating func renew(_ tenure: Tenure, askedAt: UInt64, now: UInt64) {
+    mutating func renew(_ membership: MembershipEntry, askedAt: UInt64, now: UInt64) {
         let current = epoch(at: now)
-        // Replayed and restored tenures of earlier starts name another process.
-        guard tenure.process == process, tenure.epoch > lastEnded, !isSurrendered else { return }
-        guard tenure.phase != .suspended else { return end(through: tenure.epoch) }
-        let until = askedAt + tenure.leaseNanoseconds
+        // Replayed and restored memberships of earlier starts name another process.
+        guard membership.process == process, membership.epoch > lastEnded, !isSurrendered else { return }
+        guard membership.phase != .suspended else { return end(through: membership.epoch) }
+        let until = askedAt + membership.leaseNanoseconds
         guard until > now else { return }
-        if current != tenure.epoch { end(through: tenure.epoch - 1) }
-        held = (tenure.epoch, max(until, held?.until ?? 0))
+        if current != membership.epoch { end(through: membership.epoch - 1) }
+        held = (membership.epoch, max(until, held?.until ?? 0))
     }
 
     mutating func end(through epoch: UInt64) {

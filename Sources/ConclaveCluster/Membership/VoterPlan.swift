@@ -26,10 +26,10 @@ struct VoterPlan {
     mutating func nextStep(from configuration: Configuration, _ ownership: Ownership) -> ConfigurationStep? {
         guard !configuration.isJoint else { return nil }
         let (voters, silence, times) = (configuration.voters, silence, times)
-        func isActive(_ server: NodeID) -> Bool { ownership.tenure(of: server)?.phase == .active }
+        func isActive(_ server: NodeID) -> Bool { ownership.membership(of: server)?.phase == .active }
         func isAbsent(_ server: NodeID) -> Bool { !isActive(server) && silence[server] ?? 0 >= times.absence }
         // A voter may restart with `mayVote` cleared.
-        let unwilling = voters.last { ownership.tenure(of: $0)?.mayVote == false }
+        let unwilling = voters.last { ownership.membership(of: $0)?.mayVote == false }
 
         if voters.count > Self.fewestVoters, let server = voters.last(where: isAbsent) ?? unwilling {
             return .demote(server)

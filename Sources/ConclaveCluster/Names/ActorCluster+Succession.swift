@@ -36,7 +36,7 @@ extension ActorCluster {
 
     private func holder(of binding: NameBinding, timeout: Duration) async -> Holder {
         guard let address = RemoteAddress(stored: binding.address),
-            parts.board.content.ownership.tenure(epoch: binding.epoch)?.phase != .suspended,
+            parts.replicaView.content.ownership.membership(epoch: binding.epoch)?.phase != .suspended,
             parts.reaches(address.server, process: address.process)
         else { return .unknown }
         do {

@@ -25,7 +25,7 @@ extension ActorRef: NamedActor {
 
 /// Carries out the decisions of `NameClaims`, and ends the named actors with the lease.
 ///
-/// It is separate from the `Steward`, so that a flood of registrations delays no renewal.
+/// It is separate from the `MembershipActor`, so that a flood of registrations delays no renewal.
 struct NameKeeper: Behavior {
     enum Message: RoutineMessage, Sendable {
         case register(NameClaims.Request, ClusterName, StoredAddress, any NamedActor, Reply<UInt64>)
@@ -34,8 +34,8 @@ struct NameKeeper: Behavior {
         case answered(ticket: UInt64, Result<ClusterAnswer, RaftError>)
         case actorEnded(ClusterName, token: UInt64)
         case retry
-        /// The steward gets `namesEnded` when all actors of the epochs up to this one were killed or have stopped.
-        case leaseChanged(lastEnded: UInt64, ActorRef<Steward.Message>)
+        /// Answered with `namesEnded` when all actors of the epochs up to this one were killed or have stopped.
+        case leaseChanged(lastEnded: UInt64, ActorRef<MembershipActor.Message>)
         case stopped(ClusterName)
         case stopTimedOut
         case killedHaveEnded
@@ -48,8 +48,8 @@ struct NameKeeper: Behavior {
     private var holders: [ClusterName: (actor: any NamedActor, unwatch: @Sendable () -> Void)] = [:]
     /// The former holders that a graceful stop waits for.
     private var leaving: [ClusterName: any NamedActor] = [:]
-    /// What the steward has yet to learn.
-    private var report: (lastEnded: UInt64, steward: ActorRef<Steward.Message>)?
+    /// What the membership actor has yet to learn.
+    private var report: (lastEnded: UInt64, membershipActor: ActorRef<MembershipActor.Message>)?
     private var isRetryDue = false
 
     init(_ parts: ClusterParts) { self.parts = parts }
@@ -74,14 +74,16 @@ struct NameKeeper: Behavior {
         case .retry:
             isRetryDue = false
             perform(claims.retry(), context)
-        case .leaseChanged(let lastEnded, let steward): report = (lastEnded, steward)
+        case .leaseChanged(let lastEnded, let membershipActor): report = (lastEnded, membershipActor)
         case .stopped(let name): leaving[name] = nil
         case .stopTimedOut:
             killLeaving()
             context.after(.nanoseconds(parts.times.margin), send: .killedHaveEnded)
         case .killedHaveEnded: leaving = [:]
         }
-        if leaving.isEmpty, let (lastEnded, steward) = report.take() { steward.send(.namesEnded(through: lastEnded)) }
+        if leaving.isEmpty, let (lastEnded, membershipActor) = report.take() {
+            membershipActor.send(.namesEnded(through: lastEnded))
+        }
         if claims.needsRetry, !exchange(&isRetryDue, with: true) {
             context.after(.nanoseconds(parts.times.tick), send: .retry)
         }

@@ -41,7 +41,7 @@ extension ActorCluster {
             context.monitor(instance) { _ in .instanceEnded }
             return (ActorHandle(instance), try remote.export(instance).stored())
         }
-        actors.steward.send(.singleton(name, route, offer))
+        actors.membershipActor.send(.singleton(name, route, offer))
         return route.router
     }
 
@@ -72,12 +72,12 @@ extension ActorCluster {
         _ name: ClusterName,
         of type: Message.Type
     ) throws -> (any AnyRoute)? {
-        let new = try Route<Message>(parts, steward: actors.steward)
+        let new = try Route<Message>(parts, membershipActor: actors.membershipActor)
         let route: (any AnyRoute)? = routers.withLock { routers in
             if routers[name] == nil, routers.count < ClusterState.singletonLimit { routers[name] = new }
             return routers[name]
         }
-        if route === new { actors.steward.send(.singleton(name, new, nil)) } else { new.close() }
+        if route === new { actors.membershipActor.send(.singleton(name, new, nil)) } else { new.close() }
         return route
     }
 }

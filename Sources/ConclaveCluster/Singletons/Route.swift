@@ -1,18 +1,18 @@
 import Conclave
 import ConclaveRemote
 
-/// The steward's view of a `Route`.
+/// The membership actor's view of a `Route`.
 protocol AnyRoute: AnyObject, Sendable {
-    /// Sends all further messages to `address`. The steward gets `targetEnded` when that reference ends.
+    /// Sends all further messages to `address`. The membership actor gets `targetEnded` when that reference ends.
     func open(
         to address: RemoteAddress,
         _ remote: RemoteNode,
         _ name: ClusterName,
-        _ context: borrowing Context<Steward.Message>
+        _ context: borrowing Context<MembershipActor.Message>
     ) -> Monitor
     /// Makes further messages wait.
     func pause()
-    /// Whether a message from before `pause` has not left yet. When it has, the steward gets `check`.
+    /// Whether a message from before `pause` has not left yet. When it has, the membership actor gets `check`.
     var isDraining: Bool { get }
     /// Keeps `marker` until the messages that wait now have left.
     func keepBehindMail(_ marker: MailMarker)
@@ -38,38 +38,40 @@ enum RouterLimit {
 /// A router, and the instance that it currently sends to.
 final class Route<Message: Codable & Sendable>: AnyRoute {
     let router: ActorRef<Message>
-    private let gate = RouteGate<Message>()
+    private let destination = RouteDestination<Message>()
 
-    init(_ parts: ClusterParts, steward: ActorRef<Steward.Message>) throws {
+    init(_ parts: ClusterParts, membershipActor: ActorRef<MembershipActor.Message>) throws {
         var options = SpawnOptions(mailbox: .bounded(RouterLimit.waiting, overflow: .suspendSender))
         // A shutdown stops the router before the cluster, which can then still carry its mail.
         (options.stopsAfterMail, options.shutdown) = (true, .timeout(.nanoseconds(parts.times.patience)))
-        router = try parts.system.spawn(options: options) { [gate] in SingletonRouter(gate: gate, steward: steward) }
+        router = try parts.system.spawn(options: options) { [destination] in
+            SingletonRouter(destination: destination, membershipActor: membershipActor)
+        }
     }
 
     func open(
         to address: RemoteAddress,
         _ remote: RemoteNode,
         _ name: ClusterName,
-        _ context: borrowing Context<Steward.Message>
+        _ context: borrowing Context<MembershipActor.Message>
     ) -> Monitor {
         let target = remote.resolve(address, of: Message.self)
-        gate.setTarget(target, of: router)
+        destination.setTarget(target, of: router)
         return context.monitor(target) { _ in .targetEnded(name) }
     }
 
-    func pause() { gate.setTarget(nil, of: router) }
+    func pause() { destination.setTarget(nil, of: router) }
 
-    var isDraining: Bool { gate.isDraining }
+    var isDraining: Bool { destination.isDraining }
 
     func keepBehindMail(_ marker: MailMarker) { ActorHandle(router).keepBehindMail(marker) }
 
     func close() { ActorHandle(router).stopAtOnce() }
 }
 
-/// Where a router sends. The steward sets the target. A target that has ended is forgotten at once, because the router
-/// could turn all its messages into dead letters before the steward learns of the end.
-final class RouteGate<Message: Sendable>: Sendable {
+/// Where a router sends. The membership actor sets the target. A target that has ended is forgotten at once, because
+/// the router could turn all its messages into dead letters before the membership actor learns of the end.
+final class RouteDestination<Message: Sendable>: Sendable {
     private struct State {
         var target: ActorRef<Message>?
         var isSending = false
@@ -146,36 +148,36 @@ final class RouteGate<Message: Sendable>: Sendable {
 
 /// Forwards one message after the other. While it waits for a target or for room, its mailbox is the buffer.
 struct SingletonRouter<Message: Sendable>: AsyncBehavior {
-    let gate: RouteGate<Message>
-    let steward: ActorRef<Steward.Message>
+    let destination: RouteDestination<Message>
+    let membershipActor: ActorRef<MembershipActor.Message>
     var isBlocked = false
 
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) async {
         let (sent, kept, myself) = (copy message, copy message, context.myself)
         var hasWaited = false
-        var target = gate.beginSending(of: myself)
+        var target = destination.beginSending(of: myself)
         do {
             while target == nil {
-                try await gate.waitForChange()
-                target = gate.beginSending(of: myself)
+                try await destination.waitForChange()
+                target = destination.beginSending(of: myself)
             }
             try await target?.sendWhenRoom(sent) {
                 hasWaited = true
-                gate.setBlocked(true, of: myself)
+                destination.setBlocked(true, of: myself)
             }
         } catch is CancellationError {
             // The router is ending, so the message becomes a dead letter like those behind it.
             myself.send(kept)
         } catch {
             // The message is a dead letter already. A connection refuses messages before its proxies end.
-            if error is SendError, let target { gate.forget(target, of: myself) }
+            if error is SendError, let target { destination.forget(target, of: myself) }
         }
         if hasWaited { isBlocked = true }
         // If the limit rose after each wait, senders could outrun a slow peer without ever waiting.
         if isBlocked, ActorHandle(myself).waitingCount < RouterLimit.waiting / 2 {
             isBlocked = false
-            gate.setBlocked(false, of: myself)
+            destination.setBlocked(false, of: myself)
         }
-        if gate.endSending() { steward.send(.check) }
+        if destination.endSending() { membershipActor.send(.check) }
     }
 }

@@ -38,7 +38,7 @@ struct SingletonHost: Behavior {
         (self.offer, self.token, self.onStart) = (offer, token, onStart)
     }
 
-    /// `started` runs on the steward's thread, where the user's code could delay a renewal.
+    /// `started` runs on the membership actor's thread, where the user's code could delay a renewal.
     func started(_ context: borrowing Context<Message>) { context.myself.send(.start) }
 
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) throws {

@@ -2,9 +2,9 @@ import Conclave
 import ConclaveRemote
 import RaftCore
 
-/// The steward's singletons: the instances that run here, and the routers to all of them.
+/// The membership actor's singletons: the instances that run here, and the routers to all of them.
 struct Singletons {
-    typealias StewardContext = Context<Steward.Message>
+    typealias MembershipContext = Context<MembershipActor.Message>
 
     private struct Instance {
         let token: UInt64
@@ -56,7 +56,7 @@ struct Singletons {
     func targetEnded(_ name: ClusterName) { if let index = index(of: name) { slots[index].route.pause() } }
 
     /// References to this server have ended, or can be made again.
-    mutating func associationChanged(with server: NodeID, _ context: borrowing StewardContext) {
+    mutating func associationChanged(with server: NodeID, _ context: borrowing MembershipContext) {
         for index in slots.indices where slots[index].target?.server == server { pauseRoute(index, context) }
     }
 
@@ -74,11 +74,11 @@ struct Singletons {
     }
 
     /// Points each router at its instance, or pauses it. All pause unless `ownership` is known to be current.
-    mutating func route(_ ownership: Ownership, isCurrent: Bool, _ context: borrowing StewardContext) {
+    mutating func route(_ ownership: Ownership, isCurrent: Bool, _ context: borrowing MembershipContext) {
         for index in slots.indices {
             let name = slots[index].name
             guard isCurrent, let placement = ownership.singletons[name], !placement.address.isEmpty,
-                let owner = ownership.tenure(epoch: placement.owner), owner.phase == .active,
+                let owner = ownership.membership(epoch: placement.owner), owner.phase == .active,
                 parts.reaches(owner.server, process: owner.process)
             else {
                 pauseRoute(index, context)
@@ -97,7 +97,7 @@ struct Singletons {
         _ ownership: Ownership,
         epoch: UInt64,
         at now: UInt64,
-        _ context: borrowing StewardContext
+        _ context: borrowing MembershipContext
     ) throws -> [ClusterCommand] {
         var commands: [ClusterCommand] = []
         for index in slots.indices {
@@ -128,17 +128,17 @@ struct Singletons {
         _ name: ClusterName,
         _ offer: SingletonOffer,
         token: UInt64,
-        _ context: borrowing StewardContext
+        _ context: borrowing MembershipContext
     ) throws -> Instance {
-        let steward = context.myself
+        let membershipActor = context.myself
         let host = try context.spawn("singleton-\(token)", options: SpawnOptions(shutdown: .infinite)) {
-            SingletonHost(offer: offer, token: token) { steward.send(.instanceStarted(name, $0)) }
+            SingletonHost(offer: offer, token: token) { membershipActor.send(.instanceStarted(name, $0)) }
         }
         context.monitor(host) { _ in .hostEnded(name) }
         return Instance(token: token, host: host)
     }
 
-    private mutating func pauseRoute(_ index: Int, _ context: borrowing StewardContext) {
+    private mutating func pauseRoute(_ index: Int, _ context: borrowing MembershipContext) {
         guard slots[index].target.take() != nil else { return }
         if let monitor = slots[index].monitor.take() { context.demonitor(monitor) }
         slots[index].route.pause()

@@ -4,19 +4,19 @@ package import RaftCore
 ///
 /// Commands need no session. Each names an epoch, a token or a ticket, so that a late or repeated one is harmless.
 enum ClusterCommand: Hashable, Sendable {
-    /// Begins a tenure, unless the server still has one.
+    /// Begins a membership, unless the server still has one.
     case join(NodeID, process: UInt64, leaseNanoseconds: UInt64, mayVote: Bool = true)
     /// From now on the lease cannot be renewed.
     case suspend(epoch: UInt64)
-    /// Ends a suspended tenure. The proposer has waited until its lease is over.
+    /// Ends a suspended membership. The proposer has waited until its lease is over.
     case evict(epoch: UInt64)
     /// Begins a graceful stop.
     case retire(epoch: UInt64)
-    /// Ends a tenure. Only its own process proposes this, after it has ended its actors.
+    /// Ends a membership. Only its own process proposes this, after it has ended its actors.
     case leave(epoch: UInt64)
     case register(ClusterName, epoch: UInt64, ticket: UInt64, StoredAddress)
     case release(ClusterName, epoch: UInt64, ticket: UInt64)
-    /// The tenure can run this singleton.
+    /// The server of this epoch can run this singleton.
     case offer(ClusterName, epoch: UInt64)
     case started(ClusterName, token: UInt64, StoredAddress)
     /// The singleton's instance has ended for good. It moves to the best other candidate.
@@ -86,8 +86,8 @@ extension ClusterCommand {
 }
 
 package enum ClusterQuery: Sendable {
-    /// Answered with `tenure` or `absent`. This query renews a lease.
-    case tenure(NodeID)
+    /// Answered with `membership` or `absent`. This query renews a lease.
+    case membership(NodeID)
     /// Answered with `bound` or `absent`.
     case name([UInt8])
     /// Answered with `done`.
@@ -103,7 +103,7 @@ package enum ClusterAnswer: Hashable, Sendable {
     case full
     case taken(by: NodeID)
     case bound(NameBinding)
-    case tenure(Tenure)
+    case membership(MembershipEntry)
     case absent
     /// A `CommitResult` for each commit of a batch.
     case committed([UInt8])
@@ -123,9 +123,9 @@ extension ClusterAnswer {
         case .bound(let binding):
             writer.put(byte: 6)
             writer.put(binding)
-        case .tenure(let tenure):
+        case .membership(let membership):
             writer.put(byte: 7)
-            writer.put(tenure)
+            writer.put(membership)
         case .committed(let results):
             writer.put(byte: 8)
             writer.put(blob: results)
@@ -142,7 +142,7 @@ extension ClusterAnswer {
         case 4: self = .absent
         case 5: self = .taken(by: try from.server())
         case 6: self = .bound(try from.binding())
-        case 7: self = .tenure(try from.tenure())
+        case 7: self = .membership(try from.membership())
         case 8: self = .committed(try from.blob())
         default: throw UnreadableClusterData()
         }

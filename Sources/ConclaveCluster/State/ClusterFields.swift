@@ -12,7 +12,7 @@ struct UnreadableClusterData: Error, Hashable, CustomStringConvertible {
 /// Writes the fields of the cluster's stored formats. Integers are little-endian.
 struct FieldWriter {
     static let addressLimitBytes = 4096
-    /// Set in a tenure's phase if its server never votes. Only a command of version 1 makes such a tenure.
+    /// Set in a membership's phase if its server never votes. Only a command of version 1 makes such a membership.
     static let noVoteBit: UInt8 = 0x80
 
     private(set) var bytes: [UInt8] = []
@@ -39,9 +39,15 @@ struct FieldWriter {
         bytes += address
     }
 
-    mutating func put(_ tenure: Tenure) {
-        put(tenure.server.rawValue, tenure.process, tenure.epoch, tenure.leaseNanoseconds, tenure.lastTicket)
-        put(byte: tenure.phase.rawValue | (tenure.mayVote ? 0 : Self.noVoteBit))
+    mutating func put(_ membership: MembershipEntry) {
+        put(
+            membership.server.rawValue,
+            membership.process,
+            membership.epoch,
+            membership.leaseNanoseconds,
+            membership.lastTicket
+        )
+        put(byte: membership.phase.rawValue | (membership.mayVote ? 0 : Self.noVoteBit))
     }
 
     mutating func put(_ binding: NameBinding) {
@@ -110,13 +116,20 @@ struct FieldReader {
         return try take(count) { Array($0) }
     }
 
-    mutating func tenure() throws(UnreadableClusterData) -> Tenure {
-        var tenure = try Tenure(server: server(), process: number(), epoch: number(), leaseNanoseconds: lease())
-        tenure.lastTicket = try number()
+    mutating func membership() throws(UnreadableClusterData) -> MembershipEntry {
+        var membership = try MembershipEntry(
+            server: server(),
+            process: number(),
+            epoch: number(),
+            leaseNanoseconds: lease()
+        )
+        membership.lastTicket = try number()
         let bits = try byte()
-        guard let phase = Tenure.Phase(rawValue: bits & ~FieldWriter.noVoteBit) else { throw UnreadableClusterData() }
-        (tenure.phase, tenure.mayVote) = (phase, bits & FieldWriter.noVoteBit == 0)
-        return tenure
+        guard let phase = MembershipEntry.Phase(rawValue: bits & ~FieldWriter.noVoteBit) else {
+            throw UnreadableClusterData()
+        }
+        (membership.phase, membership.mayVote) = (phase, bits & FieldWriter.noVoteBit == 0)
+        return membership
     }
 
     mutating func binding() throws(UnreadableClusterData) -> NameBinding {

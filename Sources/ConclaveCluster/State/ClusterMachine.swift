@@ -9,12 +9,12 @@ package struct ClusterMachine: StateMachine, CommandStamper {
     private(set) var state = ClusterState()
     private(set) var durable = DurableTable()
     /// Belongs to one start of one server.
-    package let board: ClusterBoard
+    package let replicaView: ReplicaView
     /// Whether all commands of this batch concern names or commits. Nil if it has none, as after an election.
     private var isOnlyNames: Bool?
     private var hasReleases = false
 
-    package init(clock: AgreedClock = AgreedClock()) { board = ClusterBoard(clock: clock) }
+    package init(clock: AgreedClock = AgreedClock()) { replicaView = ReplicaView(clock: clock) }
 
     package init(_ options: ActorClusterOptions, clock: AgreedClock = AgreedClock()) {
         self.init(clock: clock)
@@ -25,10 +25,10 @@ package struct ClusterMachine: StateMachine, CommandStamper {
         )
     }
 
-    package var clock: AgreedClock? { board.clock }
+    package var clock: AgreedClock? { replicaView.clock }
 
     package func stamp(_ command: UnsafeMutableRawBufferPointer, memoryLimit: MemoryLimit?) {
-        DurableCommand.stamp(command) { min(Microseconds(clamping: board.clock.latest), DurableLimit.number) }
+        DurableCommand.stamp(command) { min(Microseconds(clamping: replicaView.clock.latest), DurableLimit.number) }
     }
 
     package mutating func apply(_ command: ArraySlice<UInt8>, wantsResponse: Bool) throws -> ClusterAnswer {
@@ -52,9 +52,9 @@ package struct ClusterMachine: StateMachine, CommandStamper {
     }
 
     package mutating func batchEnded() {
-        board.publish(state, durable.map, isOnlyNames: isOnlyNames.take() ?? false, hasReleases: hasReleases)
+        replicaView.publish(state, durable.map, isOnlyNames: isOnlyNames.take() ?? false, hasReleases: hasReleases)
         hasReleases = false
-        if !durable.wakes.isEmpty { board.wakes.publish(exchange(&durable.wakes, with: [])) }
+        if !durable.wakes.isEmpty { replicaView.wakes.publish(exchange(&durable.wakes, with: [])) }
     }
 
     package func answer(_ query: ClusterQuery) -> ClusterAnswer {
@@ -75,7 +75,7 @@ package struct ClusterMachine: StateMachine, CommandStamper {
         var splitter = SnapshotSplitter(durable.settings)
         try read { try splitter.take($0) }
         (state, durable) = try splitter.finish()
-        board.publish(state, durable.map, isOnlyNames: false, isRestored: true)
+        replicaView.publish(state, durable.map, isOnlyNames: false, isRestored: true)
     }
 
     package var memoryBytes: Int { state.nameBytes + durable.sizeBytes }

@@ -12,7 +12,7 @@ struct ClusterState: Equatable, Sendable {
     /// The last epoch or token. Both come from this counter, so each is higher than all before it.
     private(set) var counter: UInt64 = 0
     private(set) var ownership = Ownership()
-    /// Invariant: each epoch has a tenure.
+    /// Invariant: each epoch has a membership.
     private(set) var names: [ClusterName: NameBinding] = [:]
     /// An estimate of the memory that `names` takes.
     private(set) var nameBytes = 0
@@ -20,16 +20,22 @@ struct ClusterState: Equatable, Sendable {
     mutating func apply(_ command: ClusterCommand) -> ClusterAnswer {
         switch command {
         case .join(let server, let process, let lease, let mayVote):
-            guard ownership.tenure(of: server) == nil else { return .stale }
-            guard ownership.tenures.count < Self.serverLimit else { return .full }
+            guard ownership.membership(of: server) == nil else { return .stale }
+            guard ownership.memberships.count < Self.serverLimit else { return .full }
             let epoch = next()
-            ownership.tenures.append(
-                Tenure(server: server, process: process, epoch: epoch, leaseNanoseconds: lease, mayVote: mayVote)
+            ownership.memberships.append(
+                MembershipEntry(
+                    server: server,
+                    process: process,
+                    epoch: epoch,
+                    leaseNanoseconds: lease,
+                    mayVote: mayVote
+                )
             )
             return .done
         case .suspend(let epoch): return change(epoch, to: .suspended)
         case .retire(let epoch): return change(epoch, to: .retiring)
-        case .evict(let epoch): return ownership.tenure(epoch: epoch)?.phase == .suspended ? end(epoch) : .stale
+        case .evict(let epoch): return ownership.membership(epoch: epoch)?.phase == .suspended ? end(epoch) : .stale
         case .leave(let epoch): return end(epoch)
         case .register(let name, let epoch, let ticket, let address):
             return admit(ticket, of: epoch) ? register(name, epoch, address) : .stale
@@ -56,7 +62,7 @@ struct ClusterState: Equatable, Sendable {
 
     func answer(_ query: ClusterQuery) -> ClusterAnswer {
         switch query {
-        case .tenure(let server): ownership.tenure(of: server).map { .tenure($0) } ?? .absent
+        case .membership(let server): ownership.membership(of: server).map { .membership($0) } ?? .absent
         case .name(let bytes): ClusterName(bytes: bytes).flatMap { names[$0] }.map { .bound($0) } ?? .absent
         case .durable: .done
         }
@@ -78,21 +84,21 @@ struct ClusterState: Equatable, Sendable {
         return .done
     }
 
-    // MARK: Tenures
+    // MARK: Memberships
 
     private func unsuspendedIndex(of epoch: UInt64) -> Int? {
-        ownership.tenures.firstIndex { $0.epoch == epoch && $0.phase != .suspended }
+        ownership.memberships.firstIndex { $0.epoch == epoch && $0.phase != .suspended }
     }
 
-    private mutating func change(_ epoch: UInt64, to phase: Tenure.Phase) -> ClusterAnswer {
+    private mutating func change(_ epoch: UInt64, to phase: MembershipEntry.Phase) -> ClusterAnswer {
         guard let index = unsuspendedIndex(of: epoch) else { return .stale }
-        ownership.tenures[index].phase = phase
+        ownership.memberships[index].phase = phase
         return .done
     }
 
     private mutating func end(_ epoch: UInt64) -> ClusterAnswer {
-        guard ownership.tenure(epoch: epoch) != nil else { return .stale }
-        ownership.tenures.removeAll { $0.epoch == epoch }
+        guard ownership.membership(epoch: epoch) != nil else { return .stale }
+        ownership.memberships.removeAll { $0.epoch == epoch }
         for name in names.compactMap({ $0.value.epoch == epoch ? $0.key : nil }) { unbind(name) }
         for (name, placement) in ownership.singletons.sorted(by: { $0.key < $1.key }) {
             let others = placement.candidates.filter { $0 != epoch }
@@ -105,15 +111,15 @@ struct ClusterState: Equatable, Sendable {
     // MARK: Names
 
     private mutating func admit(_ ticket: UInt64, of epoch: UInt64) -> Bool {
-        guard let index = unsuspendedIndex(of: epoch), ticket > ownership.tenures[index].lastTicket else {
+        guard let index = unsuspendedIndex(of: epoch), ticket > ownership.memberships[index].lastTicket else {
             return false
         }
-        ownership.tenures[index].lastTicket = ticket
+        ownership.memberships[index].lastTicket = ticket
         return true
     }
 
     private mutating func register(_ name: ClusterName, _ epoch: UInt64, _ address: StoredAddress) -> ClusterAnswer {
-        if let binding = names[name], let holder = ownership.tenure(epoch: binding.epoch) {
+        if let binding = names[name], let holder = ownership.membership(epoch: binding.epoch) {
             return binding.epoch == epoch && binding.address == address ? .bound(binding) : .taken(by: holder.server)
         }
         guard names.count < Self.nameLimit else { return .full }
@@ -142,7 +148,7 @@ struct ClusterState: Equatable, Sendable {
     }
 
     private mutating func offer(_ name: ClusterName, _ epoch: UInt64) -> ClusterAnswer {
-        guard ownership.tenure(epoch: epoch)?.phase == .active else { return .stale }
+        guard ownership.membership(epoch: epoch)?.phase == .active else { return .stale }
         guard ownership.singletons[name] != nil || ownership.singletons.count < Self.singletonLimit else {
             return .full
         }
@@ -172,7 +178,7 @@ extension ClusterState {
     private static let format: UInt8 = 1
     private static let chunkBytes = 1 << 16
 
-    /// Writes the format, the counter, and then one record for each tenure, singleton and name. Equal states give
+    /// Writes the format, the counter, and then one record for each membership, singleton and name. Equal states give
     /// equal bytes.
     func write(_ emit: ([UInt8]) throws -> Void) rethrows {
         var writer = FieldWriter()
@@ -182,9 +188,9 @@ extension ClusterState {
             writer.put(byte: 20)
             writer.put(time)
         }
-        for tenure in ownership.tenures {
+        for membership in ownership.memberships {
             writer.put(byte: 1)
-            writer.put(tenure)
+            writer.put(membership)
         }
         for (name, placement) in ownership.singletons.sorted(by: { $0.key < $1.key }) {
             writer.put(byte: 2)
@@ -216,8 +222,8 @@ extension ClusterState {
     private mutating func readRecord(_ kind: UInt8, _ from: inout FieldReader) throws(UnreadableClusterData) {
         switch kind {
         case 1:
-            ownership.tenures.append(try from.tenure())
-            try from.require(ownership.tenures.count <= Self.serverLimit)
+            ownership.memberships.append(try from.membership())
+            try from.require(ownership.memberships.count <= Self.serverLimit)
         case 2:
             let (name, owner) = (try from.name(), try from.binding())
             var placement = Placement(candidates: [], token: owner.token, address: owner.address)
@@ -227,7 +233,7 @@ extension ClusterState {
             ownership.singletons[name] = placement
         case 3:
             let (name, binding) = (try from.name(), try from.binding())
-            try from.require(names[name] == nil && ownership.tenure(epoch: binding.epoch) != nil)
+            try from.require(names[name] == nil && ownership.membership(epoch: binding.epoch) != nil)
             bind(name, binding)
         case 20: ownership.restoreTime = try from.restoreTime()
         default: throw UnreadableClusterData()

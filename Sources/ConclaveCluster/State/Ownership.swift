@@ -1,13 +1,13 @@
 import RaftCore
 
-/// The time for which one process of a server may own names and singletons. A server has at most one tenure.
+/// One join of one process, during which it may own names, singletons and shards. A server has at most one membership.
 ///
 ///     join → active → retiring → (leave)
 ///               ↓        ↓
 ///               suspended → (evict or leave)
 ///
-/// An active tenure may also leave. A suspended one never becomes active again: its server joins with a new epoch.
-package struct Tenure: Hashable, Sendable {
+/// An active membership may also leave. A suspended one never becomes active again: its server joins with a new epoch.
+package struct MembershipEntry: Hashable, Sendable {
     enum Phase: UInt8, Sendable {
         case active = 1
         /// The server stops gracefully. It keeps its lease, but gets no more singletons.
@@ -37,7 +37,7 @@ package struct NameBinding: Hashable, Sendable {
 
 /// Where a singleton runs, and where it could.
 struct Placement: Hashable, Sendable {
-    /// The epochs that have offered to run it. Invariant: ascending, not empty, and each has a tenure.
+    /// The epochs that have offered to run it. Invariant: ascending, not empty, and each has a membership.
     var candidates: [UInt64]
     /// One of `candidates`. Nil if none of them is active.
     var owner: UInt64?
@@ -47,23 +47,25 @@ struct Placement: Hashable, Sendable {
     var address: StoredAddress = []
 }
 
-/// The tenures and singletons: the part of the state that each server follows. Small, and cheap to copy.
+/// The memberships and singletons: the part of the state that each server follows. Small, and cheap to copy.
 struct Ownership: Hashable, Sendable {
     /// Invariant: ascending by epoch.
-    var tenures: [Tenure] = []
+    var memberships: [MembershipEntry] = []
     var singletons: [ClusterName: Placement] = [:]
     /// Of the last `restored` command.
     var restoreTime: UInt64?
 
-    func tenure(of server: NodeID) -> Tenure? { tenures.first { $0.server == server } }
+    func membership(of server: NodeID) -> MembershipEntry? { memberships.first { $0.server == server } }
 
-    func tenure(epoch: UInt64?) -> Tenure? { tenures.first { $0.epoch == epoch } }
+    func membership(epoch: UInt64?) -> MembershipEntry? { memberships.first { $0.epoch == epoch } }
 
-    func canTakeVote(_ server: NodeID) -> Bool { tenure(of: server).map { $0.phase == .active && $0.mayVote } ?? false }
+    func canTakeVote(_ server: NodeID) -> Bool {
+        membership(of: server).map { $0.phase == .active && $0.mayVote } ?? false
+    }
 
     /// The active candidate with the fewest singletons, and of those the oldest. Takes `avoided` only as a last resort.
     func bestOwner(among candidates: [UInt64], avoiding avoided: UInt64?) -> UInt64? {
-        let active = candidates.filter { tenure(epoch: $0)?.phase == .active }
+        let active = candidates.filter { membership(epoch: $0)?.phase == .active }
         let ranks = active.map { epoch in
             (epoch == avoided ? 1 : 0, singletons.values.count { $0.owner == epoch }, epoch)
         }
@@ -72,7 +74,7 @@ struct Ownership: Hashable, Sendable {
 
     /// The first active candidate that is younger than `previous`, or else the oldest.
     func nextOwner(among candidates: [UInt64], after previous: UInt64?) -> UInt64? {
-        let active = candidates.filter { tenure(epoch: $0)?.phase == .active }
+        let active = candidates.filter { membership(epoch: $0)?.phase == .active }
         return active.first { $0 > previous ?? 0 } ?? active.first
     }
 }

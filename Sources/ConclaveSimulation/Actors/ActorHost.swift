@@ -46,7 +46,7 @@ final class ActorHost<Program: Sendable>: Sendable {
     private struct State {
         var server: SimulatedServer<ClusterMachine>?
         /// Of the state machine of the current start.
-        var board: ClusterBoard?
+        var replicaView: ReplicaView?
         var cluster: ActorCluster?
         var task: Task<Void, Never>?
         var program: Program?
@@ -82,7 +82,7 @@ final class ActorHost<Program: Sendable>: Sendable {
             },
             makeMachine: { [weak self, clocks = world.clocks, options = world.options] in
                 let machine = ClusterMachine(options, clock: clocks.clock(of: id))
-                self?.state.withLock { $0.board = machine.board }
+                self?.state.withLock { $0.replicaView = machine.replicaView }
                 return machine
             },
             onStart: { [weak self] _, _ in try self?.startProgram() }
@@ -120,14 +120,14 @@ final class ActorHost<Program: Sendable>: Sendable {
     }
 
     private func startProgram() throws {
-        guard let raft = server?.running, let board = state.withLock({ $0.board }) else { return }
+        guard let raft = server?.running, let replicaView = state.withLock({ $0.replicaView }) else { return }
         var options = world.options
         (options.id, options.mayVote) = (id, mayVote)
         let cluster = try ActorCluster(
             options,
             address: Self.address(of: id),
             server: raft,
-            board: board,
+            replicaView: replicaView,
             transport: world.network.transport(of: id, on: machine),
             process: world.site.draw { $0.next() },
             in: machine.system

@@ -141,7 +141,7 @@ private struct TargetRecorder: Behavior {
             await #expect(throws: AskError.self) { try await far.list() }
         }
         try world.pair.simulation.advance(by: .seconds(1))
-        #expect(home.residentCount == 0)
+        #expect(home.localActorCount == 0)
         #expect(cluster.remote.exportCount == exports)
         #expect(cluster.status.nameCount == 0)
     }

@@ -65,7 +65,7 @@ import Testing
         let victim = ofLeader ? leader : world.others(than: leader)[0]
         let (key, witness) = (try world.key(on: victim), try world.cluster(world.others(than: victim)[0]))
         try world.ask(key, .append(1))
-        let before = witness.parts.board.content
+        let before = witness.parts.replicaView.content
         let start = world.simulation.time
         world.servers.cutPower(victim)
         try world.simulation.advance(by: .milliseconds(100))
@@ -74,8 +74,8 @@ import Testing
         if answer == nil { answer = try world.ask(key, timeout: .milliseconds(200)) }
         #expect(answer == [1])
         #expect(world.simulation.time - start <= Duration.seconds(2))
-        let dead = before.ownership.tenure(of: victim)?.epoch
-        let after = witness.parts.board.content.shards.kinds.values.flatMap(\.shards)
+        let dead = before.ownership.membership(of: victim)?.epoch
+        let after = witness.parts.replicaView.content.shards.kinds.values.flatMap(\.shards)
         let pairs = zip(before.shards.kinds.values.flatMap(\.shards), after)
         #expect(pairs.allSatisfy { ($0.owner == dead) == ($0.epoch != $1.epoch) })
     }

@@ -16,7 +16,7 @@ import Testing
             machine = ClusterMachine(ActorClusterOptions(directory: "", isNewCluster: true).with(inboxLimit: 2))
             _ = try apply(ClusterCommand.join(NodeID(1), process: 7, leaseNanoseconds: 1_000_000_000).encoded, at: 0)
             let fields = isUpgraded ? KindFields(version: 3, digests: [5]) : nil
-            _ = try apply(DurableCommand.host(ClusterName("k"), tenure: 1, fields).encoded, at: 0)
+            _ = try apply(DurableCommand.host(ClusterName("k"), memberEpoch: 1, fields).encoded, at: 0)
         }
 
         mutating func apply(_ command: [UInt8], at time: Microseconds) throws -> ClusterAnswer {
@@ -30,7 +30,12 @@ import Testing
         mutating func commit(_ key: String, at time: Microseconds, _ steps: CommitStep...) throws -> CommitResult? {
             var (commits, actor) = (FieldWriter(), try DurableLogRuleTests.actor(key))
             commits.put(Commit(actor: actor, epoch: machine.durable.map[actor.shard].epoch, steps: steps))
-            var batch = CommitBatch(tenure: 1, lane: 0, sequence: UInt64(commands.count), commits: commits.bytes[...])
+            var batch = CommitBatch(
+                memberEpoch: 1,
+                lane: 0,
+                sequence: UInt64(commands.count),
+                commits: commits.bytes[...]
+            )
             batch.isUpgraded = isUpgraded
             guard case .committed(let results) = try apply(DurableCommand.commit(batch).encoded, at: time) else {
                 return nil

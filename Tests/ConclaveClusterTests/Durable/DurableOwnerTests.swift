@@ -82,7 +82,7 @@ private struct Deck: DurableBehavior {
     @Test("turns that may repeat a crash run with trap isolation, and others do not")
     func needsIsolation() throws {
         let (actor, failed) = (try ActorKey(kind: "k", key: "a"), NodeID(3))
-        func isIsolated(epoch: UInt64 = 9, attempts: UInt64 = 0, failedServer: NodeID? = nil, _ members: Attendance)
+        func isIsolated(epoch: UInt64 = 9, attempts: UInt64 = 0, failedServer: NodeID? = nil, _ members: MemberStatus)
             -> Bool
         {
             var (table, item) = (DurableTable(), InboxItem(id: 1, message: []))
@@ -93,13 +93,13 @@ private struct Deck: DurableBehavior {
             let letters = Gate.NextLetters(count: 0, requests: [], mayFollowMail: true)
             return LoadedActor(actor, for: letters, at: 0, from: table).mayRepeatCrash(inEpoch: epoch, members)
         }
-        let present = Attendance(all: [NodeID(1), failed])
+        let present = MemberStatus(all: [NodeID(1), failed])
         #expect(!isIsolated(present))
         #expect(isIsolated(attempts: 1, present), "a message is delivered again")
         #expect(isIsolated(failedServer: failed, present), "the failed server does not host the kind yet")
-        #expect(isIsolated(Attendance(all: present.all, isAnyAbsent: true)), "an earlier owner is still down")
+        #expect(isIsolated(MemberStatus(all: present.all, isAnyAbsent: true)), "an earlier owner is still down")
         #expect(isIsolated(epoch: 8, present), "the shard has just moved back")
-        #expect(!isIsolated(failedServer: failed, Attendance(all: [NodeID(1)])), "the failed server was removed")
+        #expect(!isIsolated(failedServer: failed, MemberStatus(all: [NodeID(1)])), "the failed server was removed")
     }
 
     @Test("a worker that never becomes idle still commits", .timeLimit(.minutes(2)))
@@ -141,7 +141,7 @@ private struct Deck: DurableBehavior {
                 while try await directory.actor("\(key)", of: DurableSum.kind, timeout: long).owner != victim.id {
                     key += 1
                 }
-                let epoch = servers[0].parts.board.content.ownership.tenure(of: victim.id)?.epoch ?? 0
+                let epoch = servers[0].parts.replicaView.content.ownership.membership(of: victim.id)?.epoch ?? 0
                 victim.parts.server.node.kill()
                 // The leader would do the same after a lease.
                 _ = try await servers[0].client.submit(ClusterCommand.suspend(epoch: epoch).encoded, timeout: long)

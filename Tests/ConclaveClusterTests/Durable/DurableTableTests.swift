@@ -114,7 +114,7 @@ import Testing
             commits.put(Commit(actor: actor, epoch: table.map[actor.shard].epoch, steps: [step]))
         }
         let sequence = (table.lanes[1]?[0].sequence ?? 0) + 1
-        let batch = CommitBatch(tenure: 1, lane: 0, sequence: sequence, commits: commits.bytes[...])
+        let batch = CommitBatch(memberEpoch: 1, lane: 0, sequence: sequence, commits: commits.bytes[...])
         _ = try table.apply(.commit(batch), at: now, Ownership())
     }
 

@@ -82,9 +82,9 @@ struct DurableWorld: Sendable {
         try wait(.seconds(30), at: location) {
             let processes = try Set(running.map { try cluster($0).parts.process })
             return try running.allSatisfy { server in
-                let content = try cluster(server).parts.board.content
+                let content = try cluster(server).parts.replicaView.content
                 let owners = Set(content.shards.kinds.values.flatMap(\.shards).map(\.owner))
-                return Set(owners.map { content.ownership.tenure(epoch: $0)?.process ?? 0 }) == processes
+                return Set(owners.map { content.ownership.membership(epoch: $0)?.process ?? 0 }) == processes
             }
         }
     }
@@ -99,9 +99,9 @@ struct DurableWorld: Sendable {
 
     /// According to the replica of the first running server.
     func owner(of key: String, seenBy server: NodeID? = nil) throws -> NodeID? {
-        let content = try cluster(server ?? running[0]).parts.board.content
+        let content = try cluster(server ?? running[0]).parts.replicaView.content
         let shard = content.shards[try ActorKey(kind: Journal.kind, key: key).shard]
-        return content.ownership.tenure(epoch: shard.owner)?.server
+        return content.ownership.membership(epoch: shard.owner)?.server
     }
 
     func key(on server: NodeID, prefix: String = "k") throws -> String {

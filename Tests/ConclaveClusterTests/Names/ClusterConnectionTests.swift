@@ -44,7 +44,7 @@ import Testing
         var options = ActorClusterOptions(directory: "", isNewCluster: true)
         (options.storage, options.publishedActorPort) = (.memory(), 7102)
         let cluster = try await ActorCluster(options, in: system)
-        var changes = cluster.parts.board.changes.events().makeAsyncIterator()
+        var changes = cluster.parts.replicaView.changes.events().makeAsyncIterator()
         var addresses: [String] { cluster.parts.server.status.current.configuration.records.map(\.clientAddress) }
         while addresses.allSatisfy(\.isEmpty) { await changes.next() }
         #expect(addresses == ["127.0.0.1:7102"])

@@ -148,7 +148,7 @@ func clusterName(_ text: String) -> ClusterName {
         var restored = ClusterMachine()
         try restored.restoreSnapshot { take in for byte in written { try [byte].withUnsafeBytes(take) } }
         #expect(restored.state == machine.state)
-        #expect(restored.board.content.ownership == machine.state.ownership)
+        #expect(restored.replicaView.content.ownership == machine.state.ownership)
     }
 
     @Test("a command of a later version names that version, and this build refuses it")

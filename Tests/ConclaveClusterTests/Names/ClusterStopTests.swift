@@ -118,10 +118,10 @@ import Testing
     }
 
     @Test("if the cluster's own actors fail on a server, its singletons move")
-    func failedSteward() throws {
+    func failedMembershipActor() throws {
         let world = try CounterCluster()
         let (host, token) = (try world.cluster(world.host), world.token)
-        try world.simulation.run { host.actors.steward.kill() }
+        try world.simulation.run { host.actors.membershipActor.kill() }
         try world.wait(.seconds(5)) { world.token > token }
         world.expectOneAtATime()
     }

@@ -8,51 +8,60 @@ import Testing
 
     private func ms(_ milliseconds: UInt64) -> UInt64 { milliseconds * 1_000_000 }
 
-    private func tenure(_ server: UInt64, epoch: UInt64? = nil, _ phase: Tenure.Phase = .active) -> Tenure {
-        Tenure(server: NodeID(server), process: 7, epoch: epoch ?? server, leaseNanoseconds: times.lease, phase: phase)
+    private func membership(_ server: UInt64, epoch: UInt64? = nil, _ phase: MembershipEntry.Phase = .active)
+        -> MembershipEntry
+    {
+        MembershipEntry(
+            server: NodeID(server),
+            process: 7,
+            epoch: epoch ?? server,
+            leaseNanoseconds: times.lease,
+            phase: phase
+        )
     }
 
     @Test("a lease counts from the start of its query, and an ended epoch never returns")
     func lease() {
         var lease = Lease(process: 7)
-        lease.renew(tenure(1), askedAt: ms(100), now: ms(900))
-        lease.renew(tenure(1), askedAt: ms(50), now: ms(950))
+        lease.renew(membership(1), askedAt: ms(100), now: ms(900))
+        lease.renew(membership(1), askedAt: ms(50), now: ms(950))
         #expect(lease.epoch(at: ms(2099)) == 1)
-        lease.renew(tenure(1), askedAt: ms(2000), now: ms(2100))
+        lease.renew(membership(1), askedAt: ms(2000), now: ms(2100))
         #expect(lease.epoch(at: ms(2100)) == nil)
-        lease.renew(tenure(1, epoch: 5), askedAt: ms(2200), now: ms(2300))
+        lease.renew(membership(1, epoch: 5), askedAt: ms(2200), now: ms(2300))
         #expect(lease.epoch(at: ms(2300)) == 5)
-        lease.renew(tenure(1, epoch: 5, .suspended), askedAt: ms(2400), now: ms(2500))
-        lease.renew(tenure(1, epoch: 5), askedAt: ms(2350), now: ms(2500))
+        lease.renew(membership(1, epoch: 5, .suspended), askedAt: ms(2400), now: ms(2500))
+        lease.renew(membership(1, epoch: 5), askedAt: ms(2350), now: ms(2500))
         #expect(lease.epoch(at: ms(2500)) == nil)
     }
 
-    @Test("another process's tenure, a late answer and a surrender give no lease")
+    @Test("another process's membership, a late answer and a surrender give no lease")
     func noLease() {
         var (other, late, surrendered) = (Lease(process: 8), Lease(process: 7), Lease(process: 7))
         surrendered.surrender()
-        other.renew(tenure(1), askedAt: 0, now: 1)
-        late.renew(tenure(1), askedAt: 0, now: ms(2000))
-        surrendered.renew(tenure(1), askedAt: 0, now: 1)
+        other.renew(membership(1), askedAt: 0, now: 1)
+        late.renew(membership(1), askedAt: 0, now: ms(2000))
+        surrendered.renew(membership(1), askedAt: 0, now: 1)
         for lease in [other, late, surrendered] { #expect(lease.deadline == nil) }
     }
 
     @Test("an eviction waits for the evicted server's own lease plus a tenth")
     func eviction() {
-        let tenures = [tenure(1), tenure(2, .suspended)]
+        let memberships = [membership(1), membership(2, .suspended)]
         var watch = LeaderWatch(id: NodeID(1), times: LeaseTimes(lease: ms(500)))
-        #expect(watch.evictions(in: tenures, at: ms(1000)).next == ms(3200))
-        #expect(watch.evictions(in: tenures, at: ms(3199)).due.isEmpty)
-        #expect(watch.evictions(in: tenures, at: ms(3200)).due == [2])
+        #expect(watch.evictions(in: memberships, at: ms(1000)).next == ms(3200))
+        #expect(watch.evictions(in: memberships, at: ms(3199)).due.isEmpty)
+        #expect(watch.evictions(in: memberships, at: ms(3200)).due == [2])
         var restarted = LeaderWatch(id: NodeID(1), times: times)
-        #expect(restarted.evictions(in: tenures, at: ms(9000)).due.isEmpty)
+        #expect(restarted.evictions(in: memberships, at: ms(9000)).due.isEmpty)
     }
 
     /// When server 2 is first suspected, if it was last heard at `silentSince` and reports begin at 5 s.
     private func suspicion(_ watch: inout LeaderWatch, silentSince: UInt64) -> UInt64? {
         stride(from: UInt64(5000), to: 8000, by: 100).first { time in
             let silence = [NodeID(2): ms(time - silentSince), NodeID(3): 0]
-            return watch.suspects(in: [tenure(1), tenure(2), tenure(3)], silence: silence, at: ms(time)) == [2]
+            return watch.suspects(in: [membership(1), membership(2), membership(3)], silence: silence, at: ms(time))
+                == [2]
         }
     }
 

@@ -234,7 +234,7 @@ import Testing
         let world = try CounterCluster()
         let (host, token) = (try world.cluster(world.host), world.token)
         let gap = VersionGap(member: NodeID(2), needed: 1, found: 0)
-        host.actors.steward.send(.notAdmitted(.passOn(clusterName("counter"), token: token), gap))
+        host.actors.membershipActor.send(.notAdmitted(.passOn(clusterName("counter"), token: token), gap))
         try world.wait(.seconds(1)) { world.token > token }
     }
 }

@@ -23,9 +23,11 @@ import Testing
             voters: (1...voters).map { NodeID($0) },
             learners: learners.map { NodeID($0) }
         )
-        var tenures = active.map { Tenure(server: NodeID($0), process: 7, epoch: $0, leaseNanoseconds: times.lease) }
-        for index in tenures.indices { tenures[index].mayVote = !unwilling.contains(active[index]) }
-        return (0..<count).compactMap { _ in plan.nextStep(from: configuration, Ownership(tenures: tenures)) }
+        var memberships = active.map {
+            MembershipEntry(server: NodeID($0), process: 7, epoch: $0, leaseNanoseconds: times.lease)
+        }
+        for index in memberships.indices { memberships[index].mayVote = !unwilling.contains(active[index]) }
+        return (0..<count).compactMap { _ in plan.nextStep(from: configuration, Ownership(memberships: memberships)) }
     }
 
     private func voters(_ cluster: ActorCluster) -> [NodeID] { cluster.status.members.filter(\.isVoter).map(\.id) }

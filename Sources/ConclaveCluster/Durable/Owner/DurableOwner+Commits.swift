@@ -36,7 +36,13 @@ extension DurableOwner {
                 commits.put(Commit(actor: id.actor, epoch: id.epoch, steps: steps))
                 slots.append(slot)
             }
-            flights.commit(commits.bytes, of: slots, tenure: owned.tenure?.epoch ?? 0, isUpgraded: isUpgraded, myself)
+            flights.commit(
+                commits.bytes,
+                of: slots,
+                memberEpoch: owned.membership?.epoch ?? 0,
+                isUpgraded: isUpgraded,
+                myself
+            )
         }
     }
 

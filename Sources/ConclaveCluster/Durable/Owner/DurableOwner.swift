@@ -11,7 +11,7 @@ struct DurableOwner: Behavior {
         /// This server's router, before its first letter.
         case router(ActorRef<DurableRouter.Message>)
         case host(ClusterName, HostedKind)
-        case offered(ClusterName, tenure: UInt64, Result<ClusterAnswer, RaftError>)
+        case offered(ClusterName, memberEpoch: UInt64, Result<ClusterAnswer, RaftError>)
         case letters([RoutedLetter])
         case wakes([DurableTable.Wake])
         case loaded([(Gates.Slot, LoadedActor)])
@@ -72,14 +72,14 @@ struct DurableOwner: Behavior {
         case .host(let kind, let hosted):
             let myself = context.myself
             if kinds.isEmpty {
-                parts.board.changes.subscribe(myself) { .check }
-                parts.board.wakes.subscribe(myself) { .wakes($0) }
+                parts.replicaView.changes.subscribe(myself) { .check }
+                parts.replicaView.wakes.subscribe(myself) { .wakes($0) }
                 context.every(.nanoseconds(parts.times.tick)) { .tick }
             }
             kinds[kind] = hosted
             owned.add(kind, hosted.fields)
             follow(myself)
-        case .offered(let kind, let tenure, let result): owned.offered(kind, tenure: tenure, result)
+        case .offered(let kind, let memberEpoch, let result): owned.offered(kind, memberEpoch: memberEpoch, result)
         case .letters(let letters): for (letter, epoch) in letters { admit(letter, epoch) }
         case .wakes(let wakes):
             for (actor, due) in wakes {
@@ -112,7 +112,7 @@ struct DurableOwner: Behavior {
             startFlights(context.myself)
             outboxes.pack()
         case .farewell(let reply):
-            let others = owned.content.ownership.tenures.filter { $0.server != parts.id && $0.phase != .suspended }
+            let others = owned.content.ownership.memberships.filter { $0.server != parts.id && $0.phase != .suspended }
             farewell = (reply, others.map(\.holder))
             for other in others { outboxes.addFarewell(to: other.holder) }
         case .settled(let router): farewell?.routers.removeAll { $0 == router }

@@ -30,10 +30,16 @@ struct Flights {
     var canCommit: Bool { lanes.contains { $0 == nil } }
     var canCheck: Bool { checks.count < DurableLimit.lanes }
 
-    mutating func commit(_ commits: [UInt8], of gates: [Gates.Slot], tenure: UInt64, isUpgraded: Bool, _ owner: Owner) {
+    mutating func commit(
+        _ commits: [UInt8],
+        of gates: [Gates.Slot],
+        memberEpoch: UInt64,
+        isUpgraded: Bool,
+        _ owner: Owner
+    ) {
         guard let lane = lanes.firstIndex(where: { $0 == nil }) else { preconditionFailure("no lane is free") }
         lastNumber += 1
-        var batch = CommitBatch(tenure: tenure, lane: lane, sequence: lastNumber, commits: commits[...])
+        var batch = CommitBatch(memberEpoch: memberEpoch, lane: lane, sequence: lastNumber, commits: commits[...])
         batch.isUpgraded = isUpgraded
         lanes[lane] = Batch(batch: batch, gates: gates)
         propose(lane, owner)
@@ -80,13 +86,13 @@ struct Flights {
     private mutating func propose(_ lane: Int, _ owner: Owner) {
         guard let batch = lanes[lane]?.batch else { return }
         lanes[lane]?.isWaitingForRetry = false
-        let (tenure, sequence) = (batch.tenure, batch.sequence)
+        let (memberEpoch, sequence) = (batch.memberEpoch, batch.sequence)
         let completion = CommandCompletion<ClusterMachine> { [parts] result in
             guard case .success(.committed) = result else { return owner.send(.proposed(lane, result)) }
             // With a full disk, the leader answers before this replica has the batch. The next turns load from here.
             parts.readReplica(
                 DurableQuery { table in
-                    let isHere = table.lanes[tenure].map { $0[lane].sequence >= sequence } ?? true
+                    let isHere = table.lanes[memberEpoch].map { $0[lane].sequence >= sequence } ?? true
                     owner.send(.proposed(lane, isHere ? result : .failure(.timeout)))
                 }
             )

@@ -11,14 +11,14 @@ struct OwnedShards {
     }
 
     private let parts: ClusterParts
-    private(set) var content = ClusterBoard.Content()
+    private(set) var content = ReplicaView.Content()
     private(set) var shards: [ShardID: Shard] = [:]
-    private(set) var members = Attendance()
+    private(set) var members = MemberStatus()
     var agenda = Agenda()
     /// The kinds that this server hosts, sorted.
     private var kinds: [ClusterName] = []
     private var fields: [ClusterName: KindFields] = [:]
-    /// The tenure whose `host` command with fields was applied, by kind.
+    /// The membership whose `host` command with fields was applied, by kind.
     private var recorded: [ClusterName: UInt64] = [:]
     /// When to warn that the upgrade is still refused.
     private var warnsAt: UInt64?
@@ -27,13 +27,15 @@ struct OwnedShards {
 
     init(_ parts: ClusterParts) { self.parts = parts }
 
-    /// A replayed log also has tenures of earlier starts, which name another process.
-    var tenure: Tenure? { content.ownership.tenures.first { $0.server == parts.id && $0.process == parts.process } }
+    /// A replayed log also has memberships of earlier starts, which name another process.
+    var membership: MembershipEntry? {
+        content.ownership.memberships.first { $0.server == parts.id && $0.process == parts.process }
+    }
 
     /// The time by which inbox items are due. This server hosts nothing until it has compared its clock.
     var timeOfDay: Microseconds {
-        if parts.durable.plantedBug == .ownClock { return Microseconds(clamping: parts.board.clock.timeOfDay()) }
-        return parts.board.timeOfDay
+        if parts.durable.plantedBug == .ownClock { return Microseconds(clamping: parts.replicaView.clock.timeOfDay()) }
+        return parts.replicaView.timeOfDay
     }
 
     mutating func add(_ kind: ClusterName, _ fields: KindFields) {
@@ -43,17 +45,17 @@ struct OwnedShards {
     /// Reads the replica's placement, offers the kinds that it lacks, and asks for the inboxes of new shards.
     /// Returns whether shards may have moved.
     mutating func follow(_ owner: ActorRef<DurableOwner.Message>) -> Bool {
-        let old = exchange(&content, with: parts.board.content)
+        let old = exchange(&content, with: parts.replicaView.content)
         members.all = parts.server.status.current.configuration.members
         members.ownership = content.ownership
         members.isAnyAbsent = members.all.contains {
-            content.ownership.tenure(of: $0)?.phase ?? .suspended == .suspended
+            content.ownership.membership(of: $0)?.phase ?? .suspended == .suspended
         }
         for kind in kinds { offer(kind, owner) }
         // A snapshot brings inbox items that no wake has announced.
         let isRestored = old.restores != content.restores
         guard isRestored || old.shards != content.shards else { return false }
-        let (before, own, now) = (exchange(&shards, with: [:]), tenure?.epoch, parts.now)
+        let (before, own, now) = (exchange(&shards, with: [:]), membership?.epoch, parts.now)
         for kind in kinds {
             for (index, shard) in (content.shards.kinds[kind]?.shards ?? []).enumerated() where shard.owner == own {
                 let id = ShardID(kind: kind, index: index)
@@ -78,14 +80,17 @@ struct OwnedShards {
     }
 
     /// Takes the result of a `host` command with fields.
-    mutating func offered(_ kind: ClusterName, tenure: UInt64, _ result: Result<ClusterAnswer, RaftError>) {
-        if case .success(.done) = result { recorded[kind] = tenure }
+    mutating func offered(_ kind: ClusterName, memberEpoch: UInt64, _ result: Result<ClusterAnswer, RaftError>) {
+        if case .success(.done) = result { recorded[kind] = memberEpoch }
         guard case .failure(.notAdmitted(let gap)) = result else { return }
         // A member runs release 0.2.0, or has not told its version.
-        if isHost(of: kind, tenure) {
+        if isHost(of: kind, memberEpoch) {
             offersAt[kind] = parts.now + parts.times.patience
         } else {
-            parts.server.propose(DurableCommand.host(kind, tenure: tenure, nil).encoded, EntryCompletion { _ in })
+            parts.server.propose(
+                DurableCommand.host(kind, memberEpoch: memberEpoch, nil).encoded,
+                EntryCompletion { _ in }
+            )
         }
         if parts.now >= warnsAt ?? .max {
             parts.log(.warning, "durable actors keep the format and the guarantees of release 0.2.0: \(gap)")
@@ -94,13 +99,14 @@ struct OwnedShards {
         warnsAt = warnsAt ?? parts.now + 15 * parts.times.lease
     }
 
-    private func isHost(of kind: ClusterName, _ tenure: UInt64) -> Bool {
-        content.shards.kinds[kind]?.hosts.contains(tenure) == true
+    private func isHost(of kind: ClusterName, _ memberEpoch: UInt64) -> Bool {
+        content.shards.kinds[kind]?.hosts.contains(memberEpoch) == true
     }
 
     private mutating func offer(_ kind: ClusterName, _ owner: ActorRef<DurableOwner.Message>) {
-        guard let tenure, tenure.phase == .active, recorded[kind] != tenure.epoch, parts.now >= offersAt[kind] ?? 0,
-            parts.board.agreedTime != nil
+        guard let membership, membership.phase == .active, recorded[kind] != membership.epoch,
+            parts.now >= offersAt[kind] ?? 0,
+            parts.replicaView.agreedTime != nil
         else { return }
         guard content.shards.kinds[kind] != nil || content.shards.kinds.count < DurableLimit.kinds else {
             offersAt[kind] = parts.now + 30 * parts.times.lease
@@ -108,8 +114,8 @@ struct OwnedShards {
         }
         offersAt[kind] = parts.now + 3 * parts.times.tick
         parts.server.propose(
-            DurableCommand.host(kind, tenure: tenure.epoch, fields[kind]).encoded,
-            CommandCompletion<ClusterMachine> { owner.send(.offered(kind, tenure: tenure.epoch, $0)) }
+            DurableCommand.host(kind, memberEpoch: membership.epoch, fields[kind]).encoded,
+            CommandCompletion<ClusterMachine> { owner.send(.offered(kind, memberEpoch: membership.epoch, $0)) }
         )
     }
 }

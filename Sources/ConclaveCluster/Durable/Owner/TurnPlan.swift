@@ -32,7 +32,7 @@ struct LoadedActor: Sendable {
     }
 
     /// Whether a turn in this epoch may repeat one that has ended a process, such as a caller's retry.
-    func mayRepeatCrash(inEpoch epoch: UInt64, _ members: Attendance) -> Bool {
+    func mayRepeatCrash(inEpoch epoch: UInt64, _ members: MemberStatus) -> Bool {
         shard.mayRepeatCrash(inEpoch: epoch, members)
             || shard.suspectThrough > 0 && items.contains { $0.suspectedCrashes > 0 }
     }
@@ -40,22 +40,23 @@ struct LoadedActor: Sendable {
 
 extension ShardMap.Shard {
     /// Like that of `LoadedActor`, for turns without inbox items.
-    func mayRepeatCrash(inEpoch epoch: UInt64, _ members: Attendance) -> Bool {
+    func mayRepeatCrash(inEpoch epoch: UInt64, _ members: MemberStatus) -> Bool {
         guard suspectThrough > 0 else { return false }
         // After a move, the shard no longer tells why this server had it. And `failedServer` names only the last one.
         return self.epoch != epoch || members.isAnyAbsent || failedServer.map(members.all.contains) == true
     }
 }
 
-/// The members of the cluster, and whether one of them is suspended or has no tenure.
-struct Attendance {
+/// The members of the cluster, and whether one of them is suspended or has no membership.
+struct MemberStatus {
     var all: [NodeID] = []
     var isAnyAbsent = false
     var ownership = Ownership()
 
     /// Whether the process is known to have ended: its server was removed, or runs another one.
     func hasEnded(_ owner: ServerProcess) -> Bool {
-        !all.contains(owner.server) || ownership.tenure(of: owner.server).map { $0.process != owner.process } == true
+        !all.contains(owner.server)
+            || ownership.membership(of: owner.server).map { $0.process != owner.process } == true
     }
 }
 
@@ -84,7 +85,7 @@ struct TurnPlan {
         let mayRunAlone: Bool
         /// Whether the turn of the next item waits: see `WaitingTurns`.
         let holdsInbox: Bool
-        let members: Attendance
+        let members: MemberStatus
     }
 
     private(set) var inputs: [TurnInput] = []

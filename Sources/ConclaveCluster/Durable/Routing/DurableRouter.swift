@@ -42,8 +42,8 @@ struct DurableRouter: Behavior {
     private var freedWeights: [Int] = []
     /// Of the calls that hold no room.
     private var sideBytes = 0
-    /// The board's content at the last `check` or `tick`.
-    private var content = ClusterBoard.Content()
+    /// The replica view's content at the last `check` or `tick`.
+    private var content = ReplicaView.Content()
     private var routes: [ShardID: ShardRoute] = [:]
     /// The routes whose waiting letters may be free to leave.
     private var changed: [ShardID] = []
@@ -126,7 +126,7 @@ struct DurableRouter: Behavior {
         fronts.append(front)
         front.watch { _ in myself.send(.frontEnded(front)) }
         guard !exchange(&isFollowing, with: true) else { return }
-        parts.board.changes.subscribe(myself) { .check }
+        parts.replicaView.changes.subscribe(myself) { .check }
         parts.remoteEvents.subscribe(myself) { _ in .check }
         context.every(.nanoseconds(parts.times.tick)) { .tick }
         follow(context)
@@ -134,7 +134,7 @@ struct DurableRouter: Behavior {
 
     private mutating func follow(_ context: borrowing Context<Message>) {
         let (now, lease) = (context.now.nanoseconds, parts.times.lease)
-        (content, changed) = (parts.board.content, busyShards)
+        (content, changed) = (parts.replicaView.content, busyShards)
         var overdue: [ShardID] = []
         for id in changed {
             let epoch = content.shards[id].epoch
@@ -175,7 +175,7 @@ struct DurableRouter: Behavior {
     /// Sends the waiting letters of a shard, and then `new`. Returns false if they all must wait.
     private mutating func depart(_ id: ShardID, with new: Letter?, _ context: borrowing Context<Message>) -> Bool {
         let shard = content.shards[id]
-        guard let owner = content.ownership.tenure(epoch: shard.owner), let index = link(to: owner.holder, context),
+        guard let owner = content.ownership.membership(epoch: shard.owner), let index = link(to: owner.holder, context),
             !links[index].isClosed,
             let waiting = routes[id, default: ShardRoute()]
                 .depart(newCount: new == nil ? 0 : 1, epoch: shard.epoch, owner: owner)

@@ -49,8 +49,8 @@ extension ClusterParts {
     /// If the process is paused between the two readings, their order makes the letters seem older, not younger.
     func packetTime(isWriting: Bool) -> PacketTime {
         // A server that gets letters has compared its clock before.
-        guard isWriting else { return PacketTime(now: now, agreed: board.timeOfDay) }
-        let agreed = board.agreedTime
+        guard isWriting else { return PacketTime(now: now, agreed: replicaView.timeOfDay) }
+        let agreed = replicaView.agreedTime
         return PacketTime(now: now, agreed: agreed)
     }
 
@@ -61,6 +61,6 @@ extension ClusterParts {
     }
 }
 
-extension Tenure {
+extension MembershipEntry {
     var holder: ServerProcess { ServerProcess(server: server, process: process) }
 }

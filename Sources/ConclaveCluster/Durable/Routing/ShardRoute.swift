@@ -5,7 +5,7 @@
 /// whatever the old owner has committed came before the move.
 struct ShardRoute {
     /// Where the letters in flight went.
-    private var target: (epoch: UInt64, owner: Tenure)?
+    private var target: (epoch: UInt64, owner: MembershipEntry)?
     /// The numbers of the letters that cannot leave yet.
     private var waiting: [UInt64] = []
     private var flyingCount = 0
@@ -35,7 +35,7 @@ struct ShardRoute {
         guard let target, flyingCount > 0, epoch != target.epoch else { return false }
         let deadline = givesUpAt ?? now + patience
         givesUpAt = deadline
-        return now >= deadline || ownership.tenure(epoch: target.owner.epoch)?.phase == .suspended
+        return now >= deadline || ownership.membership(epoch: target.owner.epoch)?.phase == .suspended
     }
 
     /// Forgets the letters in flight. Their outcome is unknown.
@@ -49,7 +49,7 @@ struct ShardRoute {
 
     /// Lets the waiting letters and `newCount` new ones go to this owner, and returns the waiting ones, which go first.
     /// Returns nil if none may go yet.
-    mutating func depart(newCount: Int, epoch: UInt64, owner: Tenure) -> [UInt64]? {
+    mutating func depart(newCount: Int, epoch: UInt64, owner: MembershipEntry) -> [UInt64]? {
         guard epoch > refusedEpoch, flyingCount == 0 || epoch == target?.epoch else { return nil }
         (target, givesUpAt) = ((epoch, owner), nil)
         flyingCount += waiting.count + newCount

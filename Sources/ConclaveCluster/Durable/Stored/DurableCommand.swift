@@ -41,7 +41,7 @@ enum CommitResult: UInt8, Sendable {
 /// A lane has one batch in flight. The table keeps the results of each lane's last batch, so the server can repeat a
 /// batch until it knows the outcome, and the batch is applied once.
 struct CommitBatch: Equatable, Sendable {
-    let tenure: UInt64
+    let memberEpoch: UInt64
     let lane: Int
     /// Higher than that of the lane's previous batch.
     let sequence: UInt64
@@ -78,8 +78,8 @@ struct CommitBatch: Equatable, Sendable {
 
 /// A change of `DurableTable`. Stored in the log: see "Durable actors" in Formats.md.
 enum DurableCommand: Equatable, Sendable {
-    /// The tenure can run actors of this kind. With fields, it needs `machineVersion` 1 and upgrades the table.
-    case host(ClusterName, tenure: UInt64, KindFields?)
+    /// The server can run this kind. With fields, the command needs `machineVersion` 1 and upgrades the table.
+    case host(ClusterName, memberEpoch: UInt64, KindFields?)
     case commit(CommitBatch)
     /// Puts a message that was set aside back into the inbox.
     case retry(ActorKey, item: UInt64)
@@ -113,10 +113,10 @@ extension DurableCommand {
             writer.put(0)
         }
         switch self {
-        case .host(let kind, let tenure, let fields):
+        case .host(let kind, let memberEpoch, let fields):
             begin(.host, isUpgraded: fields != nil)
             writer.put(kind)
-            writer.put(short: tenure)
+            writer.put(short: memberEpoch)
             if let fields { writer.put(fields) }
         case .commit(let batch):
             writer.reserve(bytes: 48 + batch.commits.count)
@@ -142,7 +142,7 @@ extension DurableCommand {
         let (time, isUpgraded) = (try from.number(), bytes.first == 1)
         let command: Self =
             switch code {
-            case .host: try .host(from.name(), tenure: from.short(), isUpgraded ? from.fields() : nil)
+            case .host: try .host(from.name(), memberEpoch: from.short(), isUpgraded ? from.fields() : nil)
             case .commit, .commitWithoutGrowth: try .commit(from.batch(mustNotGrow: code != .commit, isUpgraded))
             case .retry: try .retry(from.actor(), item: from.short())
             case .discard: try .discard(from.actor(), item: from.short())
@@ -187,7 +187,7 @@ extension FieldWriter {
     }
 
     fileprivate mutating func put(_ batch: CommitBatch) {
-        put(short: batch.tenure)
+        put(short: batch.memberEpoch)
         put(count: batch.lane)
         put(short: batch.sequence)
         put(raw: batch.commits)
@@ -273,8 +273,8 @@ extension FieldReader {
 
     fileprivate mutating func batch(mustNotGrow: Bool, _ isUpgraded: Bool) throws(UnreadableClusterData) -> CommitBatch
     {
-        let (tenure, lane, sequence) = try (short(), count(atMost: DurableLimit.lanes - 1), short())
-        var batch = CommitBatch(tenure: tenure, lane: lane, sequence: sequence, commits: rest())
+        let (memberEpoch, lane, sequence) = try (short(), count(atMost: DurableLimit.lanes - 1), short())
+        var batch = CommitBatch(memberEpoch: memberEpoch, lane: lane, sequence: sequence, commits: rest())
         (batch.mustNotGrow, batch.isUpgraded) = (mustNotGrow, isUpgraded)
         return batch
     }

@@ -80,9 +80,9 @@ extension DurableTable {
                 if map.isUpgraded { writer.put(shard.failedOwner.map { [$0] } ?? []) }
             }
         }
-        for (tenure, lanes) in lanes.sorted(by: { $0.key < $1.key }) {
+        for (memberEpoch, lanes) in lanes.sorted(by: { $0.key < $1.key }) {
             writer.put(byte: 3)
-            writer.put(short: tenure)
+            writer.put(short: memberEpoch)
             for lane in lanes {
                 writer.put(short: lane.sequence)
                 writer.put(blob: lane.results)
@@ -104,9 +104,9 @@ extension DurableTable {
             map.kinds[name] = kind
             try from.require(map.kinds.count <= DurableLimit.kinds)
         case 3:
-            var (tenure, read) = (try from.short(), [Lane]())
+            var (memberEpoch, read) = (try from.short(), [Lane]())
             for _ in 0..<DurableLimit.lanes { read.append(try Lane(sequence: from.short(), results: from.blob())) }
-            lanes[tenure] = read
+            lanes[memberEpoch] = read
         case 4:
             let actor = try from.actor()
             setState(try from.state(), of: actor)

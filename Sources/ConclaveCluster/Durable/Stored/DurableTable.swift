@@ -36,7 +36,7 @@ struct DurableTable: Sendable {
     /// The last shard epoch or item id.
     var counter: UInt64 = 0
     var map = ShardMap()
-    /// By the epoch of each tenure that hosts a kind.
+    /// By the epoch of each membership that hosts a kind.
     var lanes: [UInt64: [Lane]] = [:]
     private(set) var shards: [ShardID: Content] = [:]
     /// An estimate of the memory that `shards` takes.
@@ -53,9 +53,9 @@ struct DurableTable: Sendable {
 
     func requests(of actor: ActorKey) -> RequestLog? { shards[actor.shard]?.requests[actor.key] }
 
-    /// Call this after each change of the tenures.
+    /// Call this after each change of the memberships.
     mutating func follow(_ ownership: Ownership) {
-        lanes = lanes.filter { ownership.tenure(epoch: $0.key) != nil || settings.plantedBug == .noEpochCheck }
+        lanes = lanes.filter { ownership.membership(epoch: $0.key) != nil || settings.plantedBug == .noEpochCheck }
         map.follow(ownership, counter: &counter)
     }
 
@@ -64,20 +64,20 @@ struct DurableTable: Sendable {
     {
         removeExpiredRequests(at: now)
         switch command {
-        case .host(let kind, let tenure, let fields):
-            guard ownership.tenure(epoch: tenure)?.phase == .active else { return .stale }
+        case .host(let kind, let memberEpoch, let fields):
+            guard ownership.membership(epoch: memberEpoch)?.phase == .active else { return .stale }
             guard map.kinds[kind] != nil || map.kinds.count < DurableLimit.kinds else { return .full }
-            let others = map.kinds[kind]?.hosts.filter { $0 != tenure } ?? []
-            map.kinds[kind, default: ShardMap.Kind()].hosts = (others + [tenure]).sorted()
+            let others = map.kinds[kind]?.hosts.filter { $0 != memberEpoch } ?? []
+            map.kinds[kind, default: ShardMap.Kind()].hosts = (others + [memberEpoch]).sorted()
             if let fields {
                 map.isUpgraded = true
                 map.kinds[kind]?.record(fields)
             }
-            if lanes[tenure] == nil { lanes[tenure] = Array(repeating: Lane(), count: DurableLimit.lanes) }
+            if lanes[memberEpoch] == nil { lanes[memberEpoch] = Array(repeating: Lane(), count: DurableLimit.lanes) }
             follow(ownership)
             return .done
         case .commit(let batch):
-            let last = lanes[batch.tenure]?[batch.lane]
+            let last = lanes[batch.memberEpoch]?[batch.lane]
             guard let last, batch.sequence > last.sequence else {
                 try batch.check()
                 return if let last, batch.sequence == last.sequence { .committed(last.results) } else { .stale }
@@ -86,7 +86,7 @@ struct DurableTable: Sendable {
             try batch.forEachCommit {
                 results.append(apply($0, mayGrow: !batch.mustNotGrow, at: now, ownership).rawValue)
             }
-            lanes[batch.tenure]?[batch.lane] = Lane(sequence: batch.sequence, results: results)
+            lanes[batch.memberEpoch]?[batch.lane] = Lane(sequence: batch.sequence, results: results)
             return .committed(results)
         case .retry(let actor, let id):
             guard let old = changeInbox(of: actor, { $0.removeSetAside(id) }) else { return .absent }

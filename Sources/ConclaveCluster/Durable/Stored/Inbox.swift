@@ -35,7 +35,8 @@ struct InboxItem: Equatable, Sendable {
     /// `failedOwners` and `latest`, without the processes that have rejoined: those were only cut off or paused.
     func suspectedOwners(after latest: ServerProcess?, _ ownership: Ownership) -> [ServerProcess] {
         let all = failedOwners.filter { $0 != latest } + (latest.map { [$0] } ?? [])
-        let absent = all.filter { owner in !ownership.tenures.contains { $0.holder == owner && $0.phase != .suspended }
+        let absent = all.filter { owner in
+            !ownership.memberships.contains { $0.holder == owner && $0.phase != .suspended }
         }
         return absent.suffix(Self.failedOwnerLimit)
     }

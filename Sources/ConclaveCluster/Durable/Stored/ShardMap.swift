@@ -15,7 +15,7 @@ struct KindFields: Equatable, Sendable {
 /// messages in order.
 struct ShardMap: Equatable, Sendable {
     struct Shard: Equatable, Sendable {
-        /// The epoch of the owner's tenure; 0 if no active server hosts the kind.
+        /// The epoch of the owner's membership; 0 if no active server hosts the kind.
         var owner: UInt64 = 0
         /// Changes with the owner.
         var epoch: UInt64 = 0
@@ -28,7 +28,7 @@ struct ShardMap: Equatable, Sendable {
     }
 
     struct Kind: Equatable, Sendable {
-        /// The epochs of the tenures that host this kind, ascending.
+        /// The epochs of the memberships that host this kind, ascending.
         var hosts: [UInt64] = []
         var shards = Array(repeating: Shard(), count: ShardID.count)
         /// For each `DurableBehavior.version`, the fields that any build of it has had.
@@ -48,15 +48,15 @@ struct ShardMap: Equatable, Sendable {
 
     subscript(id: ShardID) -> Shard { kinds[id.kind]?.shards[id.index] ?? Shard() }
 
-    /// Moves the shards after a change of the hosts or their tenures. New epochs come from `counter`.
+    /// Moves the shards after a change of the hosts or their memberships. New epochs come from `counter`.
     mutating func follow(_ ownership: Ownership, counter: inout UInt64) {
         for (name, var kind) in kinds.sorted(by: { $0.key < $1.key }) {
-            let tenures = kind.hosts.compactMap { ownership.tenure(epoch: $0) }
-            let active = tenures.filter { $0.phase == .active }
-            kind.hosts = tenures.map(\.epoch)
+            let memberships = kind.hosts.compactMap { ownership.membership(epoch: $0) }
+            let active = memberships.filter { $0.phase == .active }
+            kind.hosts = memberships.map(\.epoch)
             for index in kind.shards.indices {
                 var shard = kind.shards[index]
-                if let owner = ownership.tenure(epoch: shard.owner), owner.phase == .suspended {
+                if let owner = ownership.membership(epoch: shard.owner), owner.phase == .suspended {
                     (shard.suspectThrough, shard.failedServer) = (counter, owner.server)
                     if isUpgraded { shard.failedOwner = owner.holder }
                 } else if let failed = shard.failedServer, active.contains(where: { $0.server == failed }) {

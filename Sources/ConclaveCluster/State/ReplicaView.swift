@@ -2,7 +2,7 @@ import Conclave
 import ConclaveRaft
 
 /// The latest state of this server's replica, for any thread to read. During a replay of the log it is out of date.
-package final class ClusterBoard: Sendable {
+package final class ReplicaView: Sendable {
     struct Content {
         var ownership = Ownership()
         var shards = ShardMap()
@@ -15,7 +15,7 @@ package final class ClusterBoard: Sendable {
 
     static let listedNameLimit = 100
 
-    /// Published when tenures, singletons, shards or Raft's members may have changed.
+    /// Published when memberships, singletons, shards or Raft's members may have changed.
     let changes = Topic<Void>()
     /// Published after `changes`, for the inboxes that a batch has changed.
     let wakes = Topic<[DurableTable.Wake]>()

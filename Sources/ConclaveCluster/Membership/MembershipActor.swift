@@ -6,9 +6,9 @@ import RaftCore
 
 /// Keeps this server's lease, runs its singletons, and on the leader removes failed servers.
 ///
-/// Messages only record facts. After each batch, the steward compares them with the replica and proposes what is
-/// missing. So a lost command, a new leader and a replayed log need no special handling.
-struct Steward: Behavior {
+/// Messages only record facts. After each batch, the membership actor compares them with the replica and proposes what
+/// is missing. So a lost command, a new leader and a replayed log need no special handling.
+struct MembershipActor: Behavior {
     enum Message: RoutineMessage, Sendable {
         /// Peers may connect from now on.
         case begin
@@ -44,7 +44,7 @@ struct Steward: Behavior {
     private var raft: RaftStatus
     /// The members that `remote` knows.
     private var followed: Configuration?
-    /// The lease as the steward last saw it.
+    /// The lease as the membership actor last saw it.
     private var lease = (epoch: UInt64?.none, lastEnded: UInt64(0))
     /// The named actors of epochs up to this one have had time to end, from `at` on.
     private var namesEnded = (through: UInt64(0), at: UInt64(0))
@@ -72,7 +72,7 @@ struct Steward: Behavior {
     }
 
     func started(_ context: borrowing Context<Message>) {
-        parts.board.changes.subscribe(context.myself) { .check }
+        parts.replicaView.changes.subscribe(context.myself) { .check }
         parts.remoteEvents.subscribe(context.myself) { .remote($0) }
         context.monitor(parts.server.node) { .raftEnded($0) }
     }
@@ -88,7 +88,11 @@ struct Steward: Behavior {
         case .renewed(let answer, let askedAt): renewed(answer, askedAt: askedAt, now: now)
         case .silence(let silence):
             voters.silence = silence
-            let suspects = watch.suspects(in: parts.board.content.ownership.tenures, silence: silence, at: now)
+            let suspects = watch.suspects(
+                in: parts.replicaView.content.ownership.memberships,
+                silence: silence,
+                at: now
+            )
             for epoch in suspects { propose(.suspend(epoch: epoch), at: now, context) }
         case .refused(let command):
             proposed[command] = now + 30 * parts.times.lease
@@ -114,19 +118,19 @@ struct Steward: Behavior {
     }
 
     mutating func batchEnded(_ context: borrowing Context<Message>) throws {
-        let (ownership, now) = (parts.board.content.ownership, context.now.nanoseconds)
-        let own = ownership.tenure(of: parts.id)
+        let (ownership, now) = (parts.replicaView.content.ownership, context.now.nanoseconds)
+        let own = ownership.membership(of: parts.id)
         followLease(own, at: now, context)
         // A server that has left still passes its waiting messages to the new owners.
         singletons.route(ownership, isCurrent: lease.epoch != nil || stop != nil && own == nil, context)
         reportDrained(ownership)
         if stop != nil { continueStopping(ownership, at: now, context) }
 
-        var commands = tenureCommand(own, at: now).map { [$0] } ?? []
+        var commands = membershipCommand(own, at: now).map { [$0] } ?? []
         if let epoch = lease.epoch, stop == nil {
             commands += try singletons.run(ownership, epoch: epoch, at: now, context)
         }
-        let evictions = watch.evictions(in: ownership.tenures, at: now)
+        let evictions = watch.evictions(in: ownership.memberships, at: now)
         if raft.role == .leader { commands += evictions.due.map { .evict(epoch: $0) } }
         for command in commands { propose(command, at: now, context) }
         if let next = evictions.next { check(at: next, now: now, context) }
@@ -166,7 +170,7 @@ struct Steward: Behavior {
         followPeers()
         if raft.role != .leader { voters.silence = [:] }
         guard raft.role == .leader, !isChangingVoters, stop == nil,
-            let step = voters.nextStep(from: raft.configuration, parts.board.content.ownership)
+            let step = voters.nextStep(from: raft.configuration, parts.replicaView.content.ownership)
         else { return }
         isChangingVoters = true
         parts.server.change(step, from: raft.configuration, AdminCompletion { _ in myself.send(.votersChanged) })
@@ -200,7 +204,7 @@ struct Steward: Behavior {
         // Half a tick early, so that a tick that comes early does not skip the renewal.
         renewsAt = now + parts.times.renewal - parts.times.tick / 2
         parts.server.read(
-            QueryCompletion<ClusterMachine>(.tenure(parts.id)) {
+            QueryCompletion<ClusterMachine>(.membership(parts.id)) {
                 if case .success(let answer) = $0 { myself.send(.renewed(answer, askedAt: now)) }
             }
         )
@@ -210,11 +214,11 @@ struct Steward: Behavior {
         if let leader = raft.leader { watch.heard(from: leader, at: now) }
         parts.shared.withLock {
             $0.confirmedAt = max($0.confirmedAt ?? 0, askedAt)
-            if case .tenure(let tenure) = answer { $0.lease.renew(tenure, askedAt: askedAt, now: now) }
+            if case .membership(let membership) = answer { $0.lease.renew(membership, askedAt: askedAt, now: now) }
         }
     }
 
-    private mutating func followLease(_ own: Tenure?, at now: UInt64, _ context: borrowing Context<Message>) {
+    private mutating func followLease(_ own: MembershipEntry?, at now: UInt64, _ context: borrowing Context<Message>) {
         let own = own?.process == parts.process ? own : nil
         let (epoch, current) = parts.shared.withLock { shared in
             if let own, own.phase == .suspended { shared.lease.end(through: own.epoch) }
@@ -234,12 +238,12 @@ struct Steward: Behavior {
         names.send(.leaseChanged(lastEnded: current.lastEnded, context.myself))
     }
 
-    /// What brings this server's tenure closer to the one that it wants.
-    private func tenureCommand(_ own: Tenure?, at now: UInt64) -> ClusterCommand? {
+    /// The command that moves this server's membership toward the wanted phase.
+    private func membershipCommand(_ own: MembershipEntry?, at now: UInt64) -> ClusterCommand? {
         if let restored = parts.pendingRestore { return restored }
         guard let own else {
             guard stop == nil, raft.standing == .voter || raft.standing == .learner else { return nil }
-            // There is no fallback for `mayVote`: a leader of release 0.2.0 promotes every learner that has a tenure.
+            // `mayVote` has no fallback: a leader of release 0.2.0 promotes every learner that has a membership.
             return .join(parts.id, process: parts.process, leaseNanoseconds: parts.times.lease, mayVote: parts.mayVote)
         }
         // An earlier process may still run, for example on a machine whose id was given to this one.
@@ -278,24 +282,27 @@ struct Steward: Behavior {
 
     /// Does not wait for singletons that will get no owner.
     private func flush(_ reply: Reply<Void>) {
-        let (placed, hasMajority) = (parts.board.content.ownership.singletons, parts.hasMajority)
+        let (placed, hasMajority) = (parts.replicaView.content.ownership.singletons, parts.hasMajority)
         singletons.keepBehindMail(MailMarker { reply() }) { hasMajority && (stop == nil || placed[$0]?.owner != nil) }
     }
 
     /// Tells retiring servers that this one's routers are paused. The report follows their messages on the wire.
     private mutating func reportDrained(_ ownership: Ownership) {
-        for tenure in ownership.tenures where tenure.phase == .retiring && drainedFor[tenure.server] != tenure.epoch {
-            guard !singletons.isDraining, parts.reaches(tenure.server, process: tenure.process) else { continue }
-            // It could overtake a message that travels in pieces. Such a message alone would exceed this size.
-            let queuedBytes = parts.remote.traffic.first { $0.server == tenure.server }?.queuedBytes ?? 0
-            guard queuedBytes < 32 << 10 else { continue }
-            let report = PeerMessage.drained(server: parts.id.rawValue, epoch: tenure.epoch)
-            if tenure.server == parts.id {
-                drainedBy[parts.id] = tenure.epoch
-            } else if parts.remote.inbox(at: tenure.server).offer(report) != nil {
+        for membership in ownership.memberships
+        where membership.phase == .retiring && drainedFor[membership.server] != membership.epoch {
+            guard !singletons.isDraining, parts.reaches(membership.server, process: membership.process) else {
                 continue
             }
-            drainedFor[tenure.server] = tenure.epoch
+            // It could overtake a message that travels in pieces. Such a message alone would exceed this size.
+            let queuedBytes = parts.remote.traffic.first { $0.server == membership.server }?.queuedBytes ?? 0
+            guard queuedBytes < 32 << 10 else { continue }
+            let report = PeerMessage.drained(server: parts.id.rawValue, epoch: membership.epoch)
+            if membership.server == parts.id {
+                drainedBy[parts.id] = membership.epoch
+            } else if parts.remote.inbox(at: membership.server).offer(report) != nil {
+                continue
+            }
+            drainedFor[membership.server] = membership.epoch
         }
     }
 
@@ -304,11 +311,11 @@ struct Steward: Behavior {
         at now: UInt64,
         _ context: borrowing Context<Message>
     ) {
-        let own = ownership.tenures.first { $0.server == parts.id && $0.process == parts.process }
-        let senders = ownership.tenures.filter {
+        let own = ownership.memberships.first { $0.server == parts.id && $0.process == parts.process }
+        let senders = ownership.memberships.filter {
             $0.phase != .suspended && parts.reaches($0.server, process: $0.process)
         }
-        let hasSuccessor = ownership.tenures.contains {
+        let hasSuccessor = ownership.memberships.contains {
             $0.server != parts.id && $0.phase == .active && raft.voters.contains($0.server)
         }
         let facts = GracefulStop.Facts(
