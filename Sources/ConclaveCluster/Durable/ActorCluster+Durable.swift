@@ -114,7 +114,7 @@ extension ActorRef {
         _ request: (Reply<Value>) -> sending ChildMessage
     ) async throws -> sending Value where Message == KeyedMessage<String, ChildMessage> {
         // A deadline that overflows would not tell when the ask began.
-        let timeout = min(timeout, .nanoseconds(Letter.longestTime))
+        let timeout = min(timeout, .nanoseconds(Call.longestTime))
         return try await ask(timeout: timeout) { .to(key, request($0), requestID: requestID, timeout: timeout) }
     }
 }

@@ -53,29 +53,31 @@ struct DurableActors: Sendable {
     let room: RouterRoom
 
     /// Call this before the `HandoverStep` is spawned: after that has moved the shards, the owner answers the
-    /// letters that are still on their way.
+    /// calls that are still on their way.
     init<Message>(_ parts: ClusterParts, _ options: SpawnOptions, under context: borrowing Context<Message>) throws {
         var buffer = options
         buffer.mailbox = .bounded(10_000, overflow: .rejectNewest)
-        let courier = try context.spawn("durable-notices", options: buffer) { Courier(parts: parts) }
+        let noticeSender = try context.spawn("durable-notices", options: buffer) { NoticeSender(parts: parts) }
         let (pacer, room) = (
             try context.spawn("durable-pacer", options: options) { Pacer() }, RouterRoom(parts.durable)
         )
         let owner = try context.spawn("durable", options: options) {
-            DurableOwner(parts, courier: courier, Pace(pacer))
+            DurableOwner(parts, noticeSender: noticeSender, Pace(pacer))
         }
         let router = try context.spawn("durable-router", options: options) {
             DurableRouter(parts, owner: owner, room, Pace(pacer))
         }
         ActorHandle(router).watch { _ in room.close() }
-        let post = try context.spawn("durable-post", options: options) {
-            PacketPost(parts: parts, owner: owner, router: router)
+        let packetService = try context.spawn("durable-post", options: options) {
+            PacketService(parts: parts, owner: owner, router: router)
         }
         context.link(pacer)
         context.link(owner)
         context.link(router)
-        parts.remote.serve(post, as: Packet.service)
-        try Self.beforeStop("durable-farewell", parts, context) { try await owner.ask(timeout: $0) { .farewell($0) } }
+        parts.remote.serve(packetService, as: Packet.service)
+        try Self.beforeStop("durable-farewell", parts, context) {
+            try await owner.ask(timeout: $0) { .announceShutdown($0) }
+        }
         (self.owner, self.router, self.room) = (owner, router, room)
     }
 

@@ -2,7 +2,7 @@ import Conclave
 
 /// Tells the owner and the router when to send to other servers: as soon as the actors that are ready have run.
 ///
-/// One commit from Raft starts a chain of replies, new letters and turns. Its results then share one commit, and one
+/// One commit from Raft starts a chain of replies, new calls and turns. Its results then share one commit, and one
 /// frame to each server. An idle server does not wait.
 struct Pacer: Behavior {
     typealias Signal = @Sendable () -> Void

@@ -14,19 +14,19 @@ extension ClusterParts {
     /// Whether a request may repeat one whose id is forgotten.
     ///
     /// - Parameter forgottenThrough: the time of the latest such id, or 0.
-    func isTooOld(_ request: Letter.Request, forgottenThrough: Microseconds) -> Bool {
+    func isTooOld(_ request: Call.Request, forgottenThrough: Microseconds) -> Bool {
         forgottenThrough > 0 && durable.plantedBug != .lateCall
             && forgottenThrough + requestRetention.retention + DurableLimit.clockSkew >= agreedStart(of: request)
     }
 
     /// From this time on, the log refuses the request's turn: the id of a retry that began later may have expired.
-    func commitDeadline(of request: Letter.Request) -> Microseconds {
+    func commitDeadline(of request: Call.Request) -> Microseconds {
         guard durable.plantedBug != .lateCall else { return 0 }
         return min(agreedStart(of: request) + requestRetention.keptFor, DurableLimit.number)
     }
 
     /// When the ask began by the agreed clock, or earlier. A process's clock may be slow by up to a tenth.
-    private func agreedStart(of request: Letter.Request) -> Microseconds {
+    private func agreedStart(of request: Call.Request) -> Microseconds {
         let (timeOfDay, age) = (replicaView.timeOfDay, UInt64(clamping: Int64(clamping: now) - request.askedAt) / 1000)
         return timeOfDay - min(timeOfDay, age + age / 10)
     }

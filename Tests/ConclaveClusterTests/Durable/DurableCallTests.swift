@@ -109,7 +109,7 @@ private struct Lobby: DurableBehavior {
     }
 
     @Test("a call that waits out a long loss of the majority takes effect")
-    func patientCall() throws {
+    func longWaitingCall() throws {
         let world = try DurableWorld()
         let (journals, key) = try (world.journals(Self.first), world.key(on: Self.second))
         let entries = try world.simulation.run {
@@ -217,7 +217,7 @@ private struct Lobby: DurableBehavior {
     func packetTimes() throws {
         let (second, sender) = (UInt64(1_000_000_000), ServerProcess(server: Self.first, process: 1))
         let digest = MessageDigest(caseName: 7, arguments: 9)
-        let letter = try Letter(
+        let call = try Call(
             for: ActorKey(kind: "k", key: "a"),
             request: .init(id: ClusterName("x"), digest: digest, askedAt: Int64(8 * second)),
             message: [1],
@@ -226,12 +226,12 @@ private struct Lobby: DurableBehavior {
             number: 1
         )
         let sent = PacketTime(now: 10 * second, agreed: 50_000_000)
-        let bytes = Packet.letters([(letter, 1)]).encoded(from: sender, to: 2, at: sent)[0]
+        let bytes = Packet.calls([(call, 1)]).encoded(from: sender, to: 2, at: sent)[0]
         func arrive(at agreed: Microseconds?) throws -> [Int64] {
             let packet = try Packet.decode(bytes, for: 2, at: PacketTime(now: 100 * second, agreed: agreed))?.0
-            guard case .letters(let letters)? = packet, let request = letters[0].letter.request else { return [] }
+            guard case .calls(let calls)? = packet, let request = calls[0].call.request else { return [] }
             #expect(request.digest == digest)
-            return [request.askedAt, Int64(letters[0].letter.expiresAt)].map { $0 / Int64(second) }
+            return [request.askedAt, Int64(calls[0].call.expiresAt)].map { $0 / Int64(second) }
         }
         #expect(try arrive(at: nil) == [98, 105])
         #expect(try arrive(at: 51_000_000) == [97, 105], "the clocks may differ by a second")

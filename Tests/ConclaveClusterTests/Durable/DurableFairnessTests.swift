@@ -34,7 +34,7 @@ private struct Spinner: DurableBehavior {
         #expect(world.ledger.now.lines.count { $0.contains(#""journal" "hung" has been in one turn"#) } == 1)
     }
 
-    @Test("asks beyond a key's limit are refused, and those that time out free their places")
+    @Test("asks beyond a key's limit are refused, and those that time out free their room")
     func keyLimit() throws {
         let world = try makeWorld()
         let journals = try world.journals()
@@ -61,7 +61,7 @@ private struct Spinner: DurableBehavior {
     @Test("large messages for one key are refused at its limit of bytes")
     func keyBytes() throws {
         var keys = KeyQueues(DurableOptions())
-        let letter = try Letter(
+        let call = try Call(
             for: ActorKey(kind: "k", key: "a"),
             request: nil,
             message: Array(repeating: 0, count: 1 << 20),
@@ -69,8 +69,8 @@ private struct Spinner: DurableBehavior {
             from: ServerProcess(server: Self.first, process: 1),
             number: 1
         )
-        let call = Call(letter: letter, replies: [], type: Int.self, share: 0)
-        for _ in 0..<200 where keys.admit(call) == .waits { keys.append(call) }
+        let pending = PendingCall(call: call, replies: [], type: Int.self, share: 0)
+        for _ in 0..<200 where keys.admit(pending) == .waits { keys.append(pending) }
         #expect(keys.waitingCount == 128)
     }
 

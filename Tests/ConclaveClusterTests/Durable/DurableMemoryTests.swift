@@ -90,9 +90,9 @@ private struct Forgetful: DurableBehavior {
     }
 
     @Test("a caller does not overtake a committed send while many actors have mail")
-    func crowdedAgenda() throws {
+    func crowdedDueQueue() throws {
         let world = try DurableWorld(seed: 2, servers: 1)
-        // The agenda takes the actors of the last shard last.
+        // The due queue takes the actors of the last shard last.
         let last = try #require(
             (0...).lazy.map { "k\($0)" }.first { try ActorKey(kind: Journal.kind, key: $0).shard.index == 255 }
         )

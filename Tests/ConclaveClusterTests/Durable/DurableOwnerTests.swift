@@ -90,8 +90,8 @@ private struct Deck: DurableBehavior {
                 ShardMap.Shard(owner: 1, epoch: 9, suspectThrough: 5, failedServer: failedServer)
             item.attempts = attempts
             table.changeInbox(of: actor) { $0.add(item) }
-            let letters = Gate.NextLetters(count: 0, requests: [], mayFollowMail: true)
-            return LoadedActor(actor, for: letters, at: 0, from: table).mayRepeatCrash(inEpoch: epoch, members)
+            let calls = Gate.NextCalls(count: 0, requests: [], mayFollowMail: true)
+            return LoadedActor(actor, for: calls, at: 0, from: table).mayRepeatCrash(inEpoch: epoch, members)
         }
         let present = MemberStatus(all: [NodeID(1), failed])
         #expect(!isIsolated(present))

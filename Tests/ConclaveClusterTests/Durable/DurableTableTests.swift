@@ -118,9 +118,9 @@ import Testing
         _ = try table.apply(.commit(batch), at: now, Ownership())
     }
 
-    private func letter(_ message: [UInt8], from sender: ServerProcess) throws -> RoutedLetter {
-        let (actor, request) = try (ActorKey(kind: "k", key: "d"), Letter.Request(id: ClusterName("r"), askedAt: 0))
-        return (Letter(for: actor, request: request, message: message, expiresAt: 9, from: sender, number: 1), 1)
+    private func call(_ message: [UInt8], from sender: ServerProcess) throws -> RoutedCall {
+        let (actor, request) = try (ActorKey(kind: "k", key: "d"), Call.Request(id: ClusterName("r"), askedAt: 0))
+        return (Call(for: actor, request: request, message: message, expiresAt: 9, from: sender, number: 1), 1)
     }
 
     @Test("the durable commands and the snapshot of format 2 open, and are written alike")
@@ -162,13 +162,13 @@ import Testing
         }
         let start = try machine(after: Array(Self.storedCommands.prefix(2)))
         let (stored, sender) = (try snapshot(start), ServerProcess(server: NodeID(1), process: 1))
-        let letter = try letter([1, 2], from: sender)
-        let verdicts: [(number: UInt64, verdict: Verdict)] = [
+        let call = try call([1, 2], from: sender)
+        let outcomes: [(number: UInt64, outcome: CallOutcome)] = [
             (1, .done([.value([1]), .none])), (2, .failed(.stopped)),
         ]
         let packets =
-            [Packet.letters([letter]), .verdicts(verdicts)].flatMap { $0.encoded(from: sender, to: 1) }
-            + Packet.letters([letter]).encoded(from: sender, to: 1, at: Self.time)
+            [Packet.calls([call]), .outcomes(outcomes)].flatMap { $0.encoded(from: sender, to: 1) }
+            + Packet.calls([call]).encoded(from: sender, to: 1, at: Self.time)
         let value = try encodeDurable(["a": [1.5, .nan], "b": []])
         for round in 0..<500 {
             var (machine, command) = (start, damaged(Self.storedCommands[1 + round % 4]))
@@ -235,14 +235,14 @@ import Testing
         }
     }
 
-    @Test("letters that exceed one packet are split, and keep their order")
+    @Test("calls that exceed one packet are split, and keep their order")
     func largePackets() throws {
         let sender = ServerProcess(server: NodeID(1), process: 1)
         let sizes = [40_000, 10, 20_000, 20_001, 30]
-        let letters = try sizes.map { try letter(Array(repeating: 1, count: $0), from: sender) }
-        let found = try Packet.letters(letters).encoded(from: sender, to: 1).map { bytes -> [Int] in
-            guard case .letters(let letters)? = try Packet.decode(bytes, for: 1, at: Self.time)?.0 else { return [] }
-            return letters.map(\.letter.message.count)
+        let calls = try sizes.map { try call(Array(repeating: 1, count: $0), from: sender) }
+        let found = try Packet.calls(calls).encoded(from: sender, to: 1).map { bytes -> [Int] in
+            guard case .calls(let calls)? = try Packet.decode(bytes, for: 1, at: Self.time)?.0 else { return [] }
+            return calls.map(\.call.message.count)
         }
         #expect(found == [[40_000], [10, 20_000], [20_001, 30]])
     }
@@ -270,17 +270,17 @@ import Testing
         #expect(sizes[1].snapshot <= 10 * sizes[0].snapshot)
     }
 
-    @Test("an agenda returns each actor once, at its earliest time")
-    func agenda() throws {
-        var (random, agenda, earliest) = (TestRandom.seeded(), Agenda(), [ActorKey: Microseconds]())
+    @Test("a due queue returns each actor once, at its earliest time")
+    func dueQueue() throws {
+        var (random, dueQueue, earliest) = (TestRandom.seeded(), DueQueue(), [ActorKey: Microseconds]())
         for round in 0..<1000 {
             let actor = try ActorKey(kind: "k", key: "\(random.below(20))")
             let time = Microseconds(1000 - round + random.below(100))
-            agenda.add(actor, at: time)
+            dueQueue.add(actor, at: time)
             earliest[actor] = min(time, earliest[actor] ?? .max)
         }
         var taken: [ActorKey] = []
-        while let actor = agenda.takeDue(at: 2000) { taken.append(actor) }
+        while let actor = dueQueue.takeDue(at: 2000) { taken.append(actor) }
         let expected = earliest.map { ($0.value, $0.key) }.sorted(by: <).map(\.1)
         #expect(taken == expected)
     }

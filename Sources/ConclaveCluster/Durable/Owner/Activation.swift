@@ -8,12 +8,12 @@ class Activation: @unchecked Sendable {
 
     /// The state after its last turn.
     @exclusivity(unchecked) final var stored: StoredState?
-    /// Nil until a letter has a request id, and while the actor has very many ids. Only the owner uses it.
+    /// Nil until a call has a request id, and while the actor has very many ids. Only the owner uses it.
     @exclusivity(unchecked) final var requests: RequestFilter?
 
     init(stored: StoredState?) { self.stored = stored }
 
-    func run(_ inputs: [TurnInput], at desk: TurnDesk) { preconditionFailure("only TurnLoop runs turns") }
+    func run(_ inputs: [TurnInput], with runnerState: RunnerState) { preconditionFailure("only TurnLoop runs turns") }
 
     /// Destroys the decoded value.
     func passivate() {}

@@ -5,38 +5,38 @@ import ConclaveText
 extension DurableOwner {
     mutating func enqueue(_ slot: Gates.Slot) {
         gates.markChanged(slot)
-        guard let commits = gates[slot].enqueue() else { return }
-        if commits { toCommit.append(slot) } else { toCheck.append(slot) }
+        guard let writes = gates[slot].enqueue() else { return }
+        if writes { toCommit.append(slot) } else { toCheck.append(slot) }
     }
 
-    mutating func startFlights(_ myself: ActorRef<Message>) {
-        if !toCheck.isEmpty, flights.canCheck {
+    mutating func startCommits(_ myself: ActorRef<Message>) {
+        if !toCheck.isEmpty, pendingCommits.canCheck {
             var ready: [(slot: Gates.Slot, id: GateID)] = []
             for slot in exchange(&toCheck, with: []) {
                 // Later turns have changed something.
-                guard !gates[slot].nextFlightCommits else {
+                guard !gates[slot].nextCommitWrites else {
                     toCommit.append(slot)
                     continue
                 }
-                _ = gates[slot].beginFlight()
+                _ = gates[slot].beginCommit()
                 ready.append((slot, gates.id(of: slot)))
             }
-            if !ready.isEmpty { flights.check(ready, myself) }
+            if !ready.isEmpty { pendingCommits.check(ready, myself) }
         }
         let isUpgraded = owned.content.shards.isUpgraded
-        while !toCommit.isEmpty, flights.canCommit {
+        while !toCommit.isEmpty, pendingCommits.canCommit {
             var (commits, slots) = (FieldWriter(), [Gates.Slot]())
-            commits.reserve(bytes: min(toCommit.count * FieldWriter.usualRecordBytes, Gate.flightBytes))
+            commits.reserve(bytes: min(toCommit.count * FieldWriter.usualEntryBytes, Gate.commitBytes))
             slots.reserveCapacity(toCommit.count)
-            while commits.bytes.count < Gate.flightBytes, let slot = toCommit.popFirst() {
-                var steps = gates[slot].beginFlight()
+            while commits.bytes.count < Gate.commitBytes, let slot = toCommit.popFirst() {
+                var steps = gates[slot].beginCommit()
                 if parts.durable.plantedBug == .sendOutsideCommit { steps = deferringSends(steps, of: slot) }
                 if !isUpgraded { steps = steps.compactMap(\.beforeUpgrade) }
                 let id = gates.id(of: slot)
                 commits.put(Commit(actor: id.actor, epoch: id.epoch, steps: steps))
                 slots.append(slot)
             }
-            flights.commit(
+            pendingCommits.commit(
                 commits.bytes,
                 of: slots,
                 memberEpoch: owned.membership?.epoch ?? 0,
@@ -54,7 +54,7 @@ extension DurableOwner {
         return steps.filter { !isSend($0) }
     }
 
-    mutating func land(_ slot: Gates.Slot, _ result: CommitResult?) {
+    mutating func finishCommit(_ slot: Gates.Slot, _ result: CommitResult?) {
         switch result {
         case .applied, .appliedInCycle:
             let (turns, actor) = (gates[slot].release(), gates.id(of: slot).actor)
@@ -64,16 +64,16 @@ extension DurableOwner {
                 report(.cycle, about: actor, text + ". If that fills too, their messages are set aside")
             }
             // If the batch was repeated, the replica's own wake came while these turns still hid their items.
-            var mayHaveMail = !loners.isEmpty && loners[0] == gates.id(of: slot)
+            var mayHaveMail = !isolatedRetries.isEmpty && isolatedRetries[0] == gates.id(of: slot)
             for turn in turns {
                 release(turn, in: slot)
                 guard turn.steps.contains(where: \.changesOwnInbox) else { continue }
                 mayHaveMail = true
-                if turn.letter != nil { waits.releaseInbox(of: actor) }
+                if turn.call != nil { waits.releaseInbox(of: actor) }
             }
             // An actor that always has mail must give its gate to those that wait for one.
             if mayHaveMail { if ready.isEmpty { gates[slot].hasMail = true } else { ready.add(actor) } }
-            if hasMoved(slot) { return land(slot, .stale) }
+            if hasMoved(slot) { return finishCommit(slot, .stale) }
         case .inboxFull:
             let text = "an inbox holds at most \(parts.durable.inboxLimit) messages and timers, and the turn needs more"
             refuse(slot, ClusterError(.limit, text + ". Nothing has changed. Try again later"), .ordinary)
@@ -86,26 +86,26 @@ extension DurableOwner {
             let text = "the cluster's memory limit is reached or its disks are full. Nothing has changed"
             refuse(slot, ClusterError(.limit, text + ". Delete actors, or give the servers more room"), .obstacle)
         case .stale, nil:
-            let (letters, inFlight) = gates[slot].close()
+            let (calls, inFlight) = gates[slot].close()
             gates.passivate(slot)
-            for (index, letter) in letters.enumerated() {
-                finish(letter, result == nil && index < inFlight ? .failed(.outcomeUnknown) : .moved)
+            for (index, call) in calls.enumerated() {
+                finish(call, result == nil && index < inFlight ? .failed(.outcomeUnknown) : .moved)
             }
-            removeLoner(gates.id(of: slot))
+            removeIsolatedRetry(gates.id(of: slot))
         }
         enqueue(slot)
     }
 
     private mutating func refuse(_ slot: Gates.Slot, _ error: ClusterError, _ failure: HeldTurn.Failure) {
-        gates[slot].refuse { HeldTurn(letter: $0.letter, item: $0.item, failed: .failed(error), failure) }
+        gates[slot].refuse { HeldTurn(call: $0.call, item: $0.item, failed: .failed(error), failure) }
         gates.passivate(slot)
     }
 
     private mutating func release(_ turn: HeldTurn, in slot: Gates.Slot) {
-        if let letter = turn.letter, let verdict = turn.verdict { finish(letter, verdict) }
+        if let call = turn.call, let outcome = turn.outcome { finish(call, outcome) }
         for var notice in turn.notices {
             notice.releasedAt = parts.now
-            courier.send(notice)
+            noticeSender.send(notice)
         }
         guard let warning = turn.warning else { return }
         let actor = gates.id(of: slot).actor
@@ -121,10 +121,10 @@ extension DurableOwner {
         gates.passivate(slot)
         guard let turn else { return }
         // An item's turn never waits for its own inbox.
-        let receivers = turn.steps.compactMap(\.receiver).filter { needsRoom && (turn.letter != nil || $0 != id.actor) }
+        let receivers = turn.steps.compactMap(\.receiver).filter { needsRoom && (turn.call != nil || $0 != id.actor) }
         let retriesAt = parts.now + 15 * parts.times.lease
-        waits.add(.init(id, isItem: turn.letter == nil, receivers: receivers, retriesAt: retriesAt))
-        if turn.letter != nil { gates[slot].waitsForRoom = true }
+        waits.add(.init(id, isItem: turn.call == nil, receivers: receivers, retriesAt: retriesAt))
+        if turn.call != nil { gates[slot].waitsForRoom = true }
     }
 
     mutating func endWaits(_ rooms: [ActorKey: InboxRoom]) {

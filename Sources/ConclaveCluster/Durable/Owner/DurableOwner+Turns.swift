@@ -7,23 +7,23 @@ extension DurableOwner {
 
     mutating func advanceGates(at now: Microseconds, _ context: borrowing Context<Message>) {
         gates.settleIdle()
-        while let actor = owned.agenda.takeDue(at: now) { ready.add(actor) }
-        let limit = max(parts.durable.gateLimit + waits.letterCount, gates.busyCount + 1)
+        while let actor = owned.dueQueue.takeDue(at: now) { ready.add(actor) }
+        let limit = max(parts.durable.gateLimit + waits.callCount, gates.busyCount + 1)
         while gates.busyCount < limit, let actor = ready.take() {
             if let shard = owned.shards[actor.shard] { wake(GateID(actor: actor, epoch: shard.epoch)) }
         }
-        var loads: [(Gates.Slot, ActorKey, Gate.NextLetters)] = []
+        var loads: [(Gates.Slot, ActorKey, Gate.NextCalls)] = []
         let changed = gates.takeChanged()
         for slot in changed {
-            guard let letters = gates[slot].beginJob() else { continue }
-            // A letter does not overtake mail that waits in the queue.
-            let needsLoad = letters.mayFollowMail || !ready.isEmpty && ready.contains(gates.id(of: slot).actor)
-            if !needsLoad, areNew(letters.requests, in: slot), let activation = gates[activation: slot].take() {
-                runWithoutLoad(slot, activation, letterCount: letters.count, context)
+            guard let calls = gates[slot].beginJob() else { continue }
+            // A call does not overtake mail that waits in the queue.
+            let needsLoad = calls.mayFollowMail || !ready.isEmpty && ready.contains(gates.id(of: slot).actor)
+            if !needsLoad, areNew(calls.requests, in: slot), let activation = gates[activation: slot].take() {
+                runWithoutLoad(slot, activation, callCount: calls.count, context)
                 continue
             }
             loads.reserveCapacity(changed.count)
-            loads.append((slot, gates.id(of: slot).actor, letters))
+            loads.append((slot, gates.id(of: slot).actor, calls))
         }
         guard !loads.isEmpty else { return }
         parts.readReplica(
@@ -34,7 +34,7 @@ extension DurableOwner {
     }
 
     /// Whether the requests are known to be no retries. Adds their ids to the actor's filter.
-    private func areNew(_ requests: [Letter.Request], in slot: Gates.Slot) -> Bool {
+    private func areNew(_ requests: [Call.Request], in slot: Gates.Slot) -> Bool {
         guard !requests.isEmpty else { return true }
         guard let activation = gates[activation: slot], var filter = activation.requests.take() else { return false }
         defer { activation.requests = filter.isFull ? nil : filter }
@@ -45,7 +45,8 @@ extension DurableOwner {
 
     /// Covers a time before the next tick.
     mutating func setAlarm(at now: Microseconds, _ context: borrowing Context<Message>) {
-        guard let due = owned.agenda.next, due > now, due - now < parts.times.tick / 1000, due < alarmAt ?? .max else {
+        guard let due = owned.dueQueue.next, due > now, due - now < parts.times.tick / 1000, due < alarmAt ?? .max
+        else {
             return
         }
         alarmAt = due
@@ -55,10 +56,10 @@ extension DurableOwner {
     private mutating func runWithoutLoad(
         _ slot: Gates.Slot,
         _ activation: Activation,
-        letterCount: Int,
+        callCount: Int,
         _ context: borrowing Context<Message>
     ) {
-        let (id, inputs) = (gates.id(of: slot), (0..<letterCount).map { TurnInput.letter(gates[slot].waiting[$0]) })
+        let (id, inputs) = (gates.id(of: slot), (0..<callCount).map { TurnInput.call(gates[slot].waiting[$0]) })
         let needsIsolation = owned.content.shards[id.actor.shard].mayRepeatCrash(inEpoch: id.epoch, owned.members)
         let job = TurnJob(gate: slot, actor: id.actor, activation: activation, inputs: inputs)
         runners.start(job, needsIsolation: needsIsolation, context)
@@ -77,23 +78,23 @@ extension DurableOwner {
             now: now,
             ownedFor: (parts.now - (owned.shards[id.actor.shard]?.since ?? 0)) / 1000,
             lease: parts.times.lease / 1000,
-            mayRunAlone: loners.first ?? id == id,
+            mayRunAlone: isolatedRetries.first ?? id == id,
             holdsInbox: waits.holdsInbox(of: id.actor),
             members: owned.members
         )
         let plan = TurnPlan(gates[slot], loaded, situation) {
             parts.isTooOld($0, forgottenThrough: loaded.forgottenThrough)
         }
-        if let time = plan.wakesAt { owned.agenda.add(id.actor, at: time) }
+        if let time = plan.wakesAt { owned.dueQueue.add(id.actor, at: time) }
         if plan.waitsForFailedServer {
             let text =
                 "has a message that three failed servers have held. Its inbox waits until each is back or removed"
             report(.failedServer, about: id.actor, text)
         }
         if plan.needsToRunAlone {
-            if !loners.contains(id) { loners.append(id) }
-        } else if !loners.isEmpty, !gates[slot].held.contains(where: { $0.item != nil }) {
-            removeLoner(id)
+            if !isolatedRetries.contains(id) { isolatedRetries.append(id) }
+        } else if !isolatedRetries.isEmpty, !gates[slot].held.contains(where: { $0.item != nil }) {
+            removeIsolatedRetry(id)
         }
         guard !plan.inputs.isEmpty else { return hold([], in: slot) }
         let activation =
@@ -105,8 +106,8 @@ extension DurableOwner {
             )
         if loaded.hasRequests {
             activation.requests = loaded.filter
-            for letter in gates[slot].held.compactMap(\.letter) + plan.inputs.compactMap(\.letter) {
-                if let id = letter.request?.id { activation.requests?.insert(id) }
+            for call in gates[slot].held.compactMap(\.call) + plan.inputs.compactMap(\.call) {
+                if let id = call.request?.id { activation.requests?.insert(id) }
             }
         }
         let job = TurnJob(gate: slot, actor: id.actor, activation: activation, inputs: plan.inputs)
@@ -114,10 +115,10 @@ extension DurableOwner {
         runners.start(job, needsIsolation: needsIsolation, context)
     }
 
-    mutating func removeLoner(_ id: GateID) {
-        guard let index = loners.firstIndex(of: id) else { return }
-        loners.remove(at: index)
-        if index == 0, let next = loners.first { wake(next) }
+    mutating func removeIsolatedRetry(_ id: GateID) {
+        guard let index = isolatedRetries.firstIndex(of: id) else { return }
+        isolatedRetries.remove(at: index)
+        if index == 0, let next = isolatedRetries.first { wake(next) }
     }
 
     mutating func hold(_ result: TurnRunners.Result) {
@@ -129,8 +130,8 @@ extension DurableOwner {
         let isHeld = gates[slot].hold(turns)
         if !isHeld { gates.passivate(slot) }
         if isHeld, parts.durable.plantedBug == .earlyReply {
-            for case (let letter?, let verdict?) in turns.map({ ($0.letter, $0.verdict) }) {
-                outboxes.add(verdict, on: letter)
+            for case (let call?, let outcome?) in turns.map({ ($0.call, $0.outcome) }) {
+                outboxes.add(outcome, of: call)
             }
         }
         enqueue(slot)

@@ -5,19 +5,19 @@ import RaftCore
 /// Runs the durable actors that this server owns: loads what they need from the replica, has `TurnRunners` call their
 /// handlers, and releases the output when `Gate` allows it. It never calls a handler or a coder.
 ///
-/// It needs no lease. If a shard has moved, the next flight of each of its actors is refused.
+/// It needs no lease. If a shard has moved, the next commit of each of its actors is refused.
 struct DurableOwner: Behavior {
     enum Message: Sendable {
-        /// This server's router, before its first letter.
+        /// This server's router, before its first call.
         case router(ActorRef<DurableRouter.Message>)
         case host(ClusterName, HostedKind)
         case offered(ClusterName, memberEpoch: UInt64, Result<ClusterAnswer, RaftError>)
-        case letters([RoutedLetter])
+        case calls([RoutedCall])
         case wakes([DurableTable.Wake])
         case loaded([(Gates.Slot, LoadedActor)])
         case rooms([ActorKey: InboxRoom])
-        case ran(ActorRef<Void>, TurnDesk)
-        case runnerEnded(TurnDesk, ExitReason)
+        case ran(ActorRef<Void>, RunnerState)
+        case runnerEnded(RunnerState, ExitReason)
         case proposed(Int, Result<ClusterAnswer, RaftError>)
         case checked(UInt64, ShardMap)
         /// The placement may have changed.
@@ -27,7 +27,7 @@ struct DurableOwner: Behavior {
         /// From the pacer.
         case flush
         /// Replies when the other servers' routers have nothing in flight to this one.
-        case farewell(Reply<Void>)
+        case announceShutdown(Reply<Void>)
         case settled(ServerProcess)
     }
 
@@ -35,32 +35,34 @@ struct DurableOwner: Behavior {
     private static let weightLimit = 2 * ClusterState.serverLimit * 10_000 * RouterRoom.usualWeight
 
     let parts: ClusterParts
-    let courier: ActorRef<Notice>
+    let noticeSender: ActorRef<Notice>
     private var pace: Pace
     var kinds: [ClusterName: HostedKind] = [:]
     var owned: OwnedShards
-    var flights: Flights
+    var pendingCommits: PendingCommits
     var runners: TurnRunners
     var gates = Gates()
     var ready = ReadyQueue()
     var waits = WaitingTurns()
     /// When the log may report each trouble again.
     var reportsAt: [Trouble: UInt64] = [:]
-    /// Gates that wait for a flight. Each is listed once, and keeps its slot because it holds turns.
+    /// Gates that wait for a commit. Each is listed once, and keeps its slot because it holds turns.
     var toCommit: ArraySlice<Gates.Slot> = []
     var toCheck: [Gates.Slot] = []
-    /// Letters for an epoch that the replica has not reached.
-    private var early: [RoutedLetter] = []
+    /// Calls for an epoch that the replica has not reached.
+    private var early: [RoutedCall] = []
     private var weight = 0
     var outboxes: Outboxes
-    /// The first may deliver a suspect alone: see `TurnPlan`.
-    var loners: [GateID] = []
+    /// The actors that must retry a suspect item alone. Only the first of them may do so now: see `TurnPlan`.
+    var isolatedRetries: [GateID] = []
     private var ticks = 0
     var alarmAt: Microseconds?
-    private var farewell: (reply: Reply<Void>, routers: [ServerProcess])?
+    private var shutdownWait: (reply: Reply<Void>, routers: [ServerProcess])?
 
-    init(_ parts: ClusterParts, courier: ActorRef<Notice>, _ pace: Pace) {
-        (self.parts, self.courier, owned, flights) = (parts, courier, OwnedShards(parts), Flights(parts))
+    init(_ parts: ClusterParts, noticeSender: ActorRef<Notice>, _ pace: Pace) {
+        (self.parts, self.noticeSender, owned, pendingCommits) = (
+            parts, noticeSender, OwnedShards(parts), PendingCommits(parts)
+        )
         (self.pace, runners, outboxes) = (pace, TurnRunners(parts), Outboxes(parts))
     }
 
@@ -80,42 +82,43 @@ struct DurableOwner: Behavior {
             owned.add(kind, hosted.fields)
             follow(myself)
         case .offered(let kind, let memberEpoch, let result): owned.offered(kind, memberEpoch: memberEpoch, result)
-        case .letters(let letters): for (letter, epoch) in letters { admit(letter, epoch) }
+        case .calls(let calls): for (call, epoch) in calls { admit(call, epoch) }
         case .wakes(let wakes):
             for (actor, due) in wakes {
                 if due == .max {
-                    owned.agenda.remove(actor)
+                    owned.dueQueue.remove(actor)
                 } else if owned.shards[actor.shard] != nil {
-                    owned.agenda.add(actor, at: due)
+                    owned.dueQueue.add(actor, at: due)
                 }
             }
         case .loaded(let actors):
             let now = owned.timeOfDay
             for (slot, loaded) in actors { run(slot, loaded, at: now, context) }
         case .rooms(let rooms): endWaits(rooms)
-        case .ran(let runner, let desk): if let result = runners.finished(runner, desk) { hold(result) }
-        case .runnerEnded(let desk, let reason):
-            if desk.isGuarded, case .failed = reason {
+        case .ran(let runner, let runnerState): if let result = runners.finished(runner, runnerState) { hold(result) }
+        case .runnerEnded(let runnerState, let reason):
+            if runnerState.isGuarded, case .failed = reason {
                 let limit =
                     "This process survives \(TurnRunners.survivedTraps) such traps. Fix the handler, and restart"
                 parts.log(.error, "a durable actor has trapped after a server failed. \(limit)")
             }
-            if let result = runners.ended(desk, reason) { hold(result) }
+            if let result = runners.ended(runnerState, reason) { hold(result) }
         case .proposed(let lane, let result):
-            for (slot, end) in flights.proposed(lane, result, context.myself) { land(slot, end) }
-        case .checked(let number, let map): for (slot, end) in flights.checked(number, map) { land(slot, end) }
+            for (slot, end) in pendingCommits.proposed(lane, result, context.myself) { finishCommit(slot, end) }
+        case .checked(let number, let map):
+            for (slot, end) in pendingCommits.checked(number, map) { finishCommit(slot, end) }
         case .check: follow(context.myself)
         case .tick: tick(context.myself)
         case .alarm: alarmAt = nil
         case .flush:
             pace.noteSignal()
-            startFlights(context.myself)
+            startCommits(context.myself)
             outboxes.pack()
-        case .farewell(let reply):
+        case .announceShutdown(let reply):
             let others = owned.content.ownership.memberships.filter { $0.server != parts.id && $0.phase != .suspended }
-            farewell = (reply, others.map(\.holder))
-            for other in others { outboxes.addFarewell(to: other.holder) }
-        case .settled(let router): farewell?.routers.removeAll { $0 == router }
+            shutdownWait = (reply, others.map(\.holder))
+            for other in others { outboxes.addShutdownNotice(to: other.holder) }
+        case .settled(let router): shutdownWait?.routers.removeAll { $0 == router }
         }
     }
 
@@ -128,11 +131,13 @@ struct DurableOwner: Behavior {
         }
         setAlarm(at: now, context)
         outboxes.send()
-        if outboxes.hasVerdicts || !toCommit.isEmpty && flights.canCommit || !toCheck.isEmpty && flights.canCheck {
+        if outboxes.hasOutcomes || !toCommit.isEmpty && pendingCommits.canCommit
+            || !toCheck.isEmpty && pendingCommits.canCheck
+        {
             pace.request({ [myself = context.myself] in myself.send(.flush) })
         }
-        if farewell?.routers.contains(where: { parts.reaches($0.server, process: $0.process) }) == false {
-            farewell.take()?.reply()
+        if shutdownWait?.routers.contains(where: { parts.reaches($0.server, process: $0.process) }) == false {
+            shutdownWait.take()?.reply()
         }
     }
 
@@ -143,9 +148,9 @@ struct DurableOwner: Behavior {
 
     mutating func tick(_ myself: ActorRef<Message>) {
         follow(myself)
-        flights.tick(myself)
+        pendingCommits.tick(myself)
         runners.tick()
-        if weight > 0 { removeExpiredLetters() }
+        if weight > 0 { removeExpiredCalls() }
         if !waits.isEmpty {
             parts.readReplica(
                 DurableQuery { [receivers = waits.receivers] table in
@@ -158,47 +163,47 @@ struct DurableOwner: Behavior {
         outboxes.removeEmpty()
     }
 
-    // MARK: Letters
+    // MARK: Calls
 
     mutating func follow(_ myself: ActorRef<Message>) {
-        if owned.follow(myself) { for slot in gates.busy where hasMoved(slot) { land(slot, .stale) } }
-        for (letter, epoch) in exchange(&early, with: []) { place(letter, epoch) }
+        if owned.follow(myself) { for slot in gates.busy where hasMoved(slot) { finishCommit(slot, .stale) } }
+        for (call, epoch) in exchange(&early, with: []) { place(call, epoch) }
     }
 
-    /// Whether the shard has moved, and no flight will report that. A long job would outlast the routers' patience.
+    /// Whether the shard has moved, and no commit will report that. A long job would outlast the routers' patience.
     func hasMoved(_ slot: Gates.Slot) -> Bool {
         guard gates[slot].held.isEmpty, !gates[slot].waiting.isEmpty else { return false }
         let id = gates.id(of: slot)
         return owned.shards[id.actor.shard]?.epoch != id.epoch
     }
 
-    private mutating func admit(_ letter: Letter, _ epoch: UInt64) {
-        weight += letter.weight
-        guard weight > Self.weightLimit else { return place(letter, epoch) }
-        finish(letter, .failed(ClusterError(.limit, "too many messages wait on \(parts.id). Try again later")))
+    private mutating func admit(_ call: Call, _ epoch: UInt64) {
+        weight += call.weight
+        guard weight > Self.weightLimit else { return place(call, epoch) }
+        finish(call, .failed(ClusterError(.limit, "too many messages wait on \(parts.id). Try again later")))
     }
 
-    private mutating func place(_ letter: Letter, _ epoch: UInt64) {
-        let shard = letter.actor.shard
+    private mutating func place(_ call: Call, _ epoch: UInt64) {
+        let shard = call.actor.shard
         guard owned.shards[shard]?.epoch == epoch else {
-            return epoch > owned.content.shards[shard].epoch ? early.append((letter, epoch)) : finish(letter, .moved)
+            return epoch > owned.content.shards[shard].epoch ? early.append((call, epoch)) : finish(call, .moved)
         }
-        gates[gates.open(GateID(actor: letter.actor, epoch: epoch))].add(letter)
+        gates[gates.open(GateID(actor: call.actor, epoch: epoch))].add(call)
     }
 
-    mutating func finish(_ letter: Letter, _ verdict: Verdict) {
-        weight -= letter.weight
-        outboxes.add(verdict, on: letter)
+    mutating func finish(_ call: Call, _ outcome: CallOutcome) {
+        weight -= call.weight
+        outboxes.add(outcome, of: call)
     }
 
     /// Frees the room of asks that have timed out behind a slow turn. An ask that waits for a full inbox fails a little
     /// earlier, so that its caller learns the reason.
-    private mutating func removeExpiredLetters() {
+    private mutating func removeExpiredCalls() {
         let now = parts.now
         for slot in gates.busy {
             let waitsForRoom = gates[slot].waitsForRoom
-            let expired = gates[slot].removeLetters(expiringBy: waitsForRoom ? now + 3 * parts.times.tick : now)
-            for letter in expired { finish(letter, waitsForRoom ? .failed(.receiverFull) : .timedOut) }
+            let expired = gates[slot].removeCalls(expiringBy: waitsForRoom ? now + 3 * parts.times.tick : now)
+            for call in expired { finish(call, waitsForRoom ? .failed(.receiverFull) : .timedOut) }
             if !expired.isEmpty { gates.markChanged(slot) }
         }
     }

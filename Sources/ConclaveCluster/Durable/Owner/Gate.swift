@@ -1,65 +1,65 @@
-/// The turns of one actor in one epoch, from their letters to their release. A pure value.
+/// The output gate of one actor in one epoch: it holds the output of turns until their commit. A pure value.
 ///
 ///     waiting → (load if necessary, run) → held → in flight → released
 ///        ↑                                          │ refused
 ///        └──────────────────────────────────────────┘
 ///
-/// The actor continues while one flight is on its way, and the later turns share the next. A flight is a commit, or a
-/// linearizable check of the epoch if its turns change nothing.
+/// The actor continues while one commit is in flight, and the later turns share the next. If its turns change nothing,
+/// a commit is read-only: it checks the epoch with a linearizable query.
 struct Gate: Sendable {
     static let heldLimit = 256
     /// No further turns run while the held ones take this much memory, or while those of one job do.
     static let heldLimitBytes = 4 << 20
-    /// A flight ends with the turn that reaches this size.
-    static let flightBytes = 1 << 20
+    /// A commit ends with the turn that reaches this size.
+    static let commitBytes = 1 << 20
 
-    /// A letter stays here until its turn is held.
-    private(set) var waiting: [Letter] = []
+    /// A call stays here until its turn is held.
+    private(set) var waiting: [Call] = []
     private(set) var held: [HeldTurn] = []
     /// Whether the inbox may have an item that is due.
     var hasMail = false
     /// How many of `held` are in flight.
-    private var flying = 0
+    private var inFlightCount = 0
     private var isEnqueued = false
     private var heldBytes = 0
     /// The actor is loading or running.
     private var isBusy = false
     /// That work uses this many of `waiting`.
     private var busyCount = 0
-    /// Whether the turn of the first letter waits for room in a receiver's inbox.
+    /// Whether the turn of the first call waits for room in a receiver's inbox.
     var waitsForRoom = false
     /// That work builds on turns that were refused.
     private var isOutdated = false
-    /// How many turns fly alone, to find the one that exceeds a limit.
+    /// How many turns are committed alone, to find the one that exceeds a limit.
     private var singles = 0
 
     var isIdle: Bool { waiting.isEmpty && held.isEmpty && !isBusy && !hasMail }
 
-    mutating func add(_ letter: Letter) { waiting.append(letter) }
+    mutating func add(_ call: Call) { waiting.append(call) }
 
     // MARK: Running
 
-    /// The first waiting letters, which run next.
-    struct NextLetters {
+    /// The first waiting calls, which run next.
+    struct NextCalls {
         let count: Int
-        let requests: [Letter.Request]
+        let requests: [Call.Request]
         /// Whether inbox items may come before them.
         let mayFollowMail: Bool
     }
 
     /// Returns nil unless the actor has work and room.
-    mutating func beginJob() -> NextLetters? {
+    mutating func beginJob() -> NextCalls? {
         let ready = waitsForRoom ? 0 : waiting.count
         guard !isBusy, hasMail || ready > 0, held.count < Self.heldLimit, heldBytes < Self.heldLimitBytes,
             singles == 0 || held.isEmpty
         else { return nil }
         (isBusy, busyCount) = (true, min(ready, singles > 0 ? 1 : Self.heldLimit - held.count))
         let requests = (0..<busyCount).compactMap { waiting[$0].request }
-        return NextLetters(count: busyCount, requests: requests, mayFollowMail: exchange(&hasMail, with: false))
+        return NextCalls(count: busyCount, requests: requests, mayFollowMail: exchange(&hasMail, with: false))
     }
 
-    /// Removes and returns the waiting letters that expire by `time`, except those that the running work uses.
-    mutating func removeLetters(expiringBy time: UInt64) -> [Letter] {
+    /// Removes and returns the waiting calls that expire by `time`, except those that the running work uses.
+    mutating func removeCalls(expiringBy time: UInt64) -> [Call] {
         let kept = isBusy && !isOutdated ? busyCount : 0
         let expired = waiting[kept...].filter { $0.expiresAt <= time }
         guard !expired.isEmpty else { return [] }
@@ -80,7 +80,7 @@ struct Gate: Sendable {
     mutating func hold(_ turns: [HeldTurn]) -> Bool {
         isBusy = false
         guard !exchange(&isOutdated, with: false) else { return false }
-        waiting.removeFirst(turns.indices.count { turns[$0].letter != nil })
+        waiting.removeFirst(turns.indices.count { turns[$0].call != nil })
         append(turns)
         return true
     }
@@ -99,42 +99,42 @@ struct Gate: Sendable {
         return stored
     }
 
-    // MARK: Flights
+    // MARK: Commits
 
-    /// If the gate now begins to wait for a flight, returns whether that is a commit.
+    /// If the gate now begins to wait for a commit, returns whether that commit writes.
     mutating func enqueue() -> Bool? {
-        guard flying == 0, !held.isEmpty, !exchange(&isEnqueued, with: true) else { return nil }
-        return nextFlightCommits
+        guard inFlightCount == 0, !held.isEmpty, !exchange(&isEnqueued, with: true) else { return nil }
+        return nextCommitWrites
     }
 
     /// Once it is true, later turns do not change it.
-    var nextFlightCommits: Bool { (0..<nextFlightCount).contains { !held[$0].steps.isEmpty } }
+    var nextCommitWrites: Bool { (0..<nextCommitTurnCount).contains { !held[$0].steps.isEmpty } }
 
-    private var nextFlightCount: Int {
+    private var nextCommitTurnCount: Int {
         guard singles == 0, held.count > 1 else { return 1 }
         var bytes = 0
         return held.prefix { turn in
             defer { bytes += turn.sizeBytes }
-            return bytes < Self.flightBytes
+            return bytes < Self.commitBytes
         }.count
     }
 
     /// Returns the steps to commit, with only the last state.
-    mutating func beginFlight() -> [CommitStep] {
-        (flying, isEnqueued) = (nextFlightCount, false)
+    mutating func beginCommit() -> [CommitStep] {
+        (inFlightCount, isEnqueued) = (nextCommitTurnCount, false)
         // A turn saves at most once.
-        guard flying > 1 else {
+        guard inFlightCount > 1 else {
             let mayWait = held[0].item != nil && held[0].steps.contains { $0.receiver != nil }
             return mayWait ? held[0].steps + [.mayWait] : held[0].steps
         }
-        let steps = held.prefix(flying).flatMap(\.steps)
+        let steps = held.prefix(inFlightCount).flatMap(\.steps)
         let last = steps.lastIndex(where: \.changesState)
         return steps.indices.compactMap { if case .save = steps[$0], $0 != last { nil } else { steps[$0] } }
     }
 
-    /// The flight was accepted. Returns its turns.
+    /// The commit was accepted. Returns its turns.
     mutating func release() -> [HeldTurn] {
-        let count = exchange(&flying, with: 0)
+        let count = exchange(&inFlightCount, with: 0)
         singles = max(0, singles - count)
         guard count < held.count else {
             heldBytes = 0
@@ -146,33 +146,33 @@ struct Gate: Sendable {
         return turns
     }
 
-    /// The flight exceeded a limit. Its turns and all later ones run again, unless it had only one: `failing` then
+    /// The commit exceeded a limit. Its turns and all later ones run again, unless it had only one: `failing` then
     /// makes the turn that replaces it.
     mutating func refuse(failing: (HeldTurn) -> HeldTurn) {
-        let (count, failed) = (flying, flying == 1 ? held.removeFirst() : nil)
+        let (count, failed) = (inFlightCount, inFlightCount == 1 ? held.removeFirst() : nil)
         rollBack()
         if let failed { append([failing(failed)]) } else { singles = count }
     }
 
-    /// The flight must wait. Its turns and all later ones run again. Returns its turn if it had only one. Otherwise
-    /// they fly alone, to find the one that must wait.
+    /// The commit must wait. Its turns and all later ones run again. Returns its turn if it had only one. Otherwise
+    /// they are committed alone, to find the one that must wait.
     mutating func postpone() -> HeldTurn? {
-        let only = flying == 1 ? held[0] : nil
-        if only == nil { singles = flying }
+        let only = inFlightCount == 1 ? held[0] : nil
+        if only == nil { singles = inFlightCount }
         rollBack()
         return only
     }
 
-    /// The shard has moved. Returns all letters; the first `inFlight` were in the flight.
-    mutating func close() -> (letters: [Letter], inFlight: Int) {
-        let inFlight = held.prefix(flying).count { $0.letter != nil }
+    /// The shard has moved. Returns all calls; the first `inFlight` were being committed.
+    mutating func close() -> (calls: [Call], inFlight: Int) {
+        let inFlight = held.prefix(inFlightCount).count { $0.call != nil }
         rollBack()
         (hasMail, waitsForRoom) = (false, false)
         return (exchange(&waiting, with: []), inFlight)
     }
 
     private mutating func rollBack() {
-        waiting.insert(contentsOf: exchange(&held, with: []).compactMap(\.letter), at: 0)
-        (flying, heldBytes, isOutdated, hasMail) = (0, 0, isBusy, true)
+        waiting.insert(contentsOf: exchange(&held, with: []).compactMap(\.call), at: 0)
+        (inFlightCount, heldBytes, isOutdated, hasMail) = (0, 0, isBusy, true)
     }
 }

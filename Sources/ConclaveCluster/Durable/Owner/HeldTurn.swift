@@ -1,20 +1,20 @@
 /// What a turn handles.
 enum TurnInput: Sendable {
-    case letter(Letter)
+    case call(Call)
     indirect case item(InboxItem)
     /// A turn whose result is known without the handler.
     indirect case decided(HeldTurn)
 
-    var letter: Letter? {
+    var call: Call? {
         switch self {
-        case .letter(let letter): letter
+        case .call(let call): call
         case .item: nil
-        case .decided(let turn): turn.letter
+        case .decided(let turn): turn.call
         }
     }
 }
 
-/// A turn that has run. Its verdict and notices wait for its commit.
+/// A turn that has run. Its outcome and notices wait for its commit.
 struct HeldTurn: Sendable {
     /// What a failure needs to know about an inbox item.
     struct Item {
@@ -24,9 +24,9 @@ struct HeldTurn: Sendable {
         init(_ item: InboxItem) { (id, failures) = (item.id, item.failures) }
     }
 
-    var letter: Letter?
+    var call: Call?
     var item: Item?
-    var verdict: Verdict?
+    var outcome: CallOutcome?
     var steps: [CommitStep] = []
     var notices: [Notice] = []
     /// For the log, once the steps are committed.
@@ -34,7 +34,7 @@ struct HeldTurn: Sendable {
 }
 
 extension HeldTurn {
-    /// Without the state: a flight has only one.
+    /// Without the state: a commit has only one.
     var sizeBytes: Int { steps.reduce(0) { $0 + ($1.changesState ? 0 : $1.sizeBytes) } }
 
     /// With the state, the answers and the notices.
@@ -42,7 +42,7 @@ extension HeldTurn {
         var bytes = 0
         for index in steps.indices { bytes += steps[index].sizeBytes }
         for index in notices.indices { bytes += notices[index].sizeBytes }
-        if case .done(let answers)? = verdict { for case .value(let value) in answers { bytes += value.count } }
+        if case .done(let answers)? = outcome { for case .value(let value) in answers { bytes += value.count } }
         return bytes
     }
 
@@ -59,14 +59,14 @@ extension HeldTurn {
     }
 
     /// A turn that changes nothing but the count of failures.
-    init(letter: Letter?, item: Item?, failed verdict: Verdict, _ failure: Failure) {
-        self.init(letter: letter, item: item, verdict: verdict)
+    init(call: Call?, item: Item?, failed outcome: CallOutcome, _ failure: Failure) {
+        self.init(call: call, item: item, outcome: outcome)
         guard let item else { return }
         let reason =
-            switch verdict {
+            switch outcome {
             case .thrown(let error): error.description
             case .failed(let error): error.description
-            case .done, .moved: preconditionFailure("\(verdict) is no failure")
+            case .done, .moved: preconditionFailure("\(outcome) is no failure")
             }
         let second: Microseconds = 1_000_000
         if failure == .obstacle {
@@ -81,10 +81,10 @@ extension HeldTurn {
         }
     }
 
-    init(_ input: TurnInput, failed verdict: Verdict, _ failure: Failure) {
+    init(_ input: TurnInput, failed outcome: CallOutcome, _ failure: Failure) {
         switch input {
-        case .letter(let letter): self.init(letter: letter, item: nil, failed: verdict, failure)
-        case .item(let item): self.init(letter: nil, item: Item(item), failed: verdict, failure)
+        case .call(let call): self.init(call: call, item: nil, failed: outcome, failure)
+        case .item(let item): self.init(call: nil, item: Item(item), failed: outcome, failure)
         case .decided(let turn): self = turn
         }
     }

@@ -1,10 +1,10 @@
 import Conclave
 
-/// What the owner has for each router. Verdicts for another server wait until `pack`.
+/// What the owner has for each router. Outcomes for another server wait until `pack`.
 struct Outboxes {
     private struct Outbox {
         var queue: PacketQueue
-        var verdicts: [(number: UInt64, verdict: Verdict)] = []
+        var outcomes: [(number: UInt64, outcome: CallOutcome)] = []
     }
 
     /// This server's router.
@@ -14,37 +14,39 @@ struct Outboxes {
 
     init(_ parts: ClusterParts) { self.parts = parts }
 
-    var hasVerdicts: Bool { outboxes.indices.contains { !outboxes[$0].verdicts.isEmpty } }
+    var hasOutcomes: Bool { outboxes.indices.contains { !outboxes[$0].outcomes.isEmpty } }
 
-    mutating func add(_ verdict: Verdict, on letter: Letter) {
-        let index = index(of: letter.origin)
-        if outboxes[index].verdicts.isEmpty { outboxes[index].verdicts.reserveCapacity(Packet.usualCount) }
-        outboxes[index].verdicts.append((letter.number, verdict))
+    mutating func add(_ outcome: CallOutcome, of call: Call) {
+        let index = index(of: call.origin)
+        if outboxes[index].outcomes.isEmpty { outboxes[index].outcomes.reserveCapacity(Packet.usualCount) }
+        outboxes[index].outcomes.append((call.number, outcome))
     }
 
-    mutating func addFarewell(to router: ServerProcess) { outboxes[index(of: router)].queue.add(.farewell, parts) }
+    mutating func addShutdownNotice(to router: ServerProcess) {
+        outboxes[index(of: router)].queue.add(.shutdownNotice, parts)
+    }
 
     mutating func pack() {
-        for index in outboxes.indices where !outboxes[index].verdicts.isEmpty {
+        for index in outboxes.indices where !outboxes[index].outcomes.isEmpty {
             guard outboxes[index].queue.receiver != parts.own else { continue }
-            outboxes[index].queue.add(.verdicts(exchange(&outboxes[index].verdicts, with: [])), parts)
+            outboxes[index].queue.add(.outcomes(exchange(&outboxes[index].outcomes, with: [])), parts)
         }
     }
 
-    /// Sends the packets for which there is room, and the verdicts for this server.
+    /// Sends the packets for which there is room, and the outcomes for this server.
     mutating func send() {
         for index in outboxes.indices {
             let receiver = outboxes[index].queue.receiver
-            if receiver == parts.own, !outboxes[index].verdicts.isEmpty {
-                let verdicts = exchange(&outboxes[index].verdicts, with: [])
-                router?.send(.verdicts(verdicts, from: receiver))
+            if receiver == parts.own, !outboxes[index].outcomes.isEmpty {
+                let outcomes = exchange(&outboxes[index].outcomes, with: [])
+                router?.send(.outcomes(outcomes, from: receiver))
             } else if !outboxes[index].queue.isEmpty {
-                outboxes[index].queue.flush(to: parts.post(at: receiver.server))
+                outboxes[index].queue.flush(to: parts.packetService(at: receiver.server))
             }
         }
     }
 
-    mutating func removeEmpty() { outboxes.removeAll { $0.queue.isEmpty && $0.verdicts.isEmpty } }
+    mutating func removeEmpty() { outboxes.removeAll { $0.queue.isEmpty && $0.outcomes.isEmpty } }
 
     private mutating func index(of router: ServerProcess) -> Int {
         if let index = outboxes.indices.first(where: { outboxes[$0].queue.receiver == router }) { return index }

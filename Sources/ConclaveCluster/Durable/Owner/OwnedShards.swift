@@ -14,7 +14,7 @@ struct OwnedShards {
     private(set) var content = ReplicaView.Content()
     private(set) var shards: [ShardID: Shard] = [:]
     private(set) var members = MemberStatus()
-    var agenda = Agenda()
+    var dueQueue = DueQueue()
     /// The kinds that this server hosts, sorted.
     private var kinds: [ClusterName] = []
     private var fields: [ClusterName: KindFields] = [:]
@@ -67,7 +67,7 @@ struct OwnedShards {
         guard !gained.isEmpty else { return true }
         parts.readReplica(
             DurableQuery { table in
-                // The agenda puts them in order.
+                // The due queue puts them in order.
                 let wakes = gained.flatMap { id in
                     (table.shards[id]?.inboxes ?? [:]).compactMap { key, inbox in
                         inbox.nextDue.map { (ActorKey(kind: id.kind, key: key), $0) }

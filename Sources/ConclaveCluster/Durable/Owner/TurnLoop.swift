@@ -7,14 +7,14 @@ private struct Unreadable: Error { let error: ClusterError }
 /// Calls the user's code.
 final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
     // SAFETY: see `Activation`.
-    /// A job starts no further letter after this time.
-    private static var letterNanoseconds: UInt64 { 10_000_000 }
+    /// A job starts no further call after this time.
+    private static var callNanoseconds: UInt64 { 10_000_000 }
 
     private let cluster: ActorCluster
     private let key: ActorKey
     private let keyText: String
     private let fieldsOfVersion: Set<UInt64>
-    /// How many items have run since the last letter.
+    /// How many items have run since the last call.
     @exclusivity(unchecked) private var itemStreak = 0
     /// Nil before the first turn, during a turn, and after a failure or a deletion.
     @exclusivity(unchecked) private var opened: OpenedState<Actor>?
@@ -26,33 +26,33 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
 
     override func passivate() { _ = opened.take() }
 
-    /// The items come first. Letters that do not run remain at the gate.
-    override func run(_ inputs: [TurnInput], at desk: TurnDesk) {
+    /// The items come first. Calls that do not run remain at the gate.
+    override func run(_ inputs: [TurnInput], with runnerState: RunnerState) {
         var (steps, bytes, hasFailedItem) = ([CommitStep](), 0, false)
-        var lettersEndAt = UInt64.max
+        var callsEndAt = UInt64.max
         for index in inputs.indices {
             let now = cluster.parts.now
             if case .item(let item) = inputs[index] {
                 let isEnded = item.timer.map { name in steps.contains { $0.ends(timer: name) } } ?? false
                 if hasFailedItem || isEnded || bytes >= Gate.heldLimitBytes { continue }
                 itemStreak += 1
-            } else if let letter = inputs[index].letter {
-                // Large items must not hold back the letters forever, and slow letters not each other's answers.
-                guard bytes < Gate.heldLimitBytes || itemStreak >= Gate.heldLimit, now < lettersEndAt else { return }
-                (itemStreak, lettersEndAt) = (0, min(lettersEndAt, now + Self.letterNanoseconds))
-                guard now < letter.expiresAt else {
-                    desk.end(HeldTurn(letter: letter, verdict: .timedOut))
+            } else if let call = inputs[index].call {
+                // Large items must not hold back the calls forever, and slow calls not each other's answers.
+                guard bytes < Gate.heldLimitBytes || itemStreak >= Gate.heldLimit, now < callsEndAt else { return }
+                (itemStreak, callsEndAt) = (0, min(callsEndAt, now + Self.callNanoseconds))
+                guard now < call.expiresAt else {
+                    runnerState.end(HeldTurn(call: call, outcome: .timedOut))
                     continue
                 }
             }
-            desk.begin(index, at: now)
-            let turn = run(inputs[index], desk.replies)
+            runnerState.begin(index, at: now)
+            let turn = run(inputs[index], runnerState.replies)
             bytes += turn.memoryBytes
             if turn.item != nil {
                 steps += turn.steps
                 if turn.warning != nil { hasFailedItem = true }
             }
-            desk.end(turn)
+            runnerState.end(turn)
         }
     }
 
@@ -61,7 +61,7 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
         let message: [UInt8]
         switch input {
         case .decided(let turn): return turn
-        case .letter(let letter): (turn, message) = (HeldTurn(letter: letter), letter.message)
+        case .call(let call): (turn, message) = (HeldTurn(call: call), call.message)
         case .item(let item): (turn, message) = (HeldTurn(item: .init(item), steps: [.consume(item.id)]), item.message)
         }
         do {
@@ -85,16 +85,16 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
         defer { if SimulatedThread.sendCount != sends { cluster.parts.durable.onDirectSend?(key.description) } }
         try state.value.receive(message, &turn)
 
-        let verdict = Verdict.done(try replies.takeAnswers(cluster.parts))
+        let outcome = CallOutcome.done(try replies.takeAnswers(cluster.parts))
         let saved = turn.isDeleted ? nil : try state.save()
         if !turn.steps.isEmpty { held.steps += turn.steps }
         if let saved { held.steps.append(.save(saved)) }
         if turn.isDeleted { held.steps.append(.delete) }
-        if let request = held.letter?.request {
+        if let request = held.call?.request {
             let deadline = cluster.parts.commitDeadline(of: request)
-            held.steps.append(.remember(request.id, answer: verdict.stored, digest: request.digest, deadline: deadline))
+            held.steps.append(.remember(request.id, answer: outcome.stored, digest: request.digest, deadline: deadline))
         }
-        (held.verdict, held.notices) = (verdict, turn.notices)
+        (held.outcome, held.notices) = (outcome, turn.notices)
         if turn.isDeleted || saved != nil { stored = saved }
         if !turn.isDeleted { opened = state }
     }

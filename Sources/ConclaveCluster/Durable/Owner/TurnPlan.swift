@@ -9,23 +9,23 @@ struct LoadedActor: Sendable {
     /// The items that are due, in order.
     let items: [InboxItem]
     let nextDue: Microseconds?
-    /// How many of the waiting letters may run.
-    let letterCount: Int
+    /// How many of the waiting calls may run.
+    let callCount: Int
     /// Those of their requests that were done before.
     private(set) var done: [ClusterName: RequestLog.Done] = [:]
     private(set) var forgottenThrough: Microseconds = 0
     let hasRequests: Bool
-    /// Only if the letters have request ids.
+    /// Only if the calls have request ids.
     private(set) var filter: RequestFilter?
 
-    init(_ actor: ActorKey, for letters: Gate.NextLetters, at now: Microseconds, from table: DurableTable) {
-        (state, shard, letterCount) = (table.state(of: actor), table.map[actor.shard], letters.count)
+    init(_ actor: ActorKey, for calls: Gate.NextCalls, at now: Microseconds, from table: DurableTable) {
+        (state, shard, callCount) = (table.state(of: actor), table.map[actor.shard], calls.count)
         let inbox = table.inbox(of: actor)
         (items, nextDue) = (inbox?.due(at: now, limit: Self.itemLimit) ?? [], inbox?.nextDue)
-        hasRequests = !letters.requests.isEmpty
+        hasRequests = !calls.requests.isEmpty
         if hasRequests {
             let log = table.requests(of: actor)
-            for request in letters.requests { done[request.id] = log?.find(request.id) }
+            for request in calls.requests { done[request.id] = log?.find(request.id) }
             forgottenThrough = table.shards[actor.shard]?.forgottenThrough ?? 0
             filter = RequestFilter(log, forgottenThrough: forgottenThrough)
         }
@@ -97,34 +97,35 @@ struct TurnPlan {
     private(set) var waitsForFailedServer = false
 
     /// - Parameter isTooOld: whether the request may repeat one whose id is forgotten.
-    init(_ gate: Gate, _ loaded: LoadedActor, _ situation: Situation, isTooOld: (Letter.Request) -> Bool) {
+    init(_ gate: Gate, _ loaded: LoadedActor, _ situation: Situation, isTooOld: (Call.Request) -> Bool) {
         if loaded.items.isEmpty { wakesAt = loaded.nextDue }
         if !situation.holdsInbox { addItems(Self.unhandled(loaded.items, after: gate.held), loaded.shard, situation) }
         var seen: Set<ClusterName> = []
-        for letter in gate.waiting.prefix(loaded.letterCount) {
-            var verdict: Verdict?
-            if let request = letter.request {
+        for call in gate.waiting.prefix(loaded.callCount) {
+            var outcome: CallOutcome?
+            if let request = call.request {
                 // A repetition waits until the first one is held.
                 guard seen.insert(request.id).inserted else { break }
                 if let done = loaded.done[request.id] ?? Self.done(request.id, among: gate.held) {
-                    verdict = Self.verdict(on: request, of: letter.actor, after: done)
+                    outcome = Self.outcome(of: request, to: call.actor, after: done)
                 } else if isTooOld(request) {
-                    verdict = .failed(.tooOld)
+                    outcome = .failed(.tooOld)
                 }
             }
-            inputs.append(verdict.map { .decided(HeldTurn(letter: letter, verdict: $0)) } ?? .letter(letter))
+            inputs.append(outcome.map { .decided(HeldTurn(call: call, outcome: $0)) } ?? .call(call))
         }
     }
 
     private static func done(_ id: ClusterName, among held: [HeldTurn]) -> RequestLog.Done? {
-        for turn in held where turn.letter?.request?.id == id {
+        for turn in held where turn.call?.request?.id == id {
             if case .remember(_, let answer, let digest, _)? = turn.steps.last { return (digest, answer) }
         }
         return nil
     }
 
-    private static func verdict(on retry: Letter.Request, of actor: ActorKey, after done: RequestLog.Done) -> Verdict {
-        guard let difference = retry.digest.difference(to: done.digest) else { return Verdict(stored: done.answer) }
+    private static func outcome(of retry: Call.Request, to actor: ActorKey, after done: RequestLog.Done) -> CallOutcome
+    {
+        guard let difference = retry.digest.difference(to: done.digest) else { return CallOutcome(stored: done.answer) }
         let text = "\(actor) has used the request id \(retry.id) for a message with \(difference)"
         return .failed(ClusterError(.invalid, text + ". This one has had no effect. Give each request its own id"))
     }

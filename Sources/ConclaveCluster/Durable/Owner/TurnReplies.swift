@@ -20,7 +20,7 @@ final class TurnReplies: ReplyReader {
     func reply<Value: Codable>(at index: Int) throws -> Reply<Value> {
         // A type may read a field twice, for example to try two layouts.
         if let known = made.last(where: { $0.index == index }), known.type == Value.self { return Reply(known.reply) }
-        guard (0..<Verdict.replyLimit).contains(index) else { throw UnreadableClusterData() }
+        guard (0..<CallOutcome.replyLimit).contains(index) else { throw UnreadableClusterData() }
         let reply = KeptReply(in: root)
         made.append(Made(index: index, type: Value.self, reply: reply))
         return Reply(reply)

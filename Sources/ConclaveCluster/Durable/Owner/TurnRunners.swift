@@ -11,7 +11,7 @@ struct TurnJob: Sendable {
 }
 
 /// The job of one runner, and its results. They are readable even if the handler traps.
-final class TurnDesk: @unchecked Sendable {
+final class RunnerState: @unchecked Sendable {
     // SAFETY: only the runner uses `replies`.
     fileprivate struct Work {
         var job: TurnJob?
@@ -71,7 +71,7 @@ final class TurnDesk: @unchecked Sendable {
 /// A job that may have ended another process runs with trap isolation, in a second system if this one has none.
 struct TurnRunners {
     typealias Result = (gate: Gates.Slot, turns: [HeldTurn], activation: Activation?)
-    private typealias Runner = (actor: ActorRef<Void>, desk: TurnDesk)
+    private typealias Runner = (actor: ActorRef<Void>, runnerState: RunnerState)
 
     private struct Pool {
         var idle: [Runner] = []
@@ -85,7 +85,7 @@ struct TurnRunners {
 
         mutating func retireUnused() {
             for unused in idle.prefix(unusedCount) {
-                unused.desk.isRetired.store(true, ordering: .relaxed)
+                unused.runnerState.isRetired.store(true, ordering: .relaxed)
                 unused.actor.stop()
             }
             idle.removeFirst(min(unusedCount, idle.count))
@@ -97,7 +97,7 @@ struct TurnRunners {
 
     private let parts: ClusterParts
     private var (own, guarded) = (Pool(), Pool())
-    private var desks: [ObjectIdentifier: TurnDesk] = [:]
+    private var runnerStates: [ObjectIdentifier: RunnerState] = [:]
     /// Made for the first suspect job. It ends with the owner.
     private var guardedSystem: ActorSystem?
 
@@ -107,29 +107,33 @@ struct TurnRunners {
         let isGuarded = needsIsolation && context.system.forgoesTrapIsolation
         // Spawning fails only while this server stops.
         guard let runner = (isGuarded ? guarded.take() : own.take()) ?? (try? spawn(isGuarded, context)) else { return }
-        runner.desk.work.withLock { $0.job = job }
+        runner.runnerState.work.withLock { $0.job = job }
         runner.actor.send(())
     }
 
-    mutating func finished(_ runner: ActorRef<Void>, _ desk: TurnDesk) -> Result? {
-        if desk.isGuarded { guarded.idle.append((runner, desk)) } else { own.idle.append((runner, desk)) }
-        return desk.clear(after: nil)
+    mutating func finished(_ runner: ActorRef<Void>, _ runnerState: RunnerState) -> Result? {
+        if runnerState.isGuarded {
+            guarded.idle.append((runner, runnerState))
+        } else {
+            own.idle.append((runner, runnerState))
+        }
+        return runnerState.clear(after: nil)
     }
 
-    mutating func ended(_ desk: TurnDesk, _ reason: ExitReason) -> Result? {
-        desks[ObjectIdentifier(desk)] = nil
-        if !desk.isRetired.load(ordering: .relaxed) {
-            own.idle.removeAll { $0.desk === desk }
-            guarded.idle.removeAll { $0.desk === desk }
+    mutating func ended(_ runnerState: RunnerState, _ reason: ExitReason) -> Result? {
+        runnerStates[ObjectIdentifier(runnerState)] = nil
+        if !runnerState.isRetired.load(ordering: .relaxed) {
+            own.idle.removeAll { $0.runnerState === runnerState }
+            guarded.idle.removeAll { $0.runnerState === runnerState }
         }
-        return desk.clear(after: reason)
+        return runnerState.clear(after: reason)
     }
 
     mutating func tick() {
         own.retireUnused()
         guarded.retireUnused()
         guard case let now = parts.now, now >= parts.times.lease else { return }
-        for actor in desks.values.compactMap({ $0.takeTurn(begunBy: now - parts.times.lease) }).sorted() {
+        for actor in runnerStates.values.compactMap({ $0.takeTurn(begunBy: now - parts.times.lease) }).sorted() {
             let text = "has been in one turn for more than \(parts.times.lease / 1_000_000) ms. Its messages wait"
             parts.log(.warning, about: actor, text + ". Keep slow and blocking work out of handlers")
         }
@@ -137,18 +141,18 @@ struct TurnRunners {
 
     private mutating func spawn(_ isGuarded: Bool, _ context: borrowing Context<DurableOwner.Message>) throws -> Runner
     {
-        let (desk, owner) = (TurnDesk(isGuarded: isGuarded, in: parts.root), context.myself)
+        let (runnerState, owner) = (RunnerState(isGuarded: isGuarded, in: parts.root), context.myself)
         let (options, delay) = (SpawnOptions(restart: .temporary), parts.durable.jobDelay)
         if isGuarded, guardedSystem == nil { guardedSystem = try startGuardedSystem(context) }
         let runner =
             if isGuarded, let guardedSystem {
-                try guardedSystem.spawn(options: options) { TurnRunner(desk, owner, delay) }
+                try guardedSystem.spawn(options: options) { TurnRunner(runnerState, owner, delay) }
             } else {
-                try context.spawn(nil, options: options) { TurnRunner(desk, owner, delay) }
+                try context.spawn(nil, options: options) { TurnRunner(runnerState, owner, delay) }
             }
-        context.monitor(runner) { .runnerEnded(desk, $0) }
-        desks[ObjectIdentifier(desk)] = desk
-        return (runner, desk)
+        context.monitor(runner) { .runnerEnded(runnerState, $0) }
+        runnerStates[ObjectIdentifier(runnerState)] = runnerState
+        return (runner, runnerState)
     }
 
     private func startGuardedSystem(_ context: borrowing Context<DurableOwner.Message>) throws -> ActorSystem {
@@ -163,27 +167,27 @@ struct TurnRunners {
 private struct TurnRunner: Behavior {
     typealias Delay = @Sendable (_ kind: String, _ key: String) -> Duration?
 
-    private let desk: TurnDesk
+    private let runnerState: RunnerState
     private let owner: ActorRef<DurableOwner.Message>
     /// See `DurableOptions.jobDelay`.
     private let delay: Delay?
     private var isDelayed = false
 
-    init(_ desk: TurnDesk, _ owner: ActorRef<DurableOwner.Message>, _ delay: Delay?) {
-        (self.desk, self.owner, self.delay) = (desk, owner, delay)
+    init(_ runnerState: RunnerState, _ owner: ActorRef<DurableOwner.Message>, _ delay: Delay?) {
+        (self.runnerState, self.owner, self.delay) = (runnerState, owner, delay)
     }
 
     mutating func receive(_ message: consuming Void, _ context: borrowing Context<Void>) {
-        guard let job = desk.work.withLock({ $0.job }) else { return }
+        guard let job = runnerState.work.withLock({ $0.job }) else { return }
         if let delay, !exchange(&isDelayed, with: false), let time = delay(job.actor.kind.text, job.actor.key.text) {
             isDelayed = true
-            desk.work.withLock { $0.beganAt = context.now.nanoseconds }
+            runnerState.work.withLock { $0.beganAt = context.now.nanoseconds }
             context.after(time, send: ())
             return
         }
-        job.activation.run(job.inputs, at: desk)
+        job.activation.run(job.inputs, with: runnerState)
         // Its `deinit` may trap too.
-        if desk.isGuarded { job.activation.passivate() }
-        owner.send(.ran(context.myself, desk))
+        if runnerState.isGuarded { job.activation.passivate() }
+        owner.send(.ran(context.myself, runnerState))
     }
 }

@@ -1,7 +1,7 @@
 /// The turns that the log has refused for now, and that run again later. A pure value; times are nanoseconds.
 ///
 /// Most wait for room in a full inbox, and get it in the order of their arrival. The turn of an inbox item holds back
-/// the rest of that inbox, and the turn of a letter holds back the later letters.
+/// the rest of that inbox, and the turn of a call holds back the later calls.
 struct WaitingTurns {
     struct Wait {
         let id: GateID
@@ -22,7 +22,7 @@ struct WaitingTurns {
     /// May include turns that have run or timed out since. Ending their wait is harmless.
     private var waits: [Wait] = []
     private var heldInboxes: Set<ActorKey> = []
-    private(set) var letterCount = 0
+    private(set) var callCount = 0
 
     var isEmpty: Bool { waits.isEmpty }
 
@@ -32,10 +32,10 @@ struct WaitingTurns {
 
     mutating func add(_ wait: Wait) {
         waits.append(wait)
-        if wait.isItem { heldInboxes.insert(wait.id.actor) } else { letterCount += 1 }
+        if wait.isItem { heldInboxes.insert(wait.id.actor) } else { callCount += 1 }
     }
 
-    /// Call this when a letter's turn has changed the inbox, because it may have removed the item that waits.
+    /// Use this when the turn of a call has changed the inbox, because it may have removed the item that waits.
     mutating func releaseInbox(of actor: ActorKey) { if !heldInboxes.isEmpty { heldInboxes.remove(actor) } }
 
     /// Removes and returns the waits that are over. Those that have only reached `retriesAt` keep the need that lacks.
@@ -53,7 +53,7 @@ struct WaitingTurns {
             } else {
                 for need in exchange(&wait.needs, with: []) { rooms[need.receiver]?.free -= need.count }
             }
-            if wait.isItem { heldInboxes.remove(wait.id.actor) } else { letterCount -= 1 }
+            if wait.isItem { heldInboxes.remove(wait.id.actor) } else { callCount -= 1 }
             ended.append(wait)
         }
         return ended

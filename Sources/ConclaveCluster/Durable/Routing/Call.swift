@@ -1,94 +1,165 @@
-import Conclave
-import ConclaveCoding
 import ConclaveRemote
+import RaftCore
 
-/// A letter, and the replies that wait for its verdict.
-struct Call: Sendable {
-    let letter: Letter
-    let replies: [any CallerReply]
-    let type: Any.Type
-    let share: RouterRoom.Share
-    /// A caller of `sendWhenRoom` waits until it is released.
-    var ticket: (any AnyObject & Sendable)?
-    /// False if it has waited behind its key's window, and has given its room to other calls.
-    var holdsRoom = true
-    var isInFlight = false
+/// One start of one server.
+struct ServerProcess: Hashable, Sendable {
+    let server: NodeID
+    let process: UInt64
+}
 
-    /// An estimate of its memory.
-    var sizeBytes: Int { 300 + letter.message.count }
-
-    /// Whether the caller has stopped waiting. After a pause of the process, its timer may not have fired yet.
-    func isAbandoned(at now: UInt64) -> Bool {
-        now >= letter.expiresAt || !replies.isEmpty && !replies.contains { $0.isAwaited }
+/// A caller's message, on its way from a router to the actor's owner.
+///
+/// A class, because it is passed on many times, and a copy would retain each field.
+final class Call: Sendable {
+    struct Request: Sendable {
+        let id: ClusterName
+        var digest = MessageDigest()
+        /// When the ask began, on this process's clock. That may be before the clock's start.
+        let askedAt: Int64
     }
 
-    func finish(_ verdict: Verdict, _ parts: ClusterParts) {
-        let error: any Error
-        switch verdict {
+    /// About 36 years in nanoseconds. A longer timeout counts as none.
+    static let longestTime = DurableLimit.number
+
+    let actor: ActorKey
+    let request: Request?
+    let message: [UInt8]
+    /// When the ask times out, on this process's clock. No turn starts from then on. `.max` for a send.
+    let expiresAt: UInt64
+    let origin: ServerProcess
+    /// Counts the calls of the origin.
+    let number: UInt64
+
+    init(
+        for actor: ActorKey,
+        request: Request?,
+        message: [UInt8],
+        expiresAt: UInt64,
+        from origin: ServerProcess,
+        number: UInt64
+    ) {
+        (self.actor, self.request, self.message, self.expiresAt) = (actor, request, message, expiresAt)
+        (self.origin, self.number) = (origin, number)
+    }
+
+    /// Limits both the number and the size of calls.
+    var weight: Int { 4096 + message.count }
+}
+
+/// A call with its shard's epoch, as the router knows it.
+typealias RoutedCall = (call: Call, epoch: UInt64)
+
+/// What the handler did with one `Reply`.
+enum Answer: Equatable, Sendable {
+    case value([UInt8])
+    indirect case thrown(RemoteError)
+    case none
+}
+
+/// What became of a call. The owner sends it to the call's router.
+enum CallOutcome: Equatable, Sendable {
+    /// The turn is committed. The answers are in the order of the message's replies.
+    case done([Answer])
+    /// The handler threw, and nothing has changed.
+    indirect case thrown(RemoteError)
+    indirect case failed(ClusterError)
+    /// The shard has moved. Neither this call nor a later one for that actor and epoch has any effect.
+    case moved
+}
+
+extension Done {
+    /// Most writes are answered with it.
+    static let encoded = (try? encodeDurable(Done())) ?? []
+}
+
+extension CallOutcome {
+    static let replyLimit = 256
+
+    /// The form in which a request id keeps it. Empty if it is too large.
+    var stored: [UInt8] {
+        var writer = FieldWriter()
+        writer.put(self)
+        return writer.bytes.count <= RequestLog.answerLimitBytes ? writer.bytes : []
+    }
+
+    init(stored: [UInt8]) {
+        var from = FieldReader(stored[...])
+        let text = "the request with this id was done before, but its answer is not kept. Do not repeat it"
+        self = (try? from.outcome()) ?? .failed(ClusterError(.alreadyDone, text))
+    }
+}
+
+extension String {
+    /// At most `DurableLimit.reasonBytes` of UTF-8.
+    var shortened: [UInt8] { Array(utf8.prefix(DurableLimit.reasonBytes)) }
+}
+
+extension FieldWriter {
+    mutating func put(_ outcome: CallOutcome) {
+        switch outcome {
         case .done(let answers):
-            for index in replies.indices {
-                let reply = replies[index]
-                switch index < answers.count ? answers[index] : .none {
-                case .value(let bytes): reply.succeed(bytes)
-                case .thrown(let error): reply.fail(parts.errors.unpack(error))
-                case .none: reply.fail(AskError.unanswered)
+            put(byte: 1)
+            put(count: answers.count)
+            for answer in answers {
+                switch answer {
+                case .none: put(byte: 0)
+                case .value(let bytes):
+                    put(byte: 1)
+                    put(blob: bytes)
+                case .thrown(let error): put(error)
                 }
             }
-            return
-        case .thrown(let thrown): error = parts.errors.unpack(thrown)
-        case .failed(let failure) where failure.reason == .timeout && !replies.isEmpty:
-            for reply in replies where reply.isAwaited { reply.fail(AskError.timeout) }
-            return
-        case .failed(let failure): error = failure
-        case .moved: preconditionFailure("a letter that was refused must be sent again")
+        case .thrown(let error): put(error)
+        case .failed(let error): put(3, error.reason.description, error.description)
+        case .moved: put(byte: 4)
         }
-        for reply in replies { reply.fail(error) }
-        if replies.isEmpty { parts.noteDeadLetter(for: letter.actor.description, of: type, error) }
+    }
+
+    private mutating func put(_ error: RemoteError) {
+        guard let original = error.original else { return put(2, error.typeName, error.text) }
+        put(5, error.typeName, error.text)
+        put(blob: original.name)
+        put(blob: original.bytes)
+    }
+
+    private mutating func put(_ code: UInt8, _ name: String, _ text: String) {
+        put(byte: code)
+        put(blob: name.shortened)
+        put(blob: text.shortened)
     }
 }
 
-/// A caller's `Reply`, whatever its value.
-protocol CallerReply: Sendable {
-    var isAwaited: Bool { get }
-    var remainingTime: Duration { get }
-    func succeed(_ bytes: [UInt8])
-    func fail(_ error: any Error)
-}
-
-private struct TypedReply<Value: Decodable>: CallerReply {
-    /// SAFETY: the value was just decoded, so nothing else refers to it.
-    private struct Decoded: @unchecked Sendable { let value: Value }
-
-    let reply: Reply<Value>
-
-    var isAwaited: Bool { reply.isAwaited }
-    var remainingTime: Duration { reply.remainingTime }
-
-    func succeed(_ bytes: [UInt8]) {
-        // SAFETY: the cast is to the type that `reply` has.
-        if Value.self == Done.self, bytes == Done.encoded { return unsafeBitCast(reply, to: Reply<Done>.self)(Done()) }
-        do {
-            let decoded = try bytes.withUnsafeBytes {
-                Decoded(value: try WireFormat.decode(Value.self, from: $0, context: nil))
+extension FieldReader {
+    mutating func outcome() throws(UnreadableClusterData) -> CallOutcome {
+        switch try byte() {
+        case 1:
+            var answers: [Answer] = []
+            for _ in 0..<(try count(atMost: CallOutcome.replyLimit)) {
+                switch try byte() {
+                case 0: answers.append(.none)
+                case 1: answers.append(.value(try blob()))
+                case 2: answers.append(.thrown(try RemoteError(typeName: text(), text: text())))
+                case 5: answers.append(.thrown(try declaredError()))
+                default: throw UnreadableClusterData()
+                }
             }
-            reply(decoded.value)
-        } catch {
-            fail(ClusterError(.alreadyDone, "the request was done, but this build cannot read its answer: \(error)"))
+            return .done(answers)
+        case 2: return .thrown(try RemoteError(typeName: text(), text: text()))
+        case 3: return .failed(try ClusterError(ClusterError.Reason(description: text()), text()))
+        case 4: return .moved
+        case 5: return .thrown(try declaredError())
+        default: throw UnreadableClusterData()
         }
     }
 
-    func fail(_ error: any Error) { reply(throwing: error) }
-}
+    private mutating func declaredError() throws(UnreadableClusterData) -> RemoteError {
+        var error = try RemoteError(typeName: text(), text: text())
+        let name = try blob(atMost: EncodedError.nameLimitBytes)
+        error.original = EncodedError(name: name, bytes: try blob(atMost: EncodedError.limitBytes))
+        return error
+    }
 
-final class ReplyCollector: ReplyWriter {
-    // SAFETY: no access spans a call of a user's code.
-    @exclusivity(unchecked) var replies: [any CallerReply] = []
-
-    func index<Value: Codable>(of reply: Reply<Value>) throws -> Int {
-        guard replies.count < Verdict.replyLimit else {
-            throw ClusterError(.limit, "it holds more than \(Verdict.replyLimit) replies")
-        }
-        replies.append(TypedReply(reply: reply))
-        return replies.count - 1
+    private mutating func text() throws(UnreadableClusterData) -> String {
+        String(decoding: try blob(atMost: DurableLimit.reasonBytes), as: UTF8.self)
     }
 }

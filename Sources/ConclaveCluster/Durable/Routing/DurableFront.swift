@@ -23,12 +23,12 @@ struct DurableFront<Actor: DurableBehavior>: Behavior {
         var refused: (message: Actor.Message, error: any Error)?
         (consume message).open { key, message, requestID, ticket in
             do {
-                var call = try makeCall(message, for: key, requestID, share)
-                call.ticket = ticket
-                guard room.take(call.letter.weight, of: share, for: ActorHandle(context.myself)) else {
-                    return call.finish(.failed(.stopped), parts)
+                var pending = try makePendingCall(message, for: key, requestID, share)
+                pending.ticket = ticket
+                guard room.take(pending.call.weight, of: share, for: ActorHandle(context.myself)) else {
+                    return pending.finish(.failed(.stopped), parts)
                 }
-                router.send(.send(call))
+                router.send(.send(pending))
             } catch {
                 _ = try? encodeDurable(message, limit: ReplyRefuser.limitBytes, context: ReplyRefuser(error))
                 parts.noteDeadLetter(for: kind.text, of: Actor.Message.self, error)
@@ -50,8 +50,9 @@ struct DurableFront<Actor: DurableBehavior>: Behavior {
         AskError.undeliverable(error).failAsks { refused = nil }
     }
 
-    private func makeCall(_ message: Actor.Message, for key: String, _ id: RequestID?, _ share: RouterRoom.Share) throws
-        -> Call
+    private func makePendingCall(_ message: Actor.Message, for key: String, _ id: RequestID?, _ share: RouterRoom.Share)
+        throws
+        -> PendingCall
     {
         let collector = ReplyCollector()
         let bytes = try encodeDurable(message, limit: parts.durable.messageLimitBytes, context: collector)
@@ -60,13 +61,13 @@ struct DurableFront<Actor: DurableBehavior>: Behavior {
             let arguments = Actor.comparesRetriedArguments ? argumentDigest(of: message) : 0
             let timeout = id.timeout.nanoseconds
             let waited = timeout - min(remaining, timeout)
-            return try Letter.Request(
+            return try Call.Request(
                 id: ClusterName(id.text, as: "a request id"),
                 digest: MessageDigest(caseName: caseDigest(of: bytes), arguments: arguments),
-                askedAt: Int64(clamping: parts.now) - Int64(min(waited, Letter.longestTime))
+                askedAt: Int64(clamping: parts.now) - Int64(min(waited, Call.longestTime))
             )
         }
-        let letter = try Letter(
+        let call = try Call(
             for: ActorKey(kind: kind, key: ClusterName(key, as: "a key")),
             request: request,
             message: bytes,
@@ -74,14 +75,14 @@ struct DurableFront<Actor: DurableBehavior>: Behavior {
             from: parts.own,
             number: room.nextNumber()
         )
-        return Call(letter: letter, replies: collector.replies, type: Actor.Message.self, share: share)
+        return PendingCall(call: call, replies: collector.replies, type: Actor.Message.self, share: share)
     }
 
     /// When the last of the asks times out, and how long that is from now.
     private func expiry(of replies: [any CallerReply]) -> (at: UInt64, remaining: UInt64) {
         guard !replies.isEmpty, parts.durable.plantedBug != .lateCall else { return (.max, .max) }
         let remaining = replies.reduce(0) { max($0, $1.remainingTime.nanoseconds) }
-        return (remaining < Letter.longestTime ? parts.now + remaining : .max, remaining)
+        return (remaining < Call.longestTime ? parts.now + remaining : .max, remaining)
     }
 }
 

@@ -2,29 +2,29 @@ import Conclave
 import ConclaveRemote
 import RaftCore
 
-/// Sends this server's letters to their owners, and keeps each until it has a verdict.
+/// Sends this server's calls to their owners, and keeps each until it has an outcome.
 struct DurableRouter: Behavior {
     enum Message: Sendable {
         /// A front, which ends with this actor.
         case adopt(ActorHandle)
         case frontEnded(ActorHandle)
-        case send(Call)
-        case verdicts([(number: UInt64, verdict: Verdict)], from: ServerProcess)
-        case farewell(ServerProcess)
+        case send(PendingCall)
+        case outcomes([(number: UInt64, outcome: CallOutcome)], from: ServerProcess)
+        case shutdownNotice(ServerProcess)
         case lost(ServerProcess)
         /// The placement or a connection may have changed.
         case check
         case tick
         /// From the pacer.
         case flush
-        /// Stops the fronts, and replies when all letters have their verdicts.
+        /// Stops the fronts, and replies when all calls have their outcomes.
         case drain(Reply<Void>)
     }
 
     private struct Link {
-        let post: ActorRef<[UInt8]>
+        let packetService: ActorRef<[UInt8]>
         var queue: PacketQueue
-        var letters: [RoutedLetter] = []
+        var calls: [RoutedCall] = []
         /// The server stops.
         var isClosed = false
         var owesSettled = false
@@ -37,7 +37,7 @@ struct DurableRouter: Behavior {
     private var fronts: [ActorHandle] = []
     private var keys: KeyQueues
     /// The calls that have passed `keys`.
-    private var calls: [UInt64: Call] = [:]
+    private var pendingCalls: [UInt64: PendingCall] = [:]
     /// The room that this batch has freed, by share. Empty if it has freed none.
     private var freedWeights: [Int] = []
     /// Of the calls that hold no room.
@@ -45,7 +45,7 @@ struct DurableRouter: Behavior {
     /// The replica view's content at the last `check` or `tick`.
     private var content = ReplicaView.Content()
     private var routes: [ShardID: ShardRoute] = [:]
-    /// The routes whose waiting letters may be free to leave.
+    /// The routes whose waiting calls may be free to leave.
     private var changed: [ShardID] = []
     private var links: [Link] = []
     private var drained: Reply<Void>?
@@ -67,11 +67,11 @@ struct DurableRouter: Behavior {
         switch consume message {
         case .adopt(let front): adopt(front, context)
         case .frontEnded(let front): fronts.removeAll { $0 == front }
-        case .send(let call): admit(call, context)
-        case .verdicts(let verdicts, let sender):
-            for (number, verdict) in verdicts { land(number, verdict, from: sender) }
-            drainLimit?.noteVerdict(at: context.now.nanoseconds)
-        case .farewell(let server):
+        case .send(let pending): admit(pending, context)
+        case .outcomes(let outcomes, let sender):
+            for (number, outcome) in outcomes { noteOutcome(number, outcome, from: sender) }
+            drainLimit?.noteOutcome(at: context.now.nanoseconds)
+        case .shutdownNotice(let server):
             if let index = link(to: server, context) {
                 (links[index].isClosed, links[index].owesSettled) = (true, true)
             }
@@ -82,16 +82,16 @@ struct DurableRouter: Behavior {
         case .tick:
             let now = context.now.nanoseconds
             for id in busyShards { removeAbandoned(id, at: now) }
-            for call in keys.removeWaiting(onlyAsks: true, where: { [parts] in parts.abandons($0, at: now) }) {
-                end(call, .timedOut)
+            for pending in keys.removeWaiting(onlyAsks: true, where: { [parts] in parts.abandons($0, at: now) }) {
+                end(pending, .timedOut)
             }
             checkDrain(at: now)
             follow(context)
         case .flush:
             pace.noteSignal()
             let time = content.shards.isUpgraded ? parts.packetTime(isWriting: true) : nil
-            for index in links.indices where !links[index].letters.isEmpty && links[index].queue.receiver != parts.own {
-                links[index].queue.add(.letters(exchange(&links[index].letters, with: [])), parts, at: time)
+            for index in links.indices where !links[index].calls.isEmpty && links[index].queue.receiver != parts.own {
+                links[index].queue.add(.calls(exchange(&links[index].calls, with: [])), parts, at: time)
             }
         case .drain(let reply):
             drained = reply
@@ -101,17 +101,17 @@ struct DurableRouter: Behavior {
     }
 
     mutating func batchEnded(_ context: borrowing Context<Message>) {
-        for id in changed where routes[id]?.hasWaitingLetters == true { _ = depart(id, with: nil, context) }
+        for id in changed where routes[id]?.hasWaitingCalls == true { _ = dispatch(id, with: nil, context) }
         changed.removeAll(keepingCapacity: true)
-        while case let departing = keys.takeDeparting(), !departing.isEmpty {
-            for call in departing { route(call, context) }
+        while case let dispatched = keys.takeDispatched(), !dispatched.isEmpty {
+            for pending in dispatched { route(pending, context) }
         }
         for index in links.indices { flush(index, context) }
         if !freedWeights.isEmpty {
             room.free(freedWeights)
             freedWeights.removeAll(keepingCapacity: true)
         }
-        if calls.isEmpty, fronts.isEmpty { drained.take()?() }
+        if pendingCalls.isEmpty, fronts.isEmpty { drained.take()?() }
     }
 
     mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) {
@@ -119,7 +119,7 @@ struct DurableRouter: Behavior {
         failAll(because: "the server has stopped")
     }
 
-    private var busyShards: [ShardID] { Set(calls.values.map(\.letter.actor.shard)).sorted() }
+    private var busyShards: [ShardID] { Set(pendingCalls.values.map(\.call.actor.shard)).sorted() }
 
     private mutating func adopt(_ front: ActorHandle, _ context: borrowing Context<Message>) {
         let myself = context.myself
@@ -148,136 +148,136 @@ struct DurableRouter: Behavior {
 
     // MARK: Calls
 
-    private mutating func admit(_ call: consuming Call, _ context: borrowing Context<Message>) {
-        switch keys.admit(call) {
-        case .departs: route(call, context)
+    private mutating func admit(_ pending: consuming PendingCall, _ context: borrowing Context<Message>) {
+        switch keys.admit(pending) {
+        case .dispatched: route(pending, context)
         case .waits:
             // If many keys are slow at once, their calls keep their room, and so slow down their kinds.
             if sideBytes < 3 * KeyQueues.limitBytes {
-                freeRoom(of: call)
-                (call.holdsRoom, sideBytes) = (false, sideBytes + call.sizeBytes)
+                freeRoom(of: pending)
+                (pending.holdsRoom, sideBytes) = (false, sideBytes + pending.sizeBytes)
             }
-            keys.append(call)
+            keys.append(pending)
         case .refused:
-            let text = "too many messages wait for \(call.letter.actor) on \(parts.id). This one has had no effect"
-            end(call, .failed(ClusterError(.limit, text + ". Try again later, or use sendWhenRoom")))
+            let text = "too many messages wait for \(pending.call.actor) on \(parts.id). This one has had no effect"
+            end(pending, .failed(ClusterError(.limit, text + ". Try again later, or use sendWhenRoom")))
         }
     }
 
-    private mutating func route(_ call: consuming Call, _ context: borrowing Context<Message>) {
-        call.ticket = nil
-        guard !parts.abandons(call, at: context.now.nanoseconds) else { return finish(call, .timedOut) }
-        call.isInFlight = depart(call.letter.actor.shard, with: call.letter, context)
-        let number = call.letter.number
-        calls[number] = call
+    private mutating func route(_ pending: consuming PendingCall, _ context: borrowing Context<Message>) {
+        pending.ticket = nil
+        guard !parts.abandons(pending, at: context.now.nanoseconds) else { return finish(pending, .timedOut) }
+        pending.isInFlight = dispatch(pending.call.actor.shard, with: pending.call, context)
+        let number = pending.call.number
+        pendingCalls[number] = pending
     }
 
-    /// Sends the waiting letters of a shard, and then `new`. Returns false if they all must wait.
-    private mutating func depart(_ id: ShardID, with new: Letter?, _ context: borrowing Context<Message>) -> Bool {
+    /// Sends the waiting calls of a shard, and then `new`. Returns false if they all must wait.
+    private mutating func dispatch(_ id: ShardID, with new: Call?, _ context: borrowing Context<Message>) -> Bool {
         let shard = content.shards[id]
         guard let owner = content.ownership.membership(epoch: shard.owner), let index = link(to: owner.holder, context),
             !links[index].isClosed,
             let waiting = routes[id, default: ShardRoute()]
-                .depart(newCount: new == nil ? 0 : 1, epoch: shard.epoch, owner: owner)
+                .dispatch(newCount: new == nil ? 0 : 1, epoch: shard.epoch, owner: owner)
         else {
             if let new { routes[id, default: ShardRoute()].hold(new.number) }
             return false
         }
-        if links[index].letters.isEmpty { links[index].letters.reserveCapacity(Packet.usualCount) }
+        if links[index].calls.isEmpty { links[index].calls.reserveCapacity(Packet.usualCount) }
         for number in waiting {
-            guard calls[number].map({ parts.abandons($0, at: context.now.nanoseconds) }) == false else {
-                _ = routes[id]?.land(number, wasRefused: false)
+            guard pendingCalls[number].map({ parts.abandons($0, at: context.now.nanoseconds) }) == false else {
+                _ = routes[id]?.noteOutcome(number, wasRefused: false)
                 finish(number, .timedOut)
                 continue
             }
-            calls[number]?.isInFlight = true
-            if let letter = calls[number]?.letter { links[index].letters.append((letter, shard.epoch)) }
+            pendingCalls[number]?.isInFlight = true
+            if let call = pendingCalls[number]?.call { links[index].calls.append((call, shard.epoch)) }
         }
-        if let new { links[index].letters.append((new, shard.epoch)) }
+        if let new { links[index].calls.append((new, shard.epoch)) }
         return true
     }
 
-    /// A link lasts as long as its connection, so that no letter follows a lost one unnoticed.
+    /// A link lasts as long as its connection, so that no call follows a lost one unnoticed.
     private mutating func link(to server: ServerProcess, _ context: borrowing Context<Message>) -> Int? {
         if let index = links.indices.first(where: { links[$0].queue.receiver == server }) { return index }
         let process =
             server.server == parts.id
             ? parts.process : parts.remote.traffic.first { $0.server == server.server }?.process
         guard process == server.process else { return nil }
-        let post = parts.post(at: server.server)
-        context.monitor(post) { _ in .lost(server) }
-        links.append(Link(post: post, queue: PacketQueue(to: server)))
+        let packetService = parts.packetService(at: server.server)
+        context.monitor(packetService) { _ in .lost(server) }
+        links.append(Link(packetService: packetService, queue: PacketQueue(to: server)))
         return links.count - 1
     }
 
     private mutating func flush(_ index: Int, _ context: borrowing Context<Message>) {
         let server = links[index].queue.receiver
-        if !links[index].letters.isEmpty {
+        if !links[index].calls.isEmpty {
             if server == parts.own {
-                owner.send(.letters(exchange(&links[index].letters, with: [])))
+                owner.send(.calls(exchange(&links[index].calls, with: [])))
             } else {
                 pace.request({ [myself = context.myself] in myself.send(.flush) })
             }
         }
         if links[index].owesSettled,
-            !routes.values.contains(where: { $0.hasLettersInFlight && $0.isAimed(at: server) })
+            !routes.values.contains(where: { $0.hasCallsInFlight && $0.isAimed(at: server) })
         {
             links[index].owesSettled = false
             links[index].queue.add(.settled, parts)
         }
         guard !links[index].queue.isEmpty else { return }
-        let post = links[index].post
-        links[index].queue.flush(to: post)
+        let packetService = links[index].packetService
+        links[index].queue.flush(to: packetService)
     }
 
-    private mutating func land(_ number: UInt64, _ verdict: Verdict, from sender: ServerProcess) {
-        guard var call = calls.removeValue(forKey: number) else { return }
-        let id = call.letter.actor.shard
-        guard call.isInFlight, let route = routes.index(forKey: id), routes.values[route].isAimed(at: sender) else {
-            return calls[number] = call
+    private mutating func noteOutcome(_ number: UInt64, _ outcome: CallOutcome, from sender: ServerProcess) {
+        guard var pending = pendingCalls.removeValue(forKey: number) else { return }
+        let id = pending.call.actor.shard
+        guard pending.isInFlight, let route = routes.index(forKey: id), routes.values[route].isAimed(at: sender) else {
+            return pendingCalls[number] = pending
         }
-        let wasRefused = if case .moved = verdict { true } else { false }
-        if routes.values[route].land(number, wasRefused: wasRefused) { changed.append(id) }
-        guard wasRefused else { return finish(call, verdict) }
-        call.isInFlight = false
-        calls[number] = call
+        let wasRefused = if case .moved = outcome { true } else { false }
+        if routes.values[route].noteOutcome(number, wasRefused: wasRefused) { changed.append(id) }
+        guard wasRefused else { return finish(pending, outcome) }
+        pending.isInFlight = false
+        pendingCalls[number] = pending
     }
 
-    /// Fails the letters in flight to these shards.
+    /// Fails the calls in flight to these shards.
     private mutating func giveUp(_ ids: [ShardID]) {
         guard !ids.isEmpty else { return }
         let shards = Set(ids)
-        let lost = calls.filter { $0.value.isInFlight && shards.contains($0.value.letter.actor.shard) }
+        let lost = pendingCalls.filter { $0.value.isInFlight && shards.contains($0.value.call.actor.shard) }
         for number in lost.keys.sorted() { finish(number, .failed(.outcomeUnknown)) }
         for id in ids { routes[id]?.giveUp() }
         changed += ids
     }
 
     private mutating func removeAbandoned(_ id: ShardID, at now: UInt64) {
-        let abandoned = routes[id]?.removeWaiting { [calls, parts] in
-            calls[$0].map { parts.abandons($0, at: now) } == true
+        let abandoned = routes[id]?.removeWaiting { [pendingCalls, parts] in
+            pendingCalls[$0].map { parts.abandons($0, at: now) } == true
         }
         for number in abandoned ?? [] { finish(number, .timedOut) }
     }
 
-    private mutating func finish(_ number: UInt64, _ verdict: Verdict) {
-        if let call = calls.removeValue(forKey: number) { finish(call, verdict) }
+    private mutating func finish(_ number: UInt64, _ outcome: CallOutcome) {
+        if let pending = pendingCalls.removeValue(forKey: number) { finish(pending, outcome) }
     }
 
     /// For a call that has passed `keys`.
-    private mutating func finish(_ call: Call, _ verdict: Verdict) {
-        keys.finish(call.letter)
-        end(call, verdict)
+    private mutating func finish(_ pending: PendingCall, _ outcome: CallOutcome) {
+        keys.finish(pending.call)
+        end(pending, outcome)
     }
 
-    private mutating func end(_ call: Call, _ verdict: Verdict) {
-        if call.holdsRoom { freeRoom(of: call) } else { sideBytes -= call.sizeBytes }
-        call.finish(verdict, parts)
+    private mutating func end(_ pending: PendingCall, _ outcome: CallOutcome) {
+        if pending.holdsRoom { freeRoom(of: pending) } else { sideBytes -= pending.sizeBytes }
+        pending.finish(outcome, parts)
     }
 
-    private mutating func freeRoom(of call: Call) {
-        while freedWeights.count <= call.share { freedWeights.append(0) }
-        freedWeights[call.share] += call.letter.weight
+    private mutating func freeRoom(of pending: PendingCall) {
+        while freedWeights.count <= pending.share { freedWeights.append(0) }
+        freedWeights[pending.share] += pending.call.weight
     }
 
     // MARK: Stopping
@@ -296,25 +296,25 @@ struct DurableRouter: Behavior {
     }
 
     private mutating func failAll(because reason: String) {
-        let (count, unknown) = (calls.count + keys.waitingCount, calls.values.count { $0.isInFlight })
+        let (count, unknown) = (pendingCalls.count + keys.waitingCount, pendingCalls.values.count { $0.isInFlight })
         guard count > 0 else { return }
         let text = "\(count) messages for durable actors are discarded, because \(reason). "
         parts.log(.warning, text + "\(unknown) of them may have taken effect", ["count": "\(count)"])
         giveUp(busyShards)
         for id in busyShards { _ = routes[id]?.removeWaiting { _ in true } }
-        for number in calls.keys.sorted() { finish(number, .failed(.stopped)) }
-        for call in keys.removeWaiting(onlyAsks: false, where: { _ in true }) { end(call, .failed(.stopped)) }
+        for number in pendingCalls.keys.sorted() { finish(number, .failed(.stopped)) }
+        for pending in keys.removeWaiting(onlyAsks: false, where: { _ in true }) { end(pending, .failed(.stopped)) }
     }
 }
 
 extension ClusterParts {
     /// Whether the call must not be sent, or not again.
-    fileprivate func abandons(_ call: Call, at now: @autoclosure () -> UInt64) -> Bool {
-        !call.replies.isEmpty && call.isAbandoned(at: now()) && durable.plantedBug != .lateCall
+    fileprivate func abandons(_ pending: PendingCall, at now: @autoclosure () -> UInt64) -> Bool {
+        !pending.replies.isEmpty && pending.isAbandoned(at: now()) && durable.plantedBug != .lateCall
     }
 }
 
-extension Verdict {
+extension CallOutcome {
     /// The ask has timed out before its turn could start. The caller gets `AskError.timeout`.
     static let timedOut = failed(ClusterError(.timeout, "the ask has timed out"))
 }

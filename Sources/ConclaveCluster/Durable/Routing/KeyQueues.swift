@@ -1,15 +1,15 @@
 /// Gives each key only a small window of a router's room. Its further calls wait here, apart from the other keys'.
 struct KeyQueues {
     enum Admission {
-        case departs
+        case dispatched
         case waits
         case refused
     }
 
     private struct Queue {
-        /// Of the calls that have left this queue, or passed it, and have no verdict yet.
-        var departedWeight = 0
-        var waiting: ArraySlice<Call> = []
+        /// Of the calls that have left this queue, or passed it, and have no outcome yet.
+        var dispatchedWeight = 0
+        var waiting: ArraySlice<PendingCall> = []
         var askCount = 0
         var waitingBytes = 0
     }
@@ -29,74 +29,74 @@ struct KeyQueues {
         (windowWeight, askLimit) = (options.plantedBug == .sharedRoom ? .max : window, options.routerLimit)
     }
 
-    /// After `departs`, call `finish` once. After `waits`, call `append`.
-    mutating func admit(_ call: Call) -> Admission {
+    /// After `dispatched`, call `finish` once. After `waits`, call `append`.
+    mutating func admit(_ pending: PendingCall) -> Admission {
         func admit(to queue: inout Queue, _ windowWeight: Int, _ askLimit: Int) -> Admission {
-            guard !queue.waiting.isEmpty || queue.departedWeight >= windowWeight else {
-                queue.departedWeight += call.letter.weight
-                return .departs
+            guard !queue.waiting.isEmpty || queue.dispatchedWeight >= windowWeight else {
+                queue.dispatchedWeight += pending.call.weight
+                return .dispatched
             }
             // A sender that waits for room sends no more until then.
-            guard call.ticket == nil else { return .waits }
+            guard pending.ticket == nil else { return .waits }
             let sendCount = queue.waiting.count - queue.askCount
-            let hasPlace = call.replies.isEmpty ? sendCount < 2 * askLimit : queue.askCount < askLimit
-            return hasPlace && queue.waitingBytes < Self.limitBytes ? .waits : .refused
+            let hasRoom = pending.replies.isEmpty ? sendCount < 2 * askLimit : queue.askCount < askLimit
+            return hasRoom && queue.waitingBytes < Self.limitBytes ? .waits : .refused
         }
-        return admit(to: &queues[call.letter.actor, default: Queue()], windowWeight, askLimit)
+        return admit(to: &queues[pending.call.actor, default: Queue()], windowWeight, askLimit)
     }
 
-    mutating func append(_ call: Call) {
-        queues[call.letter.actor]?.waiting.append(call)
-        if !call.replies.isEmpty { queues[call.letter.actor]?.askCount += 1 }
-        queues[call.letter.actor]?.waitingBytes += call.sizeBytes
+    mutating func append(_ pending: PendingCall) {
+        queues[pending.call.actor]?.waiting.append(pending)
+        if !pending.replies.isEmpty { queues[pending.call.actor]?.askCount += 1 }
+        queues[pending.call.actor]?.waitingBytes += pending.sizeBytes
         waitingCount += 1
     }
 
-    mutating func finish(_ letter: Letter) {
-        guard let index = queues.index(forKey: letter.actor) else { preconditionFailure("the call was not admitted") }
-        queues.values[index].departedWeight -= letter.weight
+    mutating func finish(_ call: Call) {
+        guard let index = queues.index(forKey: call.actor) else { preconditionFailure("the call was not admitted") }
+        queues.values[index].dispatchedWeight -= call.weight
         if !queues.values[index].waiting.isEmpty {
-            if changed.last != letter.actor { changed.append(letter.actor) }
-        } else if queues.values[index].departedWeight == 0 {
+            if changed.last != call.actor { changed.append(call.actor) }
+        } else if queues.values[index].dispatchedWeight == 0 {
             queues.remove(at: index)
         }
     }
 
     /// Removes and returns the calls that now fit their keys' windows. Call `finish` once for each.
-    mutating func takeDeparting() -> [Call] {
-        var calls: [Call] = []
+    mutating func takeDispatched() -> [PendingCall] {
+        var pendingCalls: [PendingCall] = []
         for actor in exchange(&changed, with: []) {
             guard var queue = queues.removeValue(forKey: actor) else { continue }
-            while queue.departedWeight < windowWeight, let call = queue.waiting.first {
+            while queue.dispatchedWeight < windowWeight, let pending = queue.waiting.first {
                 // A slice keeps the elements before its start until it grows.
                 queue.waiting[queue.waiting.startIndex].ticket = nil
                 queue.waiting.removeFirst()
-                queue.departedWeight += call.letter.weight
-                if !call.replies.isEmpty { queue.askCount -= 1 }
-                queue.waitingBytes -= call.sizeBytes
-                calls.append(call)
+                queue.dispatchedWeight += pending.call.weight
+                if !pending.replies.isEmpty { queue.askCount -= 1 }
+                queue.waitingBytes -= pending.sizeBytes
+                pendingCalls.append(pending)
             }
             if queue.waiting.startIndex > queue.waiting.count { queue.waiting = Array(queue.waiting)[...] }
-            if queue.departedWeight > 0 { queues[actor] = queue }
+            if queue.dispatchedWeight > 0 { queues[actor] = queue }
         }
-        waitingCount -= calls.count
-        return calls
+        waitingCount -= pendingCalls.count
+        return pendingCalls
     }
 
     /// Removes and returns waiting calls, oldest first. With `onlyAsks`, it skips the queues without any.
-    mutating func removeWaiting(onlyAsks: Bool, where isRemoved: (Call) -> Bool) -> [Call] {
+    mutating func removeWaiting(onlyAsks: Bool, where isRemoved: (PendingCall) -> Bool) -> [PendingCall] {
         guard waitingCount > 0 else { return [] }
-        var removed: [Call] = []
+        var removed: [PendingCall] = []
         for actor in queues.compactMap({ $1.askCount > 0 || !onlyAsks && !$1.waiting.isEmpty ? $0 : nil }) {
             guard var queue = queues.removeValue(forKey: actor) else { continue }
-            for call in exchange(&queue.waiting, with: []) {
-                if isRemoved(call) { removed.append(call) } else { queue.waiting.append(call) }
+            for pending in exchange(&queue.waiting, with: []) {
+                if isRemoved(pending) { removed.append(pending) } else { queue.waiting.append(pending) }
             }
             queue.askCount = queue.waiting.count { !$0.replies.isEmpty }
             queue.waitingBytes = queue.waiting.reduce(0) { $0 + $1.sizeBytes }
-            if queue.departedWeight > 0 || !queue.waiting.isEmpty { queues[actor] = queue }
+            if queue.dispatchedWeight > 0 || !queue.waiting.isEmpty { queues[actor] = queue }
         }
         waitingCount -= removed.count
-        return removed.sorted { $0.letter.number < $1.letter.number }
+        return removed.sorted { $0.call.number < $1.call.number }
     }
 }

@@ -8,30 +8,30 @@ struct PacketTime {
 
 /// What routers and owners send each other. The first byte is 1, and changes with the format.
 ///
-/// After the upgrade, letters travel with their times: how long the ask has waited, and how long it still will.
+/// After the upgrade, calls travel with their times: how long the ask has waited, and how long it still will.
 enum Packet: Sendable {
-    case letters([RoutedLetter])
-    case verdicts([(number: UInt64, verdict: Verdict)])
+    case calls([RoutedCall])
+    case outcomes([(number: UInt64, outcome: CallOutcome)])
     /// The sender stops, and asks the router to send it nothing more.
-    case farewell
-    /// The router has the verdicts on all letters that it sent to the server that stops.
+    case shutdownNotice
+    /// The router has the outcomes of all calls that it sent to the server that stops.
     case settled
 
     static let service: UInt8 = 1
-    /// A packet with one letter or verdict is at most this much larger than the message or the answers.
+    /// A packet with one call or outcome is at most this much larger than the message or the answers.
     static let overheadBytes = 4096
-    /// Room for the letters or verdicts of a packet. It saves the first four reallocations.
+    /// Room for the calls or outcomes of a packet. It saves the first four reallocations.
     static let usualCount = 16
     private static let targetBytes = 32 << 10
 
-    /// Splits the packet, so that only a single letter or verdict makes one larger than `targetBytes`.
+    /// Splits the packet, so that only a single call or outcome makes one larger than `targetBytes`.
     ///
     /// - Parameter time: nil before the upgrade, when the receiver may run release 0.2.0.
     func encoded(from sender: ServerProcess, to process: UInt64, at time: PacketTime? = nil) -> [[UInt8]] {
         func split<Part>(_ code: UInt8, _ parts: [Part], _ put: (Part, inout FieldWriter) -> Void) -> [[UInt8]] {
             var (packets, writer) = ([[UInt8]](), FieldWriter())
             writer.reserve(
-                bytes: min(64 + parts.count * (code == 2 ? 16 : FieldWriter.usualRecordBytes), Self.targetBytes)
+                bytes: min(64 + parts.count * (code == 2 ? 16 : FieldWriter.usualEntryBytes), Self.targetBytes)
             )
             writer.put(byte: 1)
             writer.put(byte: code)
@@ -50,21 +50,21 @@ enum Packet: Sendable {
             return packets
         }
         switch self {
-        case .letters(let letters):
-            return split(time == nil ? 1 : 5, letters) { entry, writer in
-                writer.put(entry.letter.actor)
-                writer.put(optional: entry.letter.request?.id)
-                writer.put(blob: entry.letter.message)
-                writer.put(short: entry.letter.number)
+        case .calls(let calls):
+            return split(time == nil ? 1 : 5, calls) { entry, writer in
+                writer.put(entry.call.actor)
+                writer.put(optional: entry.call.request?.id)
+                writer.put(blob: entry.call.message)
+                writer.put(short: entry.call.number)
                 writer.put(short: entry.epoch)
-                if let time { writer.putTimes(of: entry.letter, at: time.now) }
+                if let time { writer.putTimes(of: entry.call, at: time.now) }
             }
-        case .verdicts(let verdicts):
-            return split(2, verdicts) { entry, writer in
+        case .outcomes(let outcomes):
+            return split(2, outcomes) { entry, writer in
                 writer.put(short: entry.number)
-                writer.put(entry.verdict)
+                writer.put(entry.outcome)
             }
-        case .farewell: return split(3, [Void]()) { _, _ in }
+        case .shutdownNotice: return split(3, [Void]()) { _, _ in }
         case .settled: return split(4, [Void]()) { _, _ in }
         }
     }
@@ -81,20 +81,20 @@ enum Packet: Sendable {
         switch code {
         case 1, 5:
             let sentAt = code == 5 ? try from.short() : 0
-            var letters: [RoutedLetter] = []
-            letters.reserveCapacity(usualCount)
+            var calls: [RoutedCall] = []
+            calls.reserveCapacity(usualCount)
             // By the agreed clocks. It includes a pause of either process.
             let transit = sentAt > 0 ? min((time.agreed ?? 0) - min(time.agreed ?? 0, sentAt), 1 << 50) : 0
             while !from.isAtEnd {
-                letters.append(try from.letter(of: sender, hasTimes: code == 5, transit: transit, at: time.now))
+                calls.append(try from.call(of: sender, hasTimes: code == 5, transit: transit, at: time.now))
             }
-            return (.letters(letters), sender)
+            return (.calls(calls), sender)
         case 2:
-            var verdicts: [(number: UInt64, verdict: Verdict)] = []
-            verdicts.reserveCapacity(usualCount)
-            while !from.isAtEnd { verdicts.append(try (from.short(), from.verdict())) }
-            return (.verdicts(verdicts), sender)
-        case 3: return (.farewell, sender)
+            var outcomes: [(number: UInt64, outcome: CallOutcome)] = []
+            outcomes.reserveCapacity(usualCount)
+            while !from.isAtEnd { outcomes.append(try (from.short(), from.outcome())) }
+            return (.outcomes(outcomes), sender)
+        case 3: return (.shutdownNotice, sender)
         case 4: return (.settled, sender)
         default: throw UnreadableClusterData()
         }
@@ -103,18 +103,18 @@ enum Packet: Sendable {
 
 extension FieldWriter {
     /// In nanoseconds. The remaining time is written plus one, and 0 means no limit.
-    fileprivate mutating func putTimes(of letter: Letter, at now: UInt64) {
-        let remaining = letter.expiresAt - min(letter.expiresAt, now)
-        put(short: remaining < Letter.longestTime ? remaining + 1 : 0)
-        guard let request = letter.request else { return }
+    fileprivate mutating func putTimes(of call: Call, at now: UInt64) {
+        let remaining = call.expiresAt - min(call.expiresAt, now)
+        put(short: remaining < Call.longestTime ? remaining + 1 : 0)
+        guard let request = call.request else { return }
         put(request.digest)
-        put(short: min(UInt64(clamping: Int64(clamping: now) - request.askedAt), Letter.longestTime))
+        put(short: min(UInt64(clamping: Int64(clamping: now) - request.askedAt), Call.longestTime))
     }
 }
 
 extension FieldReader {
-    fileprivate mutating func letter(of sender: ServerProcess, hasTimes: Bool, transit: Microseconds, at now: UInt64)
-        throws(UnreadableClusterData) -> RoutedLetter
+    fileprivate mutating func call(of sender: ServerProcess, hasTimes: Bool, transit: Microseconds, at now: UInt64)
+        throws(UnreadableClusterData) -> RoutedCall
     {
         let (actor, id, message, number, epoch) = try (actor(), optionalName(), blob(), short(), short())
         var (expiresAt, digest, waited) = (UInt64.max, MessageDigest(), transit * 1000)
@@ -124,9 +124,9 @@ extension FieldReader {
             expiresAt = now + (remaining - 1) - min(remaining - 1, certainTransit)
         }
         if hasTimes, id != nil { (digest, waited) = try (self.digest(), waited + short()) }
-        let request = id.map { Letter.Request(id: $0, digest: digest, askedAt: Int64(clamping: now) - Int64(waited)) }
+        let request = id.map { Call.Request(id: $0, digest: digest, askedAt: Int64(clamping: now) - Int64(waited)) }
         return (
-            Letter(for: actor, request: request, message: message, expiresAt: expiresAt, from: sender, number: number),
+            Call(for: actor, request: request, message: message, expiresAt: expiresAt, from: sender, number: number),
             epoch
         )
     }

@@ -1,7 +1,7 @@
 import Conclave
 import Synchronization
 
-/// Numbers the letters of one server, and pauses the fronts while the router holds too many.
+/// Numbers the calls of one server, and pauses the fronts while the router holds too many.
 ///
 /// Each front has a share of its own, a sixteenth of the room. So other kinds can fill the room, but not stop it.
 final class RouterRoom: Sendable {
@@ -18,7 +18,7 @@ final class RouterRoom: Sendable {
         var isClosed = false
     }
 
-    /// Each front may exceed the two limits by one letter.
+    /// Each front may exceed the two limits by one call.
     let weightLimit: Int
     private let shareWeight: Int
     private let state = Guarded(State())
@@ -41,7 +41,7 @@ final class RouterRoom: Sendable {
         }
     }
 
-    /// Takes room for a letter, and pauses its front if none is left. Returns false if the router has ended.
+    /// Takes room for a call, and pauses its front if none is left. Returns false if the router has ended.
     func take(_ weight: Int, of share: Share, for front: @autoclosure () -> ActorHandle) -> Bool {
         let (isFull, isClosed) = state.withLock {
             $0.total += weight

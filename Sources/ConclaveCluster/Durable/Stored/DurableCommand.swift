@@ -153,8 +153,8 @@ extension DurableCommand {
 }
 
 extension FieldWriter {
-    /// A guess at the size of a letter or a commit, to reserve memory.
-    static let usualRecordBytes = 400
+    /// A guess at the size of a call or a commit, to reserve memory.
+    static let usualEntryBytes = 400
 
     mutating func put(count: Int) { put(short: UInt64(count)) }
 

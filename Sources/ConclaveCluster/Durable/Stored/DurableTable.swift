@@ -45,7 +45,7 @@ struct DurableTable: Sendable {
     var wakes: [Wake] = []
     var settings = Settings()
     /// Has each actor no later than the next expiry of its request ids.
-    private var expiries = Agenda()
+    private var expiries = DueQueue()
 
     func state(of actor: ActorKey) -> StoredState? { shards[actor.shard]?.states[actor.key] }
 

@@ -22,7 +22,7 @@ struct RequestLog: Sendable {
         var digest = MessageDigest()
     }
 
-    /// A request that was done. The answer is an encoded `Verdict`, or empty if only the id is kept.
+    /// A request that was done. The answer is an encoded `CallOutcome`, or empty if only the id is kept.
     typealias Done = (digest: MessageDigest, answer: [UInt8])
 
     static let keptCount = 64

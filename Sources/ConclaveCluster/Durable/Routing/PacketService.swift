@@ -3,7 +3,7 @@ import ConclaveRemote
 import RaftCore
 
 /// Passes the packets of the other servers to this server's owner and router.
-struct PacketPost: Behavior {
+struct PacketService: Behavior {
     let parts: ClusterParts
     let owner: ActorRef<DurableOwner.Message>
     let router: ActorRef<DurableRouter.Message>
@@ -13,9 +13,9 @@ struct PacketPost: Behavior {
             let time = parts.packetTime(isWriting: false)
             guard let (packet, sender) = try Packet.decode(message, for: parts.process, at: time) else { return }
             switch packet {
-            case .letters(let letters): owner.send(.letters(letters))
-            case .verdicts(let verdicts): router.send(.verdicts(verdicts, from: sender))
-            case .farewell: router.send(.farewell(sender))
+            case .calls(let calls): owner.send(.calls(calls))
+            case .outcomes(let outcomes): router.send(.outcomes(outcomes, from: sender))
+            case .shutdownNotice: router.send(.shutdownNotice(sender))
             case .settled: owner.send(.settled(sender))
             }
         } catch {
@@ -37,8 +37,8 @@ struct PacketQueue {
         packets += packet.encoded(from: parts.own, to: receiver.process, at: time)
     }
 
-    mutating func flush(to post: ActorRef<[UInt8]>) {
-        while let packet = packets.first, post.offer(packet) == nil { packets.removeFirst() }
+    mutating func flush(to packetService: ActorRef<[UInt8]>) {
+        while let packet = packets.first, packetService.offer(packet) == nil { packets.removeFirst() }
         if packets.isEmpty { packets = [] }
     }
 }
@@ -46,15 +46,17 @@ struct PacketQueue {
 extension ClusterParts {
     var own: ServerProcess { ServerProcess(server: id, process: process) }
 
-    /// If the process is paused between the two readings, their order makes the letters seem older, not younger.
+    /// If the process is paused between the two readings, their order makes the calls seem older, not younger.
     func packetTime(isWriting: Bool) -> PacketTime {
-        // A server that gets letters has compared its clock before.
+        // A server that gets calls has compared its clock before.
         guard isWriting else { return PacketTime(now: now, agreed: replicaView.timeOfDay) }
         let agreed = replicaView.agreedTime
         return PacketTime(now: now, agreed: agreed)
     }
 
-    func post(at server: NodeID) -> ActorRef<[UInt8]> { remote.service(Packet.service, at: server, of: [UInt8].self) }
+    func packetService(at server: NodeID) -> ActorRef<[UInt8]> {
+        remote.service(Packet.service, at: server, of: [UInt8].self)
+    }
 
     func noteDeadLetter(for recipient: String, of type: Any.Type, _ error: any Error) {
         root.noteDeadLetter(for: recipient, of: type, .failed(error))

@@ -1,8 +1,8 @@
 import Conclave
 import ConclaveRaft
 
-/// The owner's commits and checks that are on their way through Raft. Each is repeated until it has a result.
-struct Flights {
+/// The owner's commits in flight: batches for the log, and read-only checks. Each is repeated until it has a result.
+struct PendingCommits {
     typealias Owner = ActorRef<DurableOwner.Message>
 
     private struct Batch {
@@ -62,17 +62,17 @@ struct Flights {
     mutating func proposed(_ lane: Int, _ result: Result<ClusterAnswer, RaftError>, _ owner: Owner)
         -> [(Gates.Slot, CommitResult?)]
     {
-        guard var flight = lanes[lane].take() else { return [] }
-        let gates = flight.gates
+        guard var pending = lanes[lane].take() else { return [] }
+        let gates = pending.gates
         switch result {
         case .success(.committed(let results)): return zip(gates, results).map { ($0, CommitResult(rawValue: $1)) }
-        case .success: return gates.map { ($0, flight.isInDoubt ? nil : .stale) }
+        case .success: return gates.map { ($0, pending.isInDoubt ? nil : .stale) }
         case .failure(let error):
-            let lacksSpace = (error == .outOfMemory || error == .diskFull) && !flight.batch.mustNotGrow
-            if lacksSpace { flight.batch.mustNotGrow = true }
-            if !error.isDefinitelyNotDone { flight.isInDoubt = true }
-            flight.isWaitingForRetry = true
-            lanes[lane] = flight
+            let lacksSpace = (error == .outOfMemory || error == .diskFull) && !pending.batch.mustNotGrow
+            if lacksSpace { pending.batch.mustNotGrow = true }
+            if !error.isDefinitelyNotDone { pending.isInDoubt = true }
+            pending.isWaitingForRetry = true
+            lanes[lane] = pending
             if lacksSpace { propose(lane, owner) }
             return []
         }

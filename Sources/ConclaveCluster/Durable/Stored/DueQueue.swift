@@ -1,5 +1,5 @@
 /// The earliest time at which each actor needs attention. A pure value: equal times are ordered by key.
-struct Agenda: Sendable {
+struct DueQueue: Sendable {
     private typealias Entry = (time: Microseconds, actor: ActorKey)
 
     private var times: [ActorKey: Microseconds] = [:]

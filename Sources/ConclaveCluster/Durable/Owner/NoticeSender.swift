@@ -12,7 +12,7 @@ struct Notice: Sendable {
 }
 
 /// Delivers the messages of committed turns to names, groups and singletons, in order.
-struct Courier: AsyncBehavior {
+struct NoticeSender: AsyncBehavior {
     let parts: ClusterParts
     var lookups = NameLookups()
 

@@ -1,0 +1,94 @@
+import Conclave
+import ConclaveCoding
+import ConclaveRemote
+
+/// A call at its router, with the replies that wait for its outcome.
+struct PendingCall: Sendable {
+    let call: Call
+    let replies: [any CallerReply]
+    let type: Any.Type
+    let share: RouterRoom.Share
+    /// A caller of `sendWhenRoom` waits until it is released.
+    var ticket: (any AnyObject & Sendable)?
+    /// False if it has waited behind its key's window, and has given its room to other calls.
+    var holdsRoom = true
+    var isInFlight = false
+
+    /// An estimate of its memory.
+    var sizeBytes: Int { 300 + call.message.count }
+
+    /// Whether the caller has stopped waiting. After a pause of the process, its timer may not have fired yet.
+    func isAbandoned(at now: UInt64) -> Bool {
+        now >= call.expiresAt || !replies.isEmpty && !replies.contains { $0.isAwaited }
+    }
+
+    func finish(_ outcome: CallOutcome, _ parts: ClusterParts) {
+        let error: any Error
+        switch outcome {
+        case .done(let answers):
+            for index in replies.indices {
+                let reply = replies[index]
+                switch index < answers.count ? answers[index] : .none {
+                case .value(let bytes): reply.succeed(bytes)
+                case .thrown(let error): reply.fail(parts.errors.unpack(error))
+                case .none: reply.fail(AskError.unanswered)
+                }
+            }
+            return
+        case .thrown(let thrown): error = parts.errors.unpack(thrown)
+        case .failed(let failure) where failure.reason == .timeout && !replies.isEmpty:
+            for reply in replies where reply.isAwaited { reply.fail(AskError.timeout) }
+            return
+        case .failed(let failure): error = failure
+        case .moved: preconditionFailure("a call that was refused must be sent again")
+        }
+        for reply in replies { reply.fail(error) }
+        if replies.isEmpty { parts.noteDeadLetter(for: call.actor.description, of: type, error) }
+    }
+}
+
+/// A caller's `Reply`, whatever its value.
+protocol CallerReply: Sendable {
+    var isAwaited: Bool { get }
+    var remainingTime: Duration { get }
+    func succeed(_ bytes: [UInt8])
+    func fail(_ error: any Error)
+}
+
+private struct TypedReply<Value: Decodable>: CallerReply {
+    /// SAFETY: the value was just decoded, so nothing else refers to it.
+    private struct Decoded: @unchecked Sendable { let value: Value }
+
+    let reply: Reply<Value>
+
+    var isAwaited: Bool { reply.isAwaited }
+    var remainingTime: Duration { reply.remainingTime }
+
+    func succeed(_ bytes: [UInt8]) {
+        // SAFETY: the cast is to the type that `reply` has.
+        if Value.self == Done.self, bytes == Done.encoded { return unsafeBitCast(reply, to: Reply<Done>.self)(Done()) }
+        do {
+            let decoded = try bytes.withUnsafeBytes {
+                Decoded(value: try WireFormat.decode(Value.self, from: $0, context: nil))
+            }
+            reply(decoded.value)
+        } catch {
+            fail(ClusterError(.alreadyDone, "the request was done, but this build cannot read its answer: \(error)"))
+        }
+    }
+
+    func fail(_ error: any Error) { reply(throwing: error) }
+}
+
+final class ReplyCollector: ReplyWriter {
+    // SAFETY: no access spans a call of a user's code.
+    @exclusivity(unchecked) var replies: [any CallerReply] = []
+
+    func index<Value: Codable>(of reply: Reply<Value>) throws -> Int {
+        guard replies.count < CallOutcome.replyLimit else {
+            throw ClusterError(.limit, "it holds more than \(CallOutcome.replyLimit) replies")
+        }
+        replies.append(TypedReply(reply: reply))
+        return replies.count - 1
+    }
+}
