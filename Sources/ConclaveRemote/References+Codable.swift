@@ -7,12 +7,12 @@ extension ActorRef: Codable where Message: Codable {
     /// - Throws: `DecodingError` with any other decoder, such as JSON's.
     public init(from decoder: any Decoder) throws {
         let context = wireContext(of: decoder)
-        if let arrival = context as? Arrival {
-            self = try arrival.reference(at: wireBytes(of: decoder))
+        if let incoming = context as? IncomingMessage {
+            self = try incoming.reference(at: wireBytes(of: decoder))
         } else if let payload = context as? PayloadReading {
             self = try payload.reference(at: wireBytes(of: decoder))
         } else {
-            throw Arrival.missing(in: decoder, reading: Self.self)
+            throw IncomingMessage.missing(in: decoder, reading: Self.self)
         }
     }
 
@@ -23,7 +23,7 @@ extension ActorRef: Codable where Message: Codable {
         let known = wireContext(of: encoder) as? Encoding
         var container = encoder.singleValueContainer()
         if known == nil, wireContext(of: encoder) is any ReferenceSkipper { return try container.encodeNil() }
-        let encoding = try known ?? Parcel.of(encoder, writing: Self.self)
+        let encoding = try known ?? OutgoingMessage.of(encoder, writing: Self.self)
         try container.encode(encoding.export(self))
     }
 }
@@ -34,12 +34,12 @@ extension Reply: Codable where Value: Codable {
     /// - Throws: `DecodingError` with any other decoder, such as JSON's.
     public init(from decoder: any Decoder) throws {
         let context = wireContext(of: decoder)
-        if let arrival = context as? Arrival {
-            self = try arrival.reply(at: decoder.singleValueContainer().decode(Int.self))
+        if let incoming = context as? IncomingMessage {
+            self = try incoming.reply(at: decoder.singleValueContainer().decode(Int.self))
         } else if let reader = context as? any ReplyReader {
             self = try reader.reply(at: decoder.singleValueContainer().decode(Int.self))
         } else {
-            throw Arrival.missing(in: decoder, reading: Self.self)
+            throw IncomingMessage.missing(in: decoder, reading: Self.self)
         }
     }
 
@@ -48,8 +48,8 @@ extension Reply: Codable where Value: Codable {
     /// - Throws: `EncodingError` with any other encoder, such as JSON's.
     public func encode(to encoder: any Encoder) throws {
         let context = wireContext(of: encoder)
-        let writer = context is Parcel ? nil : context as? any ReplyWriter
-        let index = try writer?.index(of: self) ?? Parcel.of(encoder, writing: Self.self).add(self)
+        let writer = context is OutgoingMessage ? nil : context as? any ReplyWriter
+        let index = try writer?.index(of: self) ?? OutgoingMessage.of(encoder, writing: Self.self).add(self)
         var container = encoder.singleValueContainer()
         try container.encode(index)
     }
@@ -68,16 +68,16 @@ package protocol ReplyReader: AnyObject {
     func reply<Value: Codable>(at index: Int) throws -> Reply<Value>
 }
 
-extension Arrival {
+extension IncomingMessage {
     fileprivate static func missing(in decoder: any Decoder, reading type: Any.Type) -> DecodingError {
         let text = "\(type) can only be read from a message between servers"
         return .dataCorrupted(DecodingError.Context(codingPath: decoder.codingPath, debugDescription: text))
     }
 }
 
-extension Parcel {
-    fileprivate static func of(_ encoder: any Encoder, writing type: Any.Type) throws -> Parcel {
-        if let parcel = wireContext(of: encoder) as? Parcel { return parcel }
+extension OutgoingMessage {
+    fileprivate static func of(_ encoder: any Encoder, writing type: Any.Type) throws -> OutgoingMessage {
+        if let outgoing = wireContext(of: encoder) as? OutgoingMessage { return outgoing }
         let text = "\(type) can only be written into a message between servers"
         throw EncodingError.invalidValue(
             type,

@@ -10,8 +10,8 @@ package struct RemoteAddress: Hashable, Codable, Sendable {
     /// The actor's path in its own system, for people.
     package let path: String
     /// How many messages of `sendWhenRoom` one server may have waiting for the actor. 0 if they never wait there.
-    var places = 0
-    /// Whether `offer` uses these places too. It does not if a full mailbox must fail its actor.
+    var credits = 0
+    /// Whether `offer` uses these credits too. It does not if a full mailbox must fail its actor.
     var offerWaits = false
 
     package var server: NodeID { NodeID(serverNumber) }
@@ -25,7 +25,9 @@ package struct RemoteAddress: Hashable, Codable, Sendable {
 
     private enum CodingKeys: String, CodingKey {
         case serverNumber = "server"
-        case process, export, path, places, offerWaits
+        case process, export, path
+        case credits = "places"
+        case offerWaits
     }
 }
 
@@ -42,7 +44,7 @@ extension RemoteAddress {
         bytes.append(varint: process)
         bytes.append(varint: export)
         bytes.append(text: path)
-        bytes.append(varint: UInt64(max(places, 0)))
+        bytes.append(varint: UInt64(max(credits, 0)))
         bytes.append(offerWaits ? 1 : 0)
     }
 
@@ -51,7 +53,7 @@ extension RemoteAddress {
         process = try reader.varint()
         export = try reader.varint()
         path = try reader.text()
-        places = try reader.size(atMost: .max)
+        credits = try reader.size(atMost: .max)
         offerWaits = try reader.size(atMost: 1) == 1
     }
 }

@@ -7,7 +7,7 @@ package import RaftCore
 ///
 /// A message to a proxy is encoded on its sender's thread (`ProxyOutlet`) and waits in the `Session` of that peer. The
 /// peer's actor (`PeerBehavior`) packs what waits into frames. On the other server, the same actor decodes each message
-/// (`Arrival`) and sends it to the exported actor. `Association` decides which frames count.
+/// (`IncomingMessage`) and sends it to the exported actor. `Association` decides which frames count.
 package final class RemoteNode: Sendable {
     let directory: Directory
     private let transport: any Transport

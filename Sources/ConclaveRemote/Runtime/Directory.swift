@@ -55,7 +55,7 @@ final class Directory: Sendable {
         return exports.add(actor, recipient, isClaim: isClaim) { number in
             var address = RemoteAddress(server: id, process: process, export: number, path: actor.path)
             if case .bounded(let capacity, let overflow) = actor.mailbox, overflow != .dropOldest {
-                address.places = capacity
+                address.credits = capacity
                 address.offerWaits = overflow != .fail
             }
             return address

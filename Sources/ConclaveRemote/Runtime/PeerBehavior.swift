@@ -16,7 +16,7 @@ struct PeerBehavior: Behavior {
         case progress
         case end(AssociationEnd)
         case wantChanged
-        case unpacked(Arrival, stream: UInt64)
+        case unpacked(IncomingMessage, stream: UInt64)
     }
 
     private let peer: Peer
@@ -65,10 +65,10 @@ struct PeerBehavior: Behavior {
         case .wantChanged:
             leave()
             if let timer = heartbeat.take() { context.cancel(timer) }
-        case .unpacked(let arrival, let stream):
-            guard let session, arrival.session === session else { return }
-            if arrival.isMessage { messagesReceived += 1 }
-            arrival.finish()
+        case .unpacked(let incoming, let stream):
+            guard let session, incoming.session === session else { return }
+            if incoming.isMessage { messagesReceived += 1 }
+            incoming.finish()
             pieces.close(stream)
             session.post(.receipt(stream: stream), .none)
         }
@@ -87,7 +87,7 @@ struct PeerBehavior: Behavior {
     private mutating func begin(_ process: UInt64, _ limit: Int, _ context: borrowing Context<Message>) {
         let session = Session(peer, process: process, messageLimitBytes: limit, actor: context.myself)
         self.session = session
-        if !options.errors.isEmpty { session.post(.cancel(reply: Record.takesEncodedErrors), .none) }
+        if !options.errors.isEmpty { session.post(.cancel(reply: FrameRecord.takesEncodedErrors), .none) }
         for records in resent { _ = send(records) }
         peer.begin(session)
     }
@@ -175,9 +175,9 @@ struct PeerBehavior: Behavior {
         throws(AssociationEnd)
     {
         switch try reader.record(messageLimitBytes: session.messageLimitBytes) {
-        case .letter(let letter):
-            let payload = try reader.take(letter.sizeBytes)
-            deliver(Arrival(letter, session), payload)
+        case .message(let header):
+            let payload = try reader.take(header.sizeBytes)
+            deliver(IncomingMessage(header, session), payload)
         case .piece(let stream, let total, let size):
             guard let whole = try pieces.add(reader.take(size), to: stream, totalBytes: total) else { return }
             try unpack(whole, stream, session, context)
@@ -185,13 +185,13 @@ struct PeerBehavior: Behavior {
             guard session.state.withLock({ $0.queue.noteReceipt(of: stream) }) else {
                 throw .malformed("a receipt is for no message")
             }
-        case .room(let export): session.freePlace(at: export)
+        case .credit(let export): session.returnCredit(at: export)
         case .thrown(let number, let error):
             guard let reply = session.takeReply(number) else { return peer.directory.root.noteLateReply() }
             reply.fail(error.unpacked(options.errors))
         case .dropped(let number, let error):
             error.unpacked(options.errors).failAsks { session.takeReply(number)?.release() }
-        case .cancel(Record.takesEncodedErrors): session.state.withLock { $0.takesEncodedErrors = true }
+        case .cancel(FrameRecord.takesEncodedErrors): session.state.withLock { $0.takesEncodedErrors = true }
         case .cancel(let number): session.expire(number)
         case .watch(let export): peer.directory.exports.watch(export, for: session)
         case .down(let export, let reason): session.endProxies(of: export, reason.unpacked(options.errors))
@@ -209,30 +209,30 @@ struct PeerBehavior: Behavior {
         _ session: Session,
         _ context: borrowing Context<Message>
     ) throws(AssociationEnd) {
-        let head: Result<Letter, AssociationEnd> = whole.withUnsafeBytes { bytes in
+        let head: Result<MessageHeader, AssociationEnd> = whole.withUnsafeBytes { bytes in
             Result { () throws(AssociationEnd) in
                 var reader = RecordReader(bytes)
-                guard case .letter(let letter) = try reader.record(messageLimitBytes: session.messageLimitBytes),
-                    letter.sizeBytes == reader.remaining
+                guard case .message(let header) = try reader.record(messageLimitBytes: session.messageLimitBytes),
+                    header.sizeBytes == reader.remaining
                 else { throw .malformed("pieces make no message") }
-                return letter
+                return header
             }
         }
-        let letter = try head.get()
-        let (arrival, offset) = (Arrival(letter, session), whole.count - letter.sizeBytes)
+        let header = try head.get()
+        let (incoming, offset) = (IncomingMessage(header, session), whole.count - header.sizeBytes)
         guard whole.count > WireLimit.inlineBytes else {
             pieces.close(stream)
-            return whole.withUnsafeBytes { deliver(arrival, UnsafeRawBufferPointer(rebasing: $0[offset...])) }
+            return whole.withUnsafeBytes { deliver(incoming, UnsafeRawBufferPointer(rebasing: $0[offset...])) }
         }
-        guard let child = try? context.spawn(nil, { Unpacker(arrival: arrival, bytes: whole, offset: offset) }) else {
+        guard let child = try? context.spawn(nil, { Unpacker(incoming: incoming, bytes: whole, offset: offset) }) else {
             throw .stopped
         }
-        context.monitor(child) { _ in .unpacked(arrival, stream: stream) }
+        context.monitor(child) { _ in .unpacked(incoming, stream: stream) }
         child.send(())
     }
 
-    private mutating func deliver(_ arrival: Arrival, _ payload: UnsafeRawBufferPointer) {
-        if arrival.isMessage { messagesReceived += 1 }
-        arrival.deliver(payload)
+    private mutating func deliver(_ incoming: IncomingMessage, _ payload: UnsafeRawBufferPointer) {
+        if incoming.isMessage { messagesReceived += 1 }
+        incoming.deliver(payload)
     }
 }

@@ -6,10 +6,10 @@ final class Original: @unchecked Sendable {
     let address: RemoteAddress
     /// Set when the original or its session ends.
     @exclusivity(unchecked) var endReason: ExitReason?
-    /// Patient messages that may still wait, here or for the actor's mailbox. Invariant: at most `address.places`.
-    var placesTaken = 0
-    /// The senders that wait for a place. Invariant: empty unless all are taken, so that no new sender passes them.
-    var placeLine = WaitingLine()
+    /// Waiting sends that are on their way or wait for the actor's mailbox. Invariant: at most `address.credits`.
+    var creditsTaken = 0
+    /// The senders that wait for a credit. Invariant: empty unless all are taken, so that no new sender passes them.
+    var creditWaiters = WaitingLine()
     /// All its senders in the session's `WaitingRoom`, by their numbers.
     var waiters: [UInt64: WaitingSender] = [:]
 
@@ -48,17 +48,21 @@ final class ProxyOutlet: Outlet, @unchecked Sendable {
     // MARK: Messages
 
     func send(_ message: UnsafeMutableRawPointer, to proxy: ActorHandle) {
-        guard let (parcel, session) = try? take(message, proxy) else { return }
-        if let refusal = session.admit(parcel, parcel.isRequest ? .request : .message, to: original) {
-            Self.refuse(refusal, proxy, parcel.releaseReplies)
+        guard let (outgoing, session) = try? take(message, proxy) else { return }
+        if let refusal = session.admit(outgoing, outgoing.isRequest ? .request : .message, to: original) {
+            Self.refuse(refusal, proxy, outgoing.releaseReplies)
         }
     }
 
     func offer(_ message: UnsafeMutableRawPointer, to proxy: ActorHandle) -> Bool {
         do throws(Refusal) {
-            let (parcel, session) = try pack(message, proxy)
-            if let refusal = session.admit(parcel, original.address.offerWaits ? .patient : .message, to: original) {
-                parcel.releaseReplies()
+            let (outgoing, session) = try pack(message, proxy)
+            if let refusal = session.admit(
+                outgoing,
+                original.address.offerWaits ? .waitingSend : .message,
+                to: original
+            ) {
+                outgoing.releaseReplies()
                 throw refusal
             }
             type?.destroy(at: message)
@@ -72,25 +76,25 @@ final class ProxyOutlet: Outlet, @unchecked Sendable {
     }
 
     func sendWhenRoom(_ message: UnsafeMutableRawPointer, to proxy: ActorHandle) throws -> RoomWait? {
-        let (parcel, session) = try take(message, proxy)
-        let kind: Letter.Kind = original.address.places > 0 ? .patient : .message
-        guard let refusal = session.admit(parcel, kind, to: original) else { return nil }
-        guard case .full = refusal else { throw Self.refuse(refusal, proxy, parcel.releaseReplies) }
+        let (outgoing, session) = try take(message, proxy)
+        let kind: MessageHeader.Kind = original.address.credits > 0 ? .waitingSend : .message
+        guard let refusal = session.admit(outgoing, kind, to: original) else { return nil }
+        guard case .full = refusal else { throw Self.refuse(refusal, proxy, outgoing.releaseReplies) }
         proxy.noteProxyOverflow()
-        let waiter = WaitingSender(parcel, kind, to: original)
+        let waiter = WaitingSender(outgoing, kind, to: original)
         session.add(waiter)
         return {
             switch await session.outcome(of: waiter) {
             case .sent: return
             case .waiting: throw CancellationError()
-            case .ended(let reason): throw Self.refuse(.ended(reason), proxy, parcel.releaseReplies)
+            case .ended(let reason): throw Self.refuse(.ended(reason), proxy, outgoing.releaseReplies)
             }
         }
     }
 
-    /// Encodes the message and destroys it, so that the parcel has the last copies of its replies. On failure, makes
-    /// the message a dead letter.
-    private func take(_ message: UnsafeMutableRawPointer, _ proxy: ActorHandle) throws -> (Parcel, Session) {
+    /// Encodes the message and destroys it, so that the encoded form has the last copies of its replies. On failure,
+    /// makes the message a dead letter.
+    private func take(_ message: UnsafeMutableRawPointer, _ proxy: ActorHandle) throws -> (OutgoingMessage, Session) {
         do {
             let packed = try pack(message, proxy)
             type?.destroy(at: message)
@@ -100,7 +104,9 @@ final class ProxyOutlet: Outlet, @unchecked Sendable {
         }
     }
 
-    private func pack(_ message: UnsafeMutableRawPointer, _ proxy: ActorHandle) throws(Refusal) -> (Parcel, Session) {
+    private func pack(_ message: UnsafeMutableRawPointer, _ proxy: ActorHandle) throws(Refusal) -> (
+        OutgoingMessage, Session
+    ) {
         guard let session, let type else { throw .ended(original.endReason ?? .noConnection) }
         do { return (try type.pack(at: message, session, proxy), session) } catch { throw .unsendable(error) }
     }
@@ -148,9 +154,9 @@ final class ProxyOutlet: Outlet, @unchecked Sendable {
 // SAFETY: the caller of an outlet passes a value of the proxy's message type, which `bind` has made this type.
 extension Encodable {
     fileprivate static func pack(at message: UnsafeMutableRawPointer, _ session: Session, _ proxy: ActorHandle)
-        throws(RemoteError) -> Parcel
+        throws(RemoteError) -> OutgoingMessage
     {
-        try Parcel(message.assumingMemoryBound(to: Self.self).pointee, for: session, to: proxy)
+        try OutgoingMessage(message.assumingMemoryBound(to: Self.self).pointee, for: session, to: proxy)
     }
 
     fileprivate static func destroy(at message: UnsafeMutableRawPointer) {

@@ -1,19 +1,19 @@
-// The typed ends of a letter: an exported actor, or a reply that waits for its value.
+// The typed ends of a message: an exported actor, or a reply that waits for its value.
 
 import Conclave
 import ConclaveCoding
 
-/// Knows the type of the value in a letter. Bytes never reach an actor without being decoded as its own type.
+/// Knows the type of the value in a message. Bytes never reach an actor without being decoded as its own type.
 protocol Recipient: AnyObject, Sendable {
     var valueType: Any.Type { get }
 
     /// Decodes the value and delivers it. Only the peer's actor calls this.
-    func deliver(_ payload: UnsafeRawBufferPointer, for arrival: Arrival) throws
+    func deliver(_ payload: UnsafeRawBufferPointer, for incoming: IncomingMessage) throws
 
     /// Like `deliver`, in two steps. Any thread may call this. The peer's actor calls the result, at most once.
-    func decode(_ payload: UnsafeRawBufferPointer, for arrival: Arrival) throws -> Delivery
+    func decode(_ payload: UnsafeRawBufferPointer, for incoming: IncomingMessage) throws -> Delivery
 
-    typealias Delivery = (Arrival) -> Void
+    typealias Delivery = (IncomingMessage) -> Void
 }
 
 /// A copy of a reply whose number has gone to a peer.
@@ -33,22 +33,22 @@ final class ExportedActor<Message: Decodable>: Recipient {
 
     var valueType: Any.Type { Message.self }
 
-    func deliver(_ payload: UnsafeRawBufferPointer, for arrival: Arrival) throws {
-        send(try read(payload, for: arrival), arrival)
+    func deliver(_ payload: UnsafeRawBufferPointer, for incoming: IncomingMessage) throws {
+        send(try read(payload, for: incoming), incoming)
     }
 
-    func decode(_ payload: UnsafeRawBufferPointer, for arrival: Arrival) throws -> Delivery {
-        var message = Decoded<Message>(try read(payload, for: arrival))
+    func decode(_ payload: UnsafeRawBufferPointer, for incoming: IncomingMessage) throws -> Delivery {
+        var message = Decoded<Message>(try read(payload, for: incoming))
         return { self.send(message.take(), $0) }
     }
 
-    private func send(_ message: consuming sending Message, _ arrival: Arrival) {
-        if let waiting = arrival.acceptMessage() { waiting.send(message, to: actor) } else { actor.send(message) }
+    private func send(_ message: consuming sending Message, _ incoming: IncomingMessage) {
+        if let waiting = incoming.acceptMessage() { waiting.send(message, to: actor) } else { actor.send(message) }
     }
 }
 
 final class SentReply<Value: Decodable>: OpenReply, @unchecked Sendable {
-    // SAFETY: `reply` belongs to the sender until a session has accepted its parcel, and then to the peer's actor.
+    // SAFETY: `reply` belongs to the sender until a session has accepted its message, and then to the peer's actor.
     private var reply: Reply<Value>?
 
     init(_ reply: Reply<Value>) { self.reply = reply }
@@ -60,24 +60,26 @@ final class SentReply<Value: Decodable>: OpenReply, @unchecked Sendable {
 
     func release() { reply = nil }
 
-    func deliver(_ payload: UnsafeRawBufferPointer, for arrival: Arrival) throws {
-        answer(try read(payload, for: arrival), arrival)
+    func deliver(_ payload: UnsafeRawBufferPointer, for incoming: IncomingMessage) throws {
+        answer(try read(payload, for: incoming), incoming)
     }
 
-    func decode(_ payload: UnsafeRawBufferPointer, for arrival: Arrival) throws -> Delivery {
-        var value = Decoded<Value>(try read(payload, for: arrival))
+    func decode(_ payload: UnsafeRawBufferPointer, for incoming: IncomingMessage) throws -> Delivery {
+        var value = Decoded<Value>(try read(payload, for: incoming))
         return { self.answer(value.take(), $0) }
     }
 
-    private func answer(_ value: consuming sending Value, _ arrival: Arrival) {
-        if arrival.acceptValue(), let reply = reply.take() { reply(value) }
+    private func answer(_ value: consuming sending Value, _ incoming: IncomingMessage) {
+        if incoming.acceptValue(), let reply = reply.take() { reply(value) }
     }
 }
 
 @inline(__always)
-private func read<Value: Decodable>(_ payload: UnsafeRawBufferPointer, for arrival: Arrival) throws -> sending Value {
+private func read<Value: Decodable>(_ payload: UnsafeRawBufferPointer, for incoming: IncomingMessage) throws
+    -> sending Value
+{
     // SAFETY: the value was just decoded, so nothing else refers to it.
-    nonisolated(unsafe) let value = try WireFormat.decode(Value.self, from: payload, context: arrival)
+    nonisolated(unsafe) let value = try WireFormat.decode(Value.self, from: payload, context: incoming)
     return value
 }
 
@@ -89,7 +91,7 @@ private struct Decoded<Value>: @unchecked Sendable {
     init(_ value: Value?) { self.value = value }
 
     mutating func take() -> sending Value {
-        guard let taken = Decoded(value.take()).value else { preconditionFailure("a letter was delivered twice") }
+        guard let taken = Decoded(value.take()).value else { preconditionFailure("a message was delivered twice") }
         return taken
     }
 }

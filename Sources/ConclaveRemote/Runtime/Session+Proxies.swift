@@ -60,7 +60,7 @@ extension Session {
         }
     }
 
-    func endLink(_ link: LinkHandle, _ order: Order, _ record: (UInt64) -> Record) {
+    func endLink(_ link: LinkHandle, _ order: Order, _ record: (UInt64) -> FrameRecord) {
         update { state in
             guard let number = state.linkNumbers[link] else { return }
             _ = state.removeLink(number)

@@ -53,11 +53,11 @@ extension Session {
         switch outcome {
         case .value(let value):
             do {
-                let parcel = try Parcel(value, for: self)
+                let outgoing = try OutgoingMessage(value, for: self)
                 var hasRoom = true
                 endRelay(number) { state in
-                    hasRoom = post(parcel, toReply: number, &state)
-                    if !hasRoom { post(.thrown(reply: number, .other(.replyRefused)), .after(parcel.sender), &state) }
+                    hasRoom = post(outgoing, toReply: number, &state)
+                    if !hasRoom { post(.thrown(reply: number, .other(.replyRefused)), .after(outgoing.sender), &state) }
                 }
                 if !hasRoom {
                     directory.root.noteDeadLetter(for: "/\(server)", of: Value.self, .failed(RemoteError.replyRefused))
@@ -72,7 +72,7 @@ extension Session {
         }
     }
 
-    private func endRelay(_ number: UInt64, with record: Record) {
+    private func endRelay(_ number: UInt64, with record: FrameRecord) {
         let order = Order.after(ActorHandle.current)
         var bytes: [UInt8] = []
         record.write(to: &bytes)

@@ -1,9 +1,9 @@
 // Waiting for room, on both servers.
 //
-// A sender waits here for room in the queue. If the receiver's mailbox is bounded, it also waits for one of as many
-// places as that mailbox has. Its message may then wait in line on the other server, which frees the place afterwards.
-// So a slow actor slows only its own senders, loses nothing that `offer` or `sendWhenRoom` has accepted, and holds at
-// most one more mailbox's worth of messages for each peer.
+// A sender waits here for room in the queue. If the receiver's mailbox is bounded, it also waits for a credit. There is
+// one for each message that the mailbox holds. The message may then wait in line on the other server, which returns the
+// credit afterwards. So a slow actor slows only its own senders, loses nothing that `offer` or `sendWhenRoom` has
+// accepted, and holds at most one more mailbox's worth of messages for each peer.
 
 import Conclave
 
@@ -30,9 +30,9 @@ extension Session {
         return outcome
     }
 
-    func freePlace(at export: UInt64) {
+    func returnCredit(at export: UInt64) {
         serveWaiters { state in
-            if let original = state.proxies[export]?.first?.outlet.original { state.room.freePlace(of: original) }
+            if let original = state.proxies[export]?.first?.outlet.original { state.room.returnCredit(of: original) }
             return []
         }
     }
@@ -47,7 +47,7 @@ extension Session {
             for shortage in Shortage.allCases {
                 while let waiter = state.room.first(lacking: shortage) {
                     state.waitersTried += 1
-                    let lacked = enqueue(waiter.parcel, waiter.kind, to: waiter.original, &state)
+                    let lacked = enqueue(waiter.outgoing, waiter.kind, to: waiter.original, &state)
                     if lacked == shortage { break }
                     if let lacked {
                         state.room.move(waiter, to: lacked)
@@ -64,29 +64,29 @@ extension Session {
 
     // MARK: The receiver's side
 
-    /// Lets a patient message wait for room. Nil if the mailbox is unbounded or the peer exceeds its places.
-    func makePatient(for export: Export, number target: UInt64) -> WaitingMessage? {
+    /// Holds a waiting send until there is room. Nil if the mailbox is unbounded or the peer exceeds its credits.
+    func makeWaitingSend(for export: Export, number target: UInt64) -> WaitingMessage? {
         let number = state.withLock { state in
             state.lastNumber += 1
             return state.lastNumber
         }
-        guard let message = WaitingMessage(for: export.actor, done: { self.endPatient(number, target) }) else {
+        guard let message = WaitingMessage(for: export.actor, done: { self.endWaitingSend(number, target) }) else {
             return nil
         }
         return state.withLock { state in
-            guard state.patientCounts[target, default: 0] < export.address.places else { return nil }
-            state.patientCounts[target, default: 0] += 1
-            state.patients[number] = message
+            guard state.waitingSendCounts[target, default: 0] < export.address.credits else { return nil }
+            state.waitingSendCounts[target, default: 0] += 1
+            state.waitingSends[number] = message
             return message
         }
     }
 
-    private func endPatient(_ number: UInt64, _ target: UInt64) {
+    private func endWaitingSend(_ number: UInt64, _ target: UInt64) {
         _ = update { state -> WaitingMessage? in
-            guard let count = state.patientCounts[target] else { return nil }
-            state.patientCounts[target] = count > 1 ? count - 1 : nil
-            post(.room(export: target), .none, &state)
-            return state.patients.removeValue(forKey: number)
+            guard let count = state.waitingSendCounts[target] else { return nil }
+            state.waitingSendCounts[target] = count > 1 ? count - 1 : nil
+            post(.credit(export: target), .none, &state)
+            return state.waitingSends.removeValue(forKey: number)
         }
     }
 

@@ -20,7 +20,7 @@ final class Session: Sendable {
         /// The peer's actor will look at the queue without being told.
         var isFlushDue = false
         var messagesSent = 0
-        /// See `Record.takesEncodedErrors`.
+        /// See `FrameRecord.takesEncodedErrors`.
         var takesEncodedErrors = false
         var room = WaitingRoom()
         /// How often the session has tried to queue a waiting sender's message.
@@ -32,9 +32,9 @@ final class Session: Sendable {
         var nextReply: UInt64 = 0
         /// Replies that this server owes, each with its request if that may still wait for room.
         var relays: [UInt64: (relay: ReplyRelay, request: (number: UInt64, message: WaitingMessage)?)] = [:]
-        /// Patient messages that wait for room, and how many wait for each export.
-        var patients: [UInt64: WaitingMessage] = [:]
-        var patientCounts: [UInt64: Int] = [:]
+        /// The waiting sends that have arrived, and how many wait for each export.
+        var waitingSends: [UInt64: WaitingMessage] = [:]
+        var waitingSendCounts: [UInt64: Int] = [:]
         /// By the numbers that this server sends: even for its own links.
         var links: [UInt64: LinkHandle] = [:]
         var linkNumbers: [LinkHandle: UInt64] = [:]
@@ -73,66 +73,69 @@ final class Session: Sendable {
 
     // MARK: Sending
 
-    /// Queues a message. Returns nil, or why the caller keeps the parcel.
-    func admit(_ parcel: Parcel, _ kind: Letter.Kind, to original: Original) -> Refusal? {
+    /// Queues a message. Returns nil, or why the caller keeps the outgoing message.
+    func admit(_ outgoing: OutgoingMessage, _ kind: MessageHeader.Kind, to original: Original) -> Refusal? {
         update { state in
             if let reason = original.endReason { return .ended(reason) }
             guard state.phase == .open else { return .ended(.noConnection) }
-            guard kind != .patient || original.placesTaken < original.address.places,
-                enqueue(parcel, kind, to: original, &state) == nil
+            guard kind != .waitingSend || original.creditsTaken < original.address.credits,
+                enqueue(outgoing, kind, to: original, &state) == nil
             else { return .full }
-            if kind == .patient { original.placesTaken += 1 }
+            if kind == .waitingSend { original.creditsTaken += 1 }
             return nil
         }
     }
 
     /// Queues a message of an open session, or returns what it lacks.
-    func enqueue(_ parcel: Parcel, _ kind: Letter.Kind, to original: Original, _ state: inout State) -> Shortage? {
-        let record = parcel.record(kind, target: original.address.export, firstReply: state.nextReply)
-        let order = Order.after(parcel.sender)
+    func enqueue(_ outgoing: OutgoingMessage, _ kind: MessageHeader.Kind, to original: Original, _ state: inout State)
+        -> Shortage?
+    {
+        let record = outgoing.record(kind, target: original.address.export, firstReply: state.nextReply)
+        let order = Order.after(outgoing.sender)
         guard state.queue.backlog(for: record, order) < directory.options.queueLimitBytes else {
             return state.queue.takesLane(record, order) ? .lanes : .queue
         }
-        guard parcel.replies.isEmpty || state.replies.count + parcel.replies.count <= directory.options.openReplyLimit
+        guard
+            outgoing.replies.isEmpty || state.replies.count + outgoing.replies.count <= directory.options.openReplyLimit
         else { return .replies }
         state.messagesSent += 1
-        append(record, parcel, &state)
+        append(record, outgoing, &state)
         return nil
     }
 
     /// Queues the value of a reply, unless the session is over. Returns false if there is no room for it.
-    func post(_ parcel: Parcel, toReply number: UInt64, _ state: inout State) -> Bool {
-        let record = parcel.record(.value, target: number, firstReply: state.nextReply)
-        let order = Order.after(parcel.sender)
-        guard state.replies.count + parcel.replies.count <= 2 * directory.options.openReplyLimit,
-            hasRoom(forReply: record, sizeBytes: parcel.payload.count, order, state)
+    func post(_ outgoing: OutgoingMessage, toReply number: UInt64, _ state: inout State) -> Bool {
+        let record = outgoing.record(.value, target: number, firstReply: state.nextReply)
+        let order = Order.after(outgoing.sender)
+        guard state.replies.count + outgoing.replies.count <= 2 * directory.options.openReplyLimit,
+            hasRoom(forReply: record, sizeBytes: outgoing.payload.count, order, state)
         else { return false }
-        if isBelowHardLimit(record, order, &state) { append(record, parcel, &state) }
+        if isBelowHardLimit(record, order, &state) { append(record, outgoing, &state) }
         return true
     }
 
-    func hasRoom(forReply record: Record, sizeBytes: Int, _ order: Order, _ state: State) -> Bool {
+    func hasRoom(forReply record: FrameRecord, sizeBytes: Int, _ order: Order, _ state: State) -> Bool {
         sizeBytes <= WireLimit.shortReplyBytes
             || state.queue.backlog(for: record, order) < directory.options.replyLimitBytes
     }
 
-    private func append(_ record: Record, _ parcel: Parcel, _ state: inout State) {
-        parcel.isSent = true
-        for reply in parcel.replies {
+    private func append(_ record: FrameRecord, _ outgoing: OutgoingMessage, _ state: inout State) {
+        outgoing.isSent = true
+        for reply in outgoing.replies {
             state.replies[state.nextReply] = reply
             state.nextReply += 1
         }
-        state.queue.append(record, payload: parcel.payload, .after(parcel.sender))
+        state.queue.append(record, payload: outgoing.payload, .after(outgoing.sender))
     }
 
     /// Queues a record that is never refused, unless the session is over.
-    func post(_ record: Record, _ order: Order) { update { post(record, order, &$0) } }
+    func post(_ record: FrameRecord, _ order: Order) { update { post(record, order, &$0) } }
 
-    func post(_ record: Record, _ order: Order, _ state: inout State) {
+    func post(_ record: FrameRecord, _ order: Order, _ state: inout State) {
         if isBelowHardLimit(record, order, &state) { state.queue.append(record, order) }
     }
 
-    private func isBelowHardLimit(_ record: Record, _ order: Order, _ state: inout State) -> Bool {
+    private func isBelowHardLimit(_ record: FrameRecord, _ order: Order, _ state: inout State) -> Bool {
         guard state.phase == .open else { return false }
         if state.queue.backlog(for: record, order) < directory.options.hardLimitBytes { return true }
         state.phase = .overloaded
@@ -164,7 +167,7 @@ final class Session: Sendable {
             let waiters = originals.flatMap { state.room.end($0, .noConnection) }
             return (state, waiters)
         }
-        var waiting = ended.patients
+        var waiting = ended.waitingSends
         for case (_, let request?) in ended.relays.values { waiting[request.number] = request.message }
         // The latest first. The receivers go on, and must not get a message after an earlier one was withdrawn.
         for message in waiting.inOrder.reversed() { message.withdraw() }

@@ -19,20 +19,20 @@ final class WaitingSender: @unchecked Sendable {
         case ended(ExitReason)
     }
 
-    let parcel: Parcel
-    let kind: Letter.Kind
+    let outgoing: OutgoingMessage
+    let kind: MessageHeader.Kind
     let original: Original
     /// Has no elements, and ends with the wait.
     let signal = AsyncStream<Never>.makeStream()
     fileprivate(set) var outcome = Outcome.waiting
     /// In order of arrival.
     fileprivate var number: UInt64 = 0
-    /// Nil while it waits for a place. Otherwise a patient sender has its place.
+    /// Nil while it waits for a credit. Otherwise a waiting send has its credit.
     fileprivate var shortage: Shortage?
     fileprivate var ticket = 0
 
-    init(_ parcel: Parcel, _ kind: Letter.Kind, to original: Original) {
-        self.parcel = parcel
+    init(_ outgoing: OutgoingMessage, _ kind: MessageHeader.Kind, to original: Original) {
+        self.outgoing = outgoing
         self.kind = kind
         self.original = original
     }
@@ -62,8 +62,8 @@ struct WaitingLine {
 
 /// The waiting senders of one session.
 ///
-/// A patient sender first waits for a place, in the line of its original. Then a sender waits in the line of whatever
-/// the session lacks. Only the first sender of a line is tried, so the work does not depend on how many wait.
+/// A waiting send first needs a credit, and waits in the line of its original. Then a sender waits in the line of
+/// whatever the session lacks. Only the first sender of a line is tried, so the work does not depend on how many wait.
 struct WaitingRoom {
     private var lines = Shortage.allCases.map { _ in WaitingLine() }
     private var lastNumber: UInt64 = 0
@@ -77,9 +77,9 @@ struct WaitingRoom {
         count += 1
         sender.number = lastNumber
         sender.original.waiters[sender.number] = sender
-        guard sender.kind == .patient else { return enter(sender, .queue) }
-        sender.original.placeLine.append(sender)
-        passPlaces(of: sender.original)
+        guard sender.kind == .waitingSend else { return enter(sender, .queue) }
+        sender.original.creditWaiters.append(sender)
+        grantCredits(of: sender.original)
     }
 
     mutating func move(_ sender: WaitingSender, to shortage: Shortage) {
@@ -92,13 +92,13 @@ struct WaitingRoom {
     /// For a cancelled task. The session must then try the senders that lack `queue`.
     mutating func withdraw(_ sender: WaitingSender) {
         remove(sender, .waiting)
-        if sender.kind == .patient, sender.shortage != nil { freePlace(of: sender.original) }
+        if sender.kind == .waitingSend, sender.shortage != nil { returnCredit(of: sender.original) }
     }
 
     /// The session must then try the senders that lack `queue`.
-    mutating func freePlace(of original: Original) {
-        if original.placesTaken > 0 { original.placesTaken -= 1 }
-        passPlaces(of: original)
+    mutating func returnCredit(of original: Original) {
+        if original.creditsTaken > 0 { original.creditsTaken -= 1 }
+        grantCredits(of: original)
     }
 
     /// Ends the original. Returns its senders, which the caller must wake.
@@ -109,9 +109,9 @@ struct WaitingRoom {
         return senders
     }
 
-    private mutating func passPlaces(of original: Original) {
-        while original.placesTaken < original.address.places, let next = original.placeLine.first {
-            original.placesTaken += 1
+    private mutating func grantCredits(of original: Original) {
+        while original.creditsTaken < original.address.credits, let next = original.creditWaiters.first {
+            original.creditsTaken += 1
             move(next, to: .queue)
         }
     }
@@ -122,7 +122,7 @@ struct WaitingRoom {
     }
 
     private mutating func leaveLine(_ sender: WaitingSender) {
-        guard let shortage = sender.shortage else { return sender.original.placeLine.remove(sender) }
+        guard let shortage = sender.shortage else { return sender.original.creditWaiters.remove(sender) }
         lines[shortage.rawValue].remove(sender)
     }
 

@@ -11,7 +11,7 @@ import Conclave
 ///        └──── end: a gap, silence, a lost link, ◀────┘
 ///              a newer endpoint of the peer
 struct Association {
-    enum Verdict: Hashable {
+    enum Action: Hashable {
         case ignore
         /// Read the frame's records.
         case accept
@@ -63,7 +63,7 @@ struct Association {
         return header
     }
 
-    mutating func receive(_ header: FrameHeader, recordBytes: Int, at now: UInt64) -> Verdict {
+    mutating func receive(_ header: FrameHeader, recordBytes: Int, at now: UInt64) -> Action {
         guard isEstablished else { return receiveOffer(header, recordBytes, now) }
         guard header.sender == peer else {
             if header.sender.process == peer.process, header.sender.epoch < peer.epoch { return .ignore }
@@ -77,7 +77,7 @@ struct Association {
         return .end(failure)
     }
 
-    private mutating func receiveOffer(_ header: FrameHeader, _ recordBytes: Int, _ now: UInt64) -> Verdict {
+    private mutating func receiveOffer(_ header: FrameHeader, _ recordBytes: Int, _ now: UInt64) -> Action {
         peer = header.sender
         isFrameDue = true
         guard header.receiver == own else { return .ignore }

@@ -67,8 +67,8 @@ enum WireLimit {
     static let repliesInMessage = 100_000
     /// Each reference may make a proxy, which takes far more memory than its address.
     static let referencesInMessage = 10_000
-    /// The most that a letter takes besides its payload: ten bytes for each reply.
-    static let letterHeadBytes = 1 << 20
+    /// The most that a message takes besides its payload: ten bytes for each reply.
+    static let messageHeaderBytes = 1 << 20
     /// A reply of at most this size is never refused, because the refusal would save little.
     static let shortReplyBytes = 128
     /// Paths and the texts of errors are cut to this length.

@@ -1,6 +1,6 @@
 import ConclaveCoding
 
-/// Joins the pieces of large letters. A pure value.
+/// Joins the pieces of large messages. A pure value.
 struct Reassembly {
     private struct Stream {
         let number: UInt64
@@ -14,7 +14,7 @@ struct Reassembly {
 
     var sizeBytes: Int { streams.reduce(0) { $0 + $1.bytes.count } }
 
-    /// Returns the letter after its last piece. Its stream counts against the limit until `close`.
+    /// Returns the message after its last piece. Its stream counts against the limit until `close`.
     mutating func add(_ piece: UnsafeRawBufferPointer, to number: UInt64, totalBytes: Int) throws(AssociationEnd)
         -> [UInt8]?
     {

@@ -2,7 +2,7 @@ import Conclave
 
 /// The records that wait for one peer, and the order in which they leave. A pure value.
 ///
-/// Small records leave in the order appended. A large letter opens a lane for its sender, and leaves in pieces beside
+/// Small records leave in the order appended. A large message opens a lane for its sender, and leaves in pieces beside
 /// them. Only that sender's later records wait in the lane.
 struct SendQueue<Sender: Equatable & Sendable> {
     /// What a record must not overtake, besides earlier small records that wait in no lane.
@@ -36,7 +36,7 @@ struct SendQueue<Sender: Equatable & Sendable> {
     private var chunk: [UInt8] = []
     private var smallBytesAppended = 0
     private var smallBytesSent = 0
-    /// The first `WireLimit.streams` lanes take turns. A lane goes to the end after each large letter.
+    /// The first `WireLimit.streams` lanes take turns. A lane goes to the end after each large message.
     private var lanes: [Lane] = []
     private var turn = 0
     private var laneBytes = 0
@@ -49,14 +49,14 @@ struct SendQueue<Sender: Equatable & Sendable> {
 
     /// The bytes that count against a limit for this record.
     ///
-    /// Small records and lanes count separately, so that a large letter takes no room from other senders. The oldest
-    /// large letter does not count, like the message that an actor is handling.
-    func backlog(for record: Record, _ order: Order) -> Int {
+    /// Small records and lanes count separately, so that a large message takes no room from other senders. The oldest
+    /// large message does not count, like the message that an actor is handling.
+    func backlog(for record: FrameRecord, _ order: Order) -> Int {
         guard takesLane(record, order) else { return smallBytesAppended - smallBytesSent }
         return laneBytes - (lanes.first?.large.sizeBytes ?? 0)
     }
 
-    func takesLane(_ record: Record, _ order: Order) -> Bool { record.isLarge || isHeld(order) }
+    func takesLane(_ record: FrameRecord, _ order: Order) -> Bool { record.isLarge || isHeld(order) }
 
     private func isHeld(_ order: Order) -> Bool {
         switch order {
@@ -66,8 +66,8 @@ struct SendQueue<Sender: Equatable & Sendable> {
         }
     }
 
-    /// Only a letter may be large, and it needs a sender.
-    mutating func append(_ record: Record, payload: [UInt8] = [], _ order: Order) {
+    /// Only a message may be large, and it needs a sender.
+    mutating func append(_ record: FrameRecord, payload: [UInt8] = [], _ order: Order) {
         if !takesLane(record, order) {
             let before = chunk.count
             record.write(to: &chunk)
@@ -118,21 +118,21 @@ struct SendQueue<Sender: Equatable & Sendable> {
     private mutating func takePiece(of lane: Int, into bytes: inout [UInt8]) {
         let (item, start) = (lanes[lane].large, lanes[lane].sentBytes)
         let (end, split) = (min(start + WireLimit.pieceBytes, item.sizeBytes), item.head.count)
-        Record.piece(stream: item.number, totalBytes: item.sizeBytes, sizeBytes: end - start).write(to: &bytes)
+        FrameRecord.piece(stream: item.number, totalBytes: item.sizeBytes, sizeBytes: end - start).write(to: &bytes)
         bytes.append(contentsOf: item.head[min(start, split)..<min(end, split)])
         bytes.append(contentsOf: item.payload[max(start - split, 0)..<max(end - split, 0)])
         lanes[lane].sentBytes = end
         if end == item.sizeBytes, end <= WireLimit.inlineBytes { advance(lane) }
     }
 
-    /// Returns false if no letter waits for this receipt.
+    /// Returns false if no message waits for this receipt.
     mutating func noteReceipt(of stream: UInt64) -> Bool {
         let lane = lanes.firstIndex { $0.large.number == stream && $0.sentBytes == $0.large.sizeBytes }
         if let lane { advance(lane) }
         return lane != nil
     }
 
-    /// Releases the records behind a large letter, up to the next large one.
+    /// Releases the records behind a large message, up to the next large one.
     private mutating func advance(_ index: Int) {
         var lane = lanes.remove(at: index)
         laneBytes -= lane.large.sizeBytes

@@ -11,11 +11,11 @@ import Testing
 
         init() { for _ in 0..<2 { _ = (toB(), toA()) } }
 
-        mutating func toB(_ bytes: Int = 0) -> Association.Verdict {
+        mutating func toB(_ bytes: Int = 0) -> Association.Action {
             b.receive(a.stamp(recordBytes: bytes), recordBytes: bytes, at: 0)
         }
 
-        mutating func toA() -> Association.Verdict { a.receive(b.stamp(recordBytes: 0), recordBytes: 0, at: 0) }
+        mutating func toA() -> Association.Action { a.receive(b.stamp(recordBytes: 0), recordBytes: 0, at: 0) }
     }
 
     @Test("an association begins once a frame names this side, with the lower limit")
@@ -24,23 +24,23 @@ import Testing
         options.messageLimitBytes = 100
         var a = Association(Endpoint(process: 1, epoch: 1), options)
         var b = Association(Endpoint(process: 2, epoch: 1), RemoteOptions())
-        let verdicts = [
+        let actions = [
             b.receive(a.stamp(recordBytes: 0), recordBytes: 0, at: 0),
             a.receive(b.stamp(recordBytes: 0), recordBytes: 0, at: 0),
             b.receive(a.stamp(recordBytes: 0), recordBytes: 0, at: 0),
         ]
-        let expected: [Association.Verdict] = [
+        let expected: [Association.Action] = [
             .ignore, .begin(process: 2, messageLimitBytes: 100), .begin(process: 1, messageLimitBytes: 100),
         ]
-        #expect(verdicts == expected)
+        #expect(actions == expected)
     }
 
     @Test("a gap ends both directions")
     func gap() {
         var pair = Pair()
         _ = pair.a.stamp(recordBytes: 1)
-        let verdicts = [pair.toB(), pair.toA()]
-        #expect(verdicts == [.end(.gap), .end(.endedByPeer)])
+        let actions = [pair.toB(), pair.toA()]
+        #expect(actions == [.end(.gap), .end(.endedByPeer)])
     }
 
     @Test("a frame of an earlier association is ignored")
@@ -49,8 +49,8 @@ import Testing
         let old = pair.a.stamp(recordBytes: 1)
         pair.a.end()
         for _ in 0..<3 { _ = (pair.toB(), pair.toA()) }
-        let verdicts = [pair.b.receive(old, recordBytes: 1, at: 0), pair.toB()]
-        #expect(verdicts == [.ignore, .accept])
+        let actions = [pair.b.receive(old, recordBytes: 1, at: 0), pair.toB()]
+        #expect(actions == [.ignore, .accept])
     }
 
     @Test("three seconds of silence end an association, unless a frame is arriving")
@@ -114,8 +114,8 @@ import Testing
                 var reader = RecordReader(bytes)
                 while reader.remaining > 0 {
                     switch try reader.record(messageLimitBytes: 2 << 20) {
-                    case .letter(let letter):
-                        received[letter.target, default: []].append(try reader.take(letter.sizeBytes).count)
+                    case .message(let header):
+                        received[header.target, default: []].append(try reader.take(header.sizeBytes).count)
                     case .piece(let stream, let total, let size):
                         guard let whole = try pieces.add(reader.take(size), to: stream, totalBytes: total) else {
                             break
@@ -131,8 +131,8 @@ import Testing
         for _ in 0..<300 {
             let sender = UInt64(random.below(12))
             let size = [0, 100, 60_000, 65_450, 200_000, 1 << 20][random.below(6)] + random.below(100)
-            let letter = Letter(kind: .message, target: sender, sizeBytes: size)
-            queue.append(.letter(letter), payload: Array(repeating: 0, count: size), .after(sender))
+            let header = MessageHeader(kind: .message, target: sender, sizeBytes: size)
+            queue.append(.message(header), payload: Array(repeating: 0, count: size), .after(sender))
             sent[sender, default: []].append(size)
             for _ in 0..<random.below(4) { _ = try step() }
         }
@@ -144,7 +144,7 @@ import Testing
     @Test("pieces beyond a limit are rejected before memory is taken")
     func pieceLimits() throws {
         var bytes: [UInt8] = []
-        Record.piece(stream: 1, totalBytes: 1 << 40, sizeBytes: 1).write(to: &bytes)
+        FrameRecord.piece(stream: 1, totalBytes: 1 << 40, sizeBytes: 1).write(to: &bytes)
         try bytes.withUnsafeBytes { bytes in
             var (reader, pieces) = (RecordReader(bytes), Reassembly())
             #expect(throws: AssociationEnd.self) { try reader.record(messageLimitBytes: 16 << 20) }

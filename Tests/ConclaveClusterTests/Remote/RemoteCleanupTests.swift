@@ -32,7 +32,7 @@ import Testing
         }
     }
 
-    @Test("a new sender does not take the place that a waiting sender is about to get")
+    @Test("a new sender does not take the credit that a waiting sender is about to get")
     func waitingInLine() throws {
         try RemoteWorld.run { world in
             var options = SpawnOptions()
@@ -44,7 +44,7 @@ import Testing
                 group.addTask { try await desk.sendWhenRoom(.note(3)) }
                 await world.pass()
                 let node = world.node(1)
-                node.directory.peers[0].session?.freePlace(at: node.export(desk).export)
+                node.directory.peers[0].session?.returnCredit(at: node.export(desk).export)
                 let isRefused = desk.offer(.note(4)) != nil
                 #expect(isRefused)
                 group.cancelAll()
@@ -52,7 +52,7 @@ import Testing
         }
     }
 
-    @Test("a cancelled sender passes its place on")
+    @Test("a cancelled sender passes its credit on")
     func cancelledWithPlace() throws {
         var options = RemoteOptions()
         options.openReplyLimit = 1
@@ -66,7 +66,7 @@ import Testing
             }
             await withThrowingTaskGroup(of: Void.self) { outer in
                 await withThrowingTaskGroup(of: Void.self) { inner in
-                    // It takes the only place, and then waits because the peer owes a reply.
+                    // It takes the only credit, and then waits because the peer owes a reply.
                     inner.addTask { for await own in replies { try await desk.sendWhenRoom(.hold(own)) } }
                     await world.pass()
                     outer.addTask { try await desk.sendWhenRoom(.note(1)) }

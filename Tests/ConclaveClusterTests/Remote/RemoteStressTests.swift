@@ -154,7 +154,7 @@ private final class Mesh: Sendable {
             let counts = node.directory.peers.compactMap(\.session).flatMap { session in
                 session.state.withLock { state -> [Int] in
                     [state.proxies.count, state.replies.count, state.relays.count, state.room.count]
-                        + [state.patients.count, state.patientCounts.count, state.queue.sizeBytes]
+                        + [state.waitingSends.count, state.waitingSendCounts.count, state.queue.sizeBytes]
                 }
             }
             return node.exportCount == 0 && counts.allSatisfy { $0 == 0 }

@@ -1,14 +1,14 @@
 import Conclave
 
 /// The start of a message or of a reply's value. The encoded value follows it.
-struct Letter: Hashable {
+struct MessageHeader: Hashable {
     enum Kind: UInt8 {
         /// A full mailbox applies its overflow rule.
         case message
         /// The request of an ask, whose reply is the first. It waits for room if the rule is `suspendSender`.
         case request
-        /// A message that waits for room in a bounded mailbox. The receiver answers with `Record.room`.
-        case patient
+        /// A message that waits for room in a bounded mailbox. It takes a credit, which `FrameRecord.credit` returns.
+        case waitingSend
         /// The value of a reply.
         case value
     }
@@ -25,14 +25,14 @@ struct Letter: Hashable {
 }
 
 /// One item in a frame: a byte for its kind, then its fields.
-enum Record {
-    case letter(Letter)
-    /// Part of a letter of `totalBytes`. `sizeBytes` bytes follow.
+enum FrameRecord {
+    case message(MessageHeader)
+    /// Part of a message of `totalBytes`. `sizeBytes` bytes follow.
     case piece(stream: UInt64, totalBytes: Int, sizeBytes: Int)
-    /// A letter of more than `WireLimit.inlineBytes` was delivered.
+    /// A message of more than `WireLimit.inlineBytes` was delivered.
     case receipt(stream: UInt64)
-    /// A patient message no longer waits.
-    case room(export: UInt64)
+    /// A waiting send no longer waits, so its credit returns.
+    case credit(export: UInt64)
     /// The reply was called with an error.
     case thrown(reply: UInt64, TravelingError)
     /// The receiver's last copy of the reply was destroyed.
@@ -52,13 +52,13 @@ enum Record {
     static let takesEncodedErrors = UInt64.max
 
     fileprivate enum Tag: UInt8 {
-        case letter, piece, receipt, room, thrown, dropped, cancel, watch, down, stop, link, unlink, exit
+        case message, piece, receipt, credit, thrown, dropped, cancel, watch, down, stop, link, unlink, exit
     }
 
-    /// Whether it may exceed a piece. A letter's head has less than 64 bytes, and at most ten more for each reply.
+    /// Whether it may exceed a piece. A message's header has less than 64 bytes, and at most ten more for each reply.
     var isLarge: Bool {
-        guard case .letter(let letter) = self else { return false }
-        return letter.sizeBytes + 64 + 10 * letter.replyTimes.count > WireLimit.pieceBytes
+        guard case .message(let header) = self else { return false }
+        return header.sizeBytes + 64 + 10 * header.replyTimes.count > WireLimit.pieceBytes
     }
 
     /// Errors inside the record must come from `Session.pack`, so that no user code runs here.
@@ -68,19 +68,19 @@ enum Record {
             bytes.append(varint: number)
         }
         switch self {
-        case .letter(let letter):
-            start(.letter, letter.target)
-            bytes.append(letter.kind.rawValue)
-            bytes.append(varint: UInt64(letter.sizeBytes))
-            bytes.append(varint: UInt64(letter.replyTimes.count))
-            if !letter.replyTimes.isEmpty { bytes.append(varint: letter.firstReply) }
-            for time in letter.replyTimes { bytes.append(varint: time) }
+        case .message(let header):
+            start(.message, header.target)
+            bytes.append(header.kind.rawValue)
+            bytes.append(varint: UInt64(header.sizeBytes))
+            bytes.append(varint: UInt64(header.replyTimes.count))
+            if !header.replyTimes.isEmpty { bytes.append(varint: header.firstReply) }
+            for time in header.replyTimes { bytes.append(varint: time) }
         case .piece(let stream, let total, let size):
             start(.piece, stream)
             bytes.append(varint: UInt64(total))
             bytes.append(varint: UInt64(size))
         case .receipt(let stream): start(.receipt, stream)
-        case .room(let export): start(.room, export)
+        case .credit(let export): start(.credit, export)
         case .thrown(let reply, let error):
             start(.thrown, reply)
             bytes.append(error)
@@ -108,22 +108,22 @@ enum Record {
 }
 
 extension RecordReader {
-    /// Leaves the bytes of a letter or a piece to the caller.
-    mutating func record(messageLimitBytes limit: Int) throws(AssociationEnd) -> Record {
-        let tag: Record.Tag = try choice()
+    /// Leaves the bytes of a message or a piece to the caller.
+    mutating func record(messageLimitBytes limit: Int) throws(AssociationEnd) -> FrameRecord {
+        let tag: FrameRecord.Tag = try choice()
         let number = try varint()
         switch tag {
-        case .letter:
-            var letter = Letter(kind: try choice(), target: number, sizeBytes: try size(atMost: limit))
+        case .message:
+            var header = MessageHeader(kind: try choice(), target: number, sizeBytes: try size(atMost: limit))
             let count = try size(atMost: min(remaining, WireLimit.repliesInMessage))
-            if count > 0 { letter.firstReply = UInt64(try size(atMost: .max)) }
-            for _ in 0..<count { letter.replyTimes.append(try varint()) }
-            return .letter(letter)
+            if count > 0 { header.firstReply = UInt64(try size(atMost: .max)) }
+            for _ in 0..<count { header.replyTimes.append(try varint()) }
+            return .message(header)
         case .piece:
-            let total = try size(atMost: limit + WireLimit.letterHeadBytes)
+            let total = try size(atMost: limit + WireLimit.messageHeaderBytes)
             return .piece(stream: number, totalBytes: total, sizeBytes: try size(atMost: WireLimit.pieceBytes))
         case .receipt: return .receipt(stream: number)
-        case .room: return .room(export: number)
+        case .credit: return .credit(export: number)
         case .thrown: return .thrown(reply: number, try travelingError())
         case .dropped: return .dropped(reply: number, try askError())
         case .cancel: return .cancel(reply: number)

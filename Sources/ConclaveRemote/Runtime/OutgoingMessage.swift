@@ -3,8 +3,8 @@ import ConclaveCoding
 
 /// An encoded message or value, with the replies inside it.
 ///
-/// The replies get their numbers only when a session accepts the parcel, so a failed send leaves nothing in its tables.
-final class Parcel: Encoding, @unchecked Sendable {
+/// The replies get their numbers only when a session accepts it, so a failed send leaves nothing in its tables.
+final class OutgoingMessage: Encoding, @unchecked Sendable {
     // SAFETY: only the initialiser changes the variables, and the encoder that it calls. `isSent` is set
     // under the session's lock, and read only in `deinit`. No access spans a call of a user's code.
     /// Nil for tasks and threads, which count as one sender.
@@ -41,12 +41,18 @@ final class Parcel: Encoding, @unchecked Sendable {
         return replies.count - 1
     }
 
-    func record(_ kind: Letter.Kind, target: UInt64, firstReply: UInt64) -> Record {
-        .letter(
-            Letter(kind: kind, target: target, firstReply: firstReply, replyTimes: replyTimes, sizeBytes: payload.count)
+    func record(_ kind: MessageHeader.Kind, target: UInt64, firstReply: UInt64) -> FrameRecord {
+        .message(
+            MessageHeader(
+                kind: kind,
+                target: target,
+                firstReply: firstReply,
+                replyTimes: replyTimes,
+                sizeBytes: payload.count
+            )
         )
     }
 
-    /// For a parcel that no session has accepted.
+    /// For an outgoing message that no session has accepted.
     func releaseReplies() { for reply in replies { reply.release() } }
 }

@@ -1,11 +1,12 @@
 import Conclave
 import RaftCore
 
-/// A letter between its receipt and its delivery. Also the context in which its references and replies are decoded.
-final class Arrival: @unchecked Sendable {
+/// A message or a reply's value between its receipt and its delivery. Also the context in which its references and
+/// replies are decoded.
+final class IncomingMessage: @unchecked Sendable {
     // SAFETY: one actor uses it at a time. The peer's actor makes and delivers it, and may let a child decode it.
     let session: Session
-    private let letter: Letter
+    private let header: MessageHeader
     private let export: Export?
     private let recipient: (any Recipient)?
     // SAFETY: no access to these properties spans a call of a user's code, so accesses cannot overlap.
@@ -14,19 +15,19 @@ final class Arrival: @unchecked Sendable {
     @exclusivity(unchecked) private var references = ReferenceCount()
     private var result: Result<Recipient.Delivery, RemoteError>?
 
-    init(_ letter: Letter, _ session: Session) {
+    init(_ header: MessageHeader, _ session: Session) {
         self.session = session
-        self.letter = letter
-        if letter.kind == .value {
-            (export, recipient) = (nil, session.openReply(letter.target))
-        } else if let found = session.directory.exports.find(letter.target) {
+        self.header = header
+        if header.kind == .value {
+            (export, recipient) = (nil, session.openReply(header.target))
+        } else if let found = session.directory.exports.find(header.target) {
             (export, recipient) = (found.export, found.recipient)
         } else {
             (export, recipient) = (nil, nil)
         }
     }
 
-    var isMessage: Bool { letter.kind != .value }
+    var isMessage: Bool { header.kind != .value }
 
     /// Delivers the value, or makes it a dead letter and fails its asks.
     func deliver(_ payload: UnsafeRawBufferPointer) {
@@ -68,15 +69,15 @@ final class Arrival: @unchecked Sendable {
     func reply<Value: Encodable>(at index: Int) throws(RemoteError) -> Reply<Value> {
         // A type may read a field twice, for example to try two layouts.
         if let known = replies[index] as? Reply<Value> { return known }
-        guard letter.replyTimes.indices.contains(index), replies[index] == nil else {
+        guard header.replyTimes.indices.contains(index), replies[index] == nil else {
             throw RemoteError(typeName: "UnknownReply", text: "the message has no such reply")
         }
-        let reply: Reply<Value> = try session.makeReply(number(index), nanoseconds: letter.replyTimes[index])
+        let reply: Reply<Value> = try session.makeReply(number(index), nanoseconds: header.replyTimes[index])
         replies[index] = reply
         return reply
     }
 
-    private func number(_ index: Int) -> UInt64 { letter.firstReply + UInt64(index) }
+    private func number(_ index: Int) -> UInt64 { header.firstReply + UInt64(index) }
 
     // MARK: For the recipient
 
@@ -89,7 +90,7 @@ final class Arrival: @unchecked Sendable {
     /// Call this when the value of a reply is decoded. Returns whether the reply is still open.
     func acceptValue() -> Bool {
         accept()
-        if session.takeReply(letter.target) != nil { return true }
+        if session.takeReply(header.target) != nil { return true }
         noteLate()
         return false
     }
@@ -100,58 +101,60 @@ final class Arrival: @unchecked Sendable {
     }
 
     private func fail(_ error: RemoteError, _ recipient: any Recipient) {
-        for index in letter.replyTimes.indices {
+        for index in header.replyTimes.indices {
             session.expire(number(index))
             session.post(.thrown(reply: number(index), .other(error)), .none)
         }
         release()
         let path = export?.actor.path ?? "an asker"
         session.directory.root.noteDeadLetter(for: path, of: recipient.valueType, .failed(error))
-        if letter.kind == .value { session.takeReply(letter.target)?.fail(error) }
-        freePlace()
+        if header.kind == .value { session.takeReply(header.target)?.fail(error) }
+        returnCredit()
     }
 
     /// In order, because a reply that the value did not keep fails its ask here.
-    private func release() { for index in letter.replyTimes.indices { _ = replies.removeValue(forKey: index) } }
+    private func release() { for index in header.replyTimes.indices { _ = replies.removeValue(forKey: index) } }
 
     private func finishWithoutRecipient() {
         dropReplies(isMessage ? .noProcess : .unanswered) { _ in true }
         guard isMessage else { return noteLate() }
-        session.directory.root.noteDeadLetter(for: "the ended actor \(letter.target)", of: Any.self, .noProcess)
-        freePlace()
+        session.directory.root.noteDeadLetter(for: "the ended actor \(header.target)", of: Any.self, .noProcess)
+        returnCredit()
     }
 
     private func waitingMessage(for export: Export) -> WaitingMessage? {
-        switch letter.kind {
+        switch header.kind {
         case .message, .value: return nil
-        case .request: return session.makeWaitingRequest(for: export.actor, reply: letter.firstReply)
-        case .patient:
-            let message = session.makePatient(for: export, number: letter.target)
-            if message == nil { freePlace() }
+        case .request: return session.makeWaitingRequest(for: export.actor, reply: header.firstReply)
+        case .waitingSend:
+            let message = session.makeWaitingSend(for: export, number: header.target)
+            if message == nil { returnCredit() }
             return message
         }
     }
 
     private func dropReplies(_ error: AskError, where isDropped: (Int) -> Bool) {
-        for index in letter.replyTimes.indices where isDropped(index) {
+        for index in header.replyTimes.indices where isDropped(index) {
             session.post(.dropped(reply: number(index), error), .none)
         }
     }
 
-    private func freePlace() { if letter.kind == .patient { session.post(.room(export: letter.target), .none) } }
+    private func returnCredit() {
+        if header.kind == .waitingSend { session.post(.credit(export: header.target), .none) }
+    }
 
     private func noteLate() { session.directory.root.noteLateReply() }
 }
 
-/// Decodes one large letter and ends, so that other senders' messages need not wait for it.
+/// Decodes one large message and ends, so that other senders' messages need not wait for it.
 struct Unpacker: Behavior {
-    let arrival: Arrival
+    let incoming: IncomingMessage
     let bytes: [UInt8]
     let offset: Int
 
     mutating func receive(_ message: consuming Void, _ context: borrowing Context<Void>) throws {
         try context.blocking { [self] in
-            bytes.withUnsafeBytes { arrival.decode(UnsafeRawBufferPointer(rebasing: $0[offset...])) }
+            bytes.withUnsafeBytes { incoming.decode(UnsafeRawBufferPointer(rebasing: $0[offset...])) }
         }
         context.stop()
     }
