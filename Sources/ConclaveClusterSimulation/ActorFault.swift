@@ -48,7 +48,8 @@ enum ActorFault: CaseIterable {
     }
 
     /// Returns the victim, or nil if no server runs.
-    func inject<Program>(_ person: Operator<Program>, _ stage: Stage, _ dice: inout SimulationRandom) throws -> NodeID?
+    func inject<Program>(_ person: Operator<Program>, _ stage: RunState, _ dice: inout SimulationRandom) throws
+        -> NodeID?
     {
         guard let victim = (dice.oneIn(3) ? person.leader : nil) ?? dice.pick(person.running) else { return nil }
         let (servers, others) = (person.servers, person.members.filter { $0 != victim })

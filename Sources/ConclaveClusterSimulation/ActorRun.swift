@@ -29,13 +29,13 @@ package enum ActorRun {
         var configuration = Simulation.Configuration()
         // Actors do part of their work at the end of a batch, so both short and long batches matter.
         configuration.messagesPerBatch = seed.isMultiple(of: 2) ? 1 : 16
-        let stage = Stage(Simulation(seed: seed, configuration))
+        let runState = RunState(Simulation(seed: seed, configuration))
         do {
             switch options.workload {
-            case .actors: return try play(RemoteWorkload(stage, bug: options.bug), stage, options)
+            case .actors: return try play(RemoteWorkload(runState, bug: options.bug), runState, options)
             case .durable:
-                let workload = DurableWorkload(stage, bug: options.bug)
-                return try HandlerLog.$current.withValue(workload.handlerLog) { try play(workload, stage, options) }
+                let workload = DurableWorkload(runState, bug: options.bug)
+                return try HandlerLog.$current.withValue(workload.handlerLog) { try play(workload, runState, options) }
             }
         } catch {
             let (kind, complaint): (RaftRunFailure.Kind, String) =
@@ -44,34 +44,34 @@ package enum ActorRun {
                 case let unsettled as Unsettled: (.liveness, "after the repair: \(unsettled)")
                 default: (.broken, "\(error)")
                 }
-            let time = stage.simulation.time
-            throw RaftRunFailure(kind: kind, seed: seed, complaint: complaint, time: time, trace: stage.journal)
+            let time = runState.simulation.time
+            throw RaftRunFailure(kind: kind, seed: seed, complaint: complaint, time: time, trace: runState.journal)
         }
     }
 
     private static func play<Workload: ActorWorkload>(
         _ workload: Workload,
-        _ stage: Stage,
+        _ runState: RunState,
         _ options: ActorRunOptions
     ) throws -> RaftRunReport {
-        let simulation = stage.simulation
+        let simulation = runState.simulation
         let servers = try SimulatedActorCluster(simulation, servers: options.servers, options: workload.configure) {
             cluster in
-            cluster.system.onLog { stage.note($0.text) }
-            return try workload.setUp(cluster, in: stage.process(on: cluster.id))
+            cluster.system.onLog { runState.note($0.text) }
+            return try workload.setUp(cluster, in: runState.process(on: cluster.id))
         }
         defer {
-            // The running actors refer to the stage, and so to the simulation.
+            // The running actors refer to the run state, and so to the simulation.
             for server in servers.servers {
-                stage.noteCrash(of: server)
+                runState.noteCrash(of: server)
                 servers.kill(server)
             }
             try? simulation.advance(by: .seconds(1))
         }
         let faults = try simulation.run(deadline: options.faultPhase + .seconds(3_600)) {
-            try await Rounds(workload, servers, stage, options.profile).run(for: options.faultPhase)
+            try await Rounds(workload, servers, runState, options.profile).run(for: options.faultPhase)
         }
-        return servers.report(operations: stage.operationCount, faults: faults)
+        return servers.report(operations: runState.operationCount, faults: faults)
     }
 }
 
@@ -84,40 +84,40 @@ private final class Rounds<Workload: ActorWorkload> {
 
     private let workload: Workload
     private let person: Operator<Workload.Program>
-    private let stage: Stage
-    private var dice: SimulationRandom
+    private let runState: RunState
+    private var random: SimulationRandom
     private var faults: [ActorFault]
     private var faultCount = 0
 
-    private var now: Duration { stage.simulation.time }
+    private var now: Duration { runState.simulation.time }
 
     init(
         _ workload: Workload,
         _ servers: SimulatedActorCluster<Workload.Program>,
-        _ stage: Stage,
+        _ runState: RunState,
         _ profile: FaultProfile
     ) {
-        (self.workload, self.stage) = (workload, stage)
-        person = Operator(servers, stage)
-        dice = stage.simulation.makeRandom()
+        (self.workload, self.runState) = (workload, runState)
+        person = Operator(servers, runState)
+        random = runState.simulation.makeRandom()
         faults = ActorFault.allCases.filter { $0.belongs(to: profile) && !Workload.irrelevantFaults.contains($0) }
     }
 
     /// Returns the number of faults.
     func run(for duration: Duration) async throws -> Int {
         // Some faults hide the effects of others. So half of the seeds leave out about half of the kinds.
-        if dice.oneIn(2), case let some = faults.filter({ _ in dice.oneIn(2) }), !some.isEmpty { faults = some }
+        if random.oneIn(2), case let some = faults.filter({ _ in random.oneIn(2) }), !some.isEmpty { faults = some }
         if Workload.startUpTime > .zero { await pass(Workload.startUpTime) }
         repeat {
-            for _ in 0..<dice.number(1...8) where now < duration {
+            for _ in 0..<random.number(1...8) where now < duration {
                 await burst()
-                let fault = dice.pick(faults)
-                if try fault?.inject(person, stage, &dice) != nil { faultCount += 1 }
-                await work(for: fault?.duration(&dice) ?? ActorFault.duration(&dice))
-                guard dice.oneIn(2) else { continue }
+                let fault = random.pick(faults)
+                if try fault?.inject(person, runState, &random) != nil { faultCount += 1 }
+                await work(for: fault?.duration(&random) ?? ActorFault.duration(&random))
+                guard random.oneIn(2) else { continue }
                 await burst()
                 try repair()
-                await work(for: ActorFault.duration(&dice))
+                await work(for: ActorFault.duration(&random))
             }
             try await recover()
         } while now < duration
@@ -127,17 +127,17 @@ private final class Rounds<Workload: ActorWorkload> {
     // MARK: Load
 
     private func startOperation() {
-        guard let server = dice.pick(person.servers.servers.filter { person.servers.program(on: $0) != nil }),
+        guard let server = random.pick(person.servers.servers.filter { person.servers.program(on: $0) != nil }),
             let program = person.servers.program(on: server)
         else { return }
-        workload.work(on: program, &dice)
+        workload.work(on: program, &random)
     }
 
     /// Starts operations that are at various steps when it returns.
     private func burst() async {
-        for _ in 0..<dice.number(2...8) {
+        for _ in 0..<random.number(2...8) {
             startOperation()
-            await pass(.microseconds(dice.number(0...2_500)))
+            await pass(.microseconds(random.number(0...2_500)))
         }
     }
 
@@ -145,12 +145,12 @@ private final class Rounds<Workload: ActorWorkload> {
         let end = now + duration
         while now < end {
             startOperation()
-            await pass(min(dice.milliseconds(1...500), end - now))
+            await pass(min(random.milliseconds(1...500), end - now))
         }
     }
 
     private func pass(_ duration: Duration) async {
-        await stage.simulation.sleep(for: duration)
+        await runState.simulation.sleep(for: duration)
         person.tend()
         workload.check()
     }
@@ -158,7 +158,7 @@ private final class Rounds<Workload: ActorWorkload> {
     // MARK: Repairs
 
     private func repair() throws {
-        stage.note("repair")
+        runState.note("repair")
         person.servers.heal()
         person.servers.setNetworkFaults(NetworkFaults())
         for server in person.members { person.servers.machine(of: server).slowDisk(by: .zero) }
@@ -172,7 +172,7 @@ private final class Rounds<Workload: ActorWorkload> {
             await pass(.milliseconds(400))
             do {
                 try await verify()
-                return stage.note("everything works")
+                return runState.note("everything works")
             } catch {
                 guard now < deadline else { throw Unsettled(description: "\(error)") }
             }
@@ -182,7 +182,7 @@ private final class Rounds<Workload: ActorWorkload> {
 
     private func verify() async throws {
         try person.requireIdle()
-        try stage.requireNoWaits()
+        try runState.requireNoWaits()
         let clusters = person.members.compactMap(person.servers.cluster)
         let programs = person.members.compactMap(person.servers.program)
         try Unsettled.unless(programs.count == person.members.count, "a server has not started")

@@ -3,7 +3,7 @@ import ConclaveSimulation
 
 /// A program for each server of a simulated `ActorCluster`, with its load and its checkers.
 ///
-/// Checkers report a broken guarantee with `Stage.fail`.
+/// Checkers report a broken guarantee with `RunState.fail`.
 protocol ActorWorkload: Sendable {
     /// What one start of a server has set up.
     associatedtype Program: Sendable
@@ -13,11 +13,11 @@ protocol ActorWorkload: Sendable {
     /// How long a new cluster runs without load and faults.
     static var startUpTime: Duration { get }
 
-    init(_ stage: Stage, bug: ActorBug?)
+    init(_ runState: RunState, bug: ActorBug?)
     func configure(_ options: inout ActorClusterOptions)
     func setUp(_ cluster: ActorCluster, in process: SimulatedProcess) throws -> Program
     /// Starts one operation, and does not wait for it.
-    func work(on program: Program, _ dice: inout SimulationRandom)
+    func work(on program: Program, _ random: inout SimulationRandom)
     /// Called whenever time has passed.
     func check()
     /// Throws unless everything works and nothing is left over. Called after each repair, until it returns.

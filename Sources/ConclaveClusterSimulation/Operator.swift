@@ -21,9 +21,9 @@ final class Operator<Program: Sendable> {
     let servers: SimulatedActorCluster<Program>
     /// Includes a server that is being added or removed.
     private(set) var members: [NodeID]
-    private let stage: Stage
+    private let runState: RunState
     private let founderCount: Int
-    private var dice: SimulationRandom
+    private var random: SimulationRandom
     /// Repeated until it succeeds.
     private var change: (goal: Change, attempt: Attempt?)?
     private var stops: [Attempt] = []
@@ -34,11 +34,11 @@ final class Operator<Program: Sendable> {
     /// Invariant: they are a minority of the voters.
     private var wrongClocks: [NodeID] = []
 
-    init(_ servers: SimulatedActorCluster<Program>, _ stage: Stage) {
-        (self.servers, self.stage) = (servers, stage)
+    init(_ servers: SimulatedActorCluster<Program>, _ runState: RunState) {
+        (self.servers, self.runState) = (servers, runState)
         members = servers.servers
         founderCount = members.count
-        dice = stage.simulation.makeRandom()
+        random = runState.simulation.makeRandom()
     }
 
     var running: [NodeID] { members.filter { servers.cluster(on: $0) != nil } }
@@ -49,8 +49,8 @@ final class Operator<Program: Sendable> {
 
     func crash(_ server: NodeID, cutsPower: Bool = false) {
         guard servers.cluster(on: server) != nil else { return }
-        stage.note("\(cutsPower ? "cut the power of" : "kill") \(server)")
-        stage.noteCrash(of: server)
+        runState.note("\(cutsPower ? "cut the power of" : "kill") \(server)")
+        runState.noteCrash(of: server)
         if cutsPower { servers.cutPower(server) } else { servers.kill(server) }
     }
 
@@ -60,7 +60,7 @@ final class Operator<Program: Sendable> {
 
     func restart(_ server: NodeID) throws {
         guard servers.cluster(on: server) == nil else { return }
-        stage.note("restart \(server)")
+        runState.note("restart \(server)")
         try servers.restart(server)
     }
 
@@ -71,9 +71,9 @@ final class Operator<Program: Sendable> {
 
     /// Ends the server's process, unless it has this build. After a graceful stop, the next repair restarts it.
     func install(_ build: Build, on server: NodeID, isGraceful: Bool) throws {
-        guard stage.build(of: server) != build else { return }
-        stage.note("install the \(build) build on \(server)")
-        stage.setBuild(build, of: server)
+        guard runState.build(of: server) != build else { return }
+        runState.note("install the \(build) build on \(server)")
+        runState.setBuild(build, of: server)
         guard !isGraceful else { return stop(server) }
         crash(server)
         try restart(server)
@@ -91,8 +91,8 @@ final class Operator<Program: Sendable> {
     private func setClockShift(of server: NodeID, seconds: Int) {
         guard seconds != 0 || wrongClocks.contains(server) else { return }
         if !wrongClocks.contains(server) { wrongClocks.append(server) }
-        stage.note("the clock of \(server) is off by \(seconds) s")
-        stage.noteWrongClock()
+        runState.note("the clock of \(server) is off by \(seconds) s")
+        runState.noteWrongClock()
         servers.setClockShift(of: server, seconds: seconds)
     }
 
@@ -102,11 +102,11 @@ final class Operator<Program: Sendable> {
     func changeMembers() throws {
         guard change == nil else { return }
         if mayGrow,
-            members.count == 1 || members.count < founderCount || members.count == founderCount && dice.oneIn(2)
-                || dice.oneIn(4)
+            members.count == 1 || members.count < founderCount || members.count == founderCount && random.oneIn(2)
+                || random.oneIn(4)
         {
             try addServer(clockShiftSeconds: 0)
-        } else if let server = dice.pick(2 * wrongClocks.count < members.count - 1 ? members : wrongClocks) {
+        } else if let server = random.pick(2 * wrongClocks.count < members.count - 1 ? members : wrongClocks) {
             change = (.remove(server), nil)
         }
     }
@@ -124,20 +124,20 @@ final class Operator<Program: Sendable> {
 
     /// Ends the processes that have stopped, and repeats a change that has failed.
     func tend() {
-        for stop in stops where stop.hasSucceeded.withLock({ $0 != nil }) && stage.isRunning(stop.process) {
+        for stop in stops where stop.hasSucceeded.withLock({ $0 != nil }) && runState.isRunning(stop.process) {
             crash(stop.process.server)
         }
-        stops.removeAll { !stage.isRunning($0.process) }
+        stops.removeAll { !runState.isRunning($0.process) }
         guard let (goal, last) = change else { return }
         let outcome = last?.hasSucceeded.withLock { $0 }
         if outcome == true {
             change = nil
             guard case .remove(let server) = goal else { return }
-            stage.note("\(server) is removed")
+            runState.note("\(server) is removed")
             members.removeAll { $0 == server }
             wrongClocks.removeAll { $0 == server }
             removed.append(server)
-        } else if outcome == false || last.map({ !stage.isRunning($0.process) }) ?? true {
+        } else if outcome == false || last.map({ !runState.isRunning($0.process) }) ?? true {
             change?.attempt = begin(goal, isFirst: last == nil)
         }
     }
@@ -150,14 +150,14 @@ final class Operator<Program: Sendable> {
     private func begin(_ goal: Change, isFirst: Bool) -> Attempt? {
         switch goal {
         case .add(let server, let address):
-            guard let caller = dice.pick(running.filter { $0 != server }) else { return nil }
+            guard let caller = random.pick(running.filter { $0 != server }) else { return nil }
             return attempt("adding \(server)", on: caller) { cluster in
                 do { try await cluster.add(server, at: address) } catch let refusal as ChangeRefused {
                     guard refusal.reason == .alreadyMember else { throw refusal }
                 }
             }
         case .remove(let server):
-            guard let caller = dice.pick(running.filter { isFirst || $0 != server }) else { return nil }
+            guard let caller = random.pick(running.filter { isFirst || $0 != server }) else { return nil }
             let attempt = attempt("removing \(server)", on: caller) { cluster in
                 do { try await cluster.remove(server) } catch let refusal as ChangeRefused {
                     guard refusal.reason == .noSuchMember else { throw refusal }
@@ -175,14 +175,14 @@ final class Operator<Program: Sendable> {
         _ call: @escaping @Sendable (ActorCluster) async throws -> Void
     ) -> Attempt? {
         guard let cluster = servers.cluster(on: server) else { return nil }
-        let attempt = Attempt(in: stage.process(on: server))
-        stage.note("\(server) begins \(what)")
-        stage.launch(what, on: cluster, in: attempt.process) { [stage] in
+        let attempt = Attempt(in: runState.process(on: server))
+        runState.note("\(server) begins \(what)")
+        runState.launch(what, on: cluster, in: attempt.process) { [runState] in
             do {
                 try await call(cluster)
                 attempt.hasSucceeded.withLock { $0 = true }
             } catch {
-                stage.note("\(what) has failed: \(error)")
+                runState.note("\(what) has failed: \(error)")
                 attempt.hasSucceeded.withLock { $0 = false }
             }
         }

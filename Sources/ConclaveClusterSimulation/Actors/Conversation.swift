@@ -83,22 +83,22 @@ struct Caller: Behavior {
     /// Above the size at which a message travels in pieces.
     private static let padding = String(repeating: "x", count: 70_000)
 
-    private let stage: Stage
+    private let runState: RunState
     private let deliveries: DeliveryLedger
     private let process: SimulatedProcess
     private let desks: Group<Desk.Message>
     private var streams: [ActorRef<Desk.Message>: Int] = [:]
     private var farewells: Set<Int> = []
     private let links = Links()
-    private var dice = SimulationRandom(seed: 0)
+    private var random = SimulationRandom(seed: 0)
 
     /// The linked visitors. A class, because the closure of `trapExits` reads it.
     private final class Links {
         var visits: [(visitor: ActorRef<Visitor.Message>, visit: Int)] = []
     }
 
-    init(_ stage: Stage, _ deliveries: DeliveryLedger, _ process: SimulatedProcess, desks: Group<Desk.Message>) {
-        (self.stage, self.deliveries, self.process, self.desks) = (stage, deliveries, process, desks)
+    init(_ runState: RunState, _ deliveries: DeliveryLedger, _ process: SimulatedProcess, desks: Group<Desk.Message>) {
+        (self.runState, self.deliveries, self.process, self.desks) = (runState, deliveries, process, desks)
     }
 
     func started(_ context: borrowing Context<Message>) {
@@ -111,23 +111,23 @@ struct Caller: Behavior {
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
         switch consume message {
         case .work(let seed):
-            dice = SimulationRandom(seed: seed)
-            if let desk = dice.pick(desks.members) { call(desk, context) }
+            random = SimulationRandom(seed: seed)
+            if let desk = random.pick(desks.members) { call(desk, context) }
         case .farewell(let visit): farewells.insert(visit)
         case .audit(let reply): reply(finding)
         case .deskEnded(let desk): streams[desk] = nil
         case .answered(let wait, let isRight):
-            stage.endWait(wait, in: process)
-            if !isRight { stage.fail("replies", "an ask of \(process) got the reply to another one") }
+            runState.endWait(wait, in: process)
+            if !isRight { runState.fail("replies", "an ask of \(process) got the reply to another one") }
         case .hired(let wait, let visitor):
-            stage.endWait(wait, in: process)
+            runState.endWait(wait, in: process)
             if let visitor { watch(visitor, context) }
         case .visitorEnded(let visit, let isNormal):
-            guard let visit else { return stage.fail("everything ends", "a link of \(process) has ended twice") }
-            stage.endWait(visit, in: process)
+            guard let visit else { return runState.fail("everything ends", "a link of \(process) has ended twice") }
+            runState.endWait(visit, in: process)
             links.visits.removeAll { $0.visit == visit }
-            if farewells.remove(visit) == nil, isNormal, stage.isRunning(process) {
-                stage.fail("at most once, in order", "\(process) saw an actor's end before its last message")
+            if farewells.remove(visit) == nil, isNormal, runState.isRunning(process) {
+                runState.fail("at most once, in order", "\(process) saw an actor's end before its last message")
             }
         }
     }
@@ -138,14 +138,14 @@ struct Caller: Behavior {
             context.monitor(desk) { _ in .deskEnded(desk) }
         }
         guard let stream = streams[desk] else { return }
-        desk.send(.note(deliveries.stamp(stream), padding: dice.oneIn(25) ? Self.padding : ""))
-        let wait = stage.beginWait("an ask", in: process)
-        if dice.oneIn(3) {
+        desk.send(.note(deliveries.stamp(stream), padding: random.oneIn(25) ? Self.padding : ""))
+        let wait = runState.beginWait("an ask", in: process)
+        if random.oneIn(3) {
             let myself = context.myself
             context.ask(desk, timeout: Self.never, { .hire(myself, $0) }, { .hired(wait: wait, try? $0.get()) })
             return
         }
-        let path = dice.oneIn(3) ? (0..<2).compactMap { _ in dice.pick(desks.members) } : []
+        let path = random.oneIn(3) ? (0..<2).compactMap { _ in random.pick(desks.members) } : []
         let stamp = path.isEmpty ? deliveries.stamp(stream) : nil
         let number = stamp?.number ?? wait
         context.ask(desk, timeout: Self.never) { reply in
@@ -156,15 +156,17 @@ struct Caller: Behavior {
     }
 
     private mutating func watch(_ visitor: ActorRef<Visitor.Message>, _ context: borrowing Context<Message>) {
-        let isLink = dice.oneIn(2)
-        let visit = stage.beginWait(isLink ? "a link" : "a monitor", in: process)
+        let isLink = random.oneIn(2)
+        let visit = runState.beginWait(isLink ? "a link" : "a monitor", in: process)
         if isLink {
             links.visits.append((visitor, visit))
             context.link(visitor)
         } else {
             context.monitor(visitor) { .visitorEnded(visit: visit, isNormal: $0.isNormal) }
         }
-        visitor.send(.stay(milliseconds: dice.oneIn(2) ? dice.number(0...5) : dice.number(0...2_000), visit: visit))
+        visitor.send(
+            .stay(milliseconds: random.oneIn(2) ? random.number(0...5) : random.number(0...2_000), visit: visit)
+        )
     }
 
     private var finding: String? {

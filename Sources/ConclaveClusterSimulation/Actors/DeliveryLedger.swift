@@ -18,11 +18,11 @@ final class DeliveryLedger: Sendable {
         var arrived = 0
     }
 
-    private let stage: Stage
+    private let runState: RunState
     private let delivered = Mutex<Set<Stamp>>([])
     private let streams = Mutex<[Stream]>([])
 
-    init(_ stage: Stage) { self.stage = stage }
+    init(_ runState: RunState) { self.runState = runState }
 
     /// Later streams have higher numbers.
     func open(from sender: SimulatedProcess, allowsGaps: Bool = false) -> Int {
@@ -51,11 +51,11 @@ final class DeliveryLedger: Sendable {
         if let last = latest.updateValue(stamp, forKey: stream.sender),
             (stamp.stream, stamp.number) <= (last.stream, last.number)
         {
-            stage.fail("at most once, in order", "\(message) after message \(last.number) of stream \(last.stream)")
+            runState.fail("at most once, in order", "\(message) after message \(last.number) of stream \(last.stream)")
         } else if !delivered.withLock({ $0.insert(stamp).inserted }) {
-            stage.fail("at most once, in order", "\(message), which has arrived before")
+            runState.fail("at most once, in order", "\(message), which has arrived before")
         } else if !stream.allowsGaps, stamp.number != stream.arrived {
-            stage.fail("no gap", "\(message), but not message \(stream.arrived)")
+            runState.fail("no gap", "\(message), but not message \(stream.arrived)")
         }
     }
 }

@@ -27,10 +27,10 @@ final class OwnerLedger: Sendable {
         var latest: [String: Owner] = [:]
     }
 
-    private let stage: Stage
+    private let runState: RunState
     private let state = Mutex(State())
 
-    init(_ stage: Stage) { self.stage = stage }
+    init(_ runState: RunState) { self.runState = runState }
 
     func nextClaim() -> Int {
         state.withLock { state in
@@ -40,17 +40,17 @@ final class OwnerLedger: Sendable {
         }
     }
 
-    var owners: [Owner] { state.withLock { $0.owners }.filter { stage.isRunning($0.process) } }
+    var owners: [Owner] { state.withLock { $0.owners }.filter { runState.isRunning($0.process) } }
 
     /// The owner with the highest token so far, even if it has ended.
     func latest(_ name: String) -> Owner? { state.withLock { $0.latest[name] } }
 
     /// - Parameter predecessor: an owner whose grant was known before this one was asked for.
     func granted(_ owner: Owner, after predecessor: Owner?) {
-        guard stage.isRunning(owner.process) else { return }
+        guard runState.isRunning(owner.process) else { return }
         // A singleton keeps its token when it restarts in the same process.
         if let predecessor, owner.token < predecessor.token + (owner.process == predecessor.process ? 0 : 1) {
-            stage.fail("tokens rise", "\(Self.text(owner)) follows \(Self.text(predecessor))")
+            runState.fail("tokens rise", "\(Self.text(owner)) follows \(Self.text(predecessor))")
         }
         state.withLock { state in
             if state.living.contains(owner.claim) { state.owners.append(owner) }
@@ -70,9 +70,9 @@ final class OwnerLedger: Sendable {
     func check() {
         for owner in state.withLock({ $0.owners }) {
             guard let latest = latest(owner.name), latest.token != owner.token || latest.process != owner.process,
-                stage.isAwake(owner.process)
+                runState.isAwake(owner.process)
             else { continue }
-            stage.fail("one owner", "\(Self.text(owner)) still runs after the start of \(Self.text(latest))")
+            runState.fail("one owner", "\(Self.text(owner)) still runs after the start of \(Self.text(latest))")
         }
     }
 

@@ -20,7 +20,7 @@ struct RemoteWorkload: ActorWorkload {
         fileprivate init(_ cluster: ActorCluster, _ process: SimulatedProcess, _ workload: RemoteWorkload) throws {
             (self.cluster, self.process) = (cluster, process)
             lastingExports = cluster.remote.exportCount + 3
-            let (stage, deliveries, owners) = (workload.stage, workload.deliveries, workload.owners)
+            let (runState, deliveries, owners) = (workload.runState, workload.deliveries, workload.owners)
             let desks = try cluster.group("desks", of: Desk.Message.self)
             self.desks = desks
             desks.join(try cluster.system.spawn("desk") { Desk(deliveries: deliveries, process: process) })
@@ -29,12 +29,12 @@ struct RemoteWorkload: ActorWorkload {
                 Clerk(deliveries: deliveries, process: process)
             }
             clerks.join(clerk)
-            caller = try cluster.system.spawn("caller") { Caller(stage, deliveries, process, desks: desks) }
+            caller = try cluster.system.spawn("caller") { Caller(runState, deliveries, process, desks: desks) }
             routers = try RemoteWorkload.singletons.map { name in
                 let router = try cluster.singleton(name) { token in
                     let claim = OwnerLedger.Claim(owners.nextClaim(), owners)
                     let owner = OwnerLedger.Owner(name: name, token: token, process: process, claim: claim.number)
-                    owners.granted(owner, after: stage.isAwake(process) ? owners.latest(name) : nil)
+                    owners.granted(owner, after: runState.isAwake(process) ? owners.latest(name) : nil)
                     return Holder(claim: claim, deliveries: deliveries, process: process)
                 }
                 return (name, router, deliveries.open(from: process, allowsGaps: true))
@@ -53,14 +53,14 @@ struct RemoteWorkload: ActorWorkload {
     private static let names = ["name-a", "name-b", "name-c"]
     private static let timeout = Duration.seconds(3)
 
-    private let stage: Stage
+    private let runState: RunState
     private let bug: ActorBug?
     private let deliveries: DeliveryLedger
     private let owners: OwnerLedger
 
-    init(_ stage: Stage, bug: ActorBug?) {
-        (self.stage, self.bug) = (stage, bug)
-        (deliveries, owners) = (DeliveryLedger(stage), OwnerLedger(stage))
+    init(_ runState: RunState, bug: ActorBug?) {
+        (self.runState, self.bug) = (runState, bug)
+        (deliveries, owners) = (DeliveryLedger(runState), OwnerLedger(runState))
     }
 
     func configure(_ options: inout ActorClusterOptions) {
@@ -74,15 +74,15 @@ struct RemoteWorkload: ActorWorkload {
 
     func check() { owners.check() }
 
-    func work(on program: Program, _ dice: inout SimulationRandom) {
-        guard let name = dice.pick(Self.names), let route = dice.pick(program.routers) else { return }
+    func work(on program: Program, _ random: inout SimulationRandom) {
+        guard let name = random.pick(Self.names), let route = random.pick(program.routers) else { return }
         func launch(_ what: String, _ body: @escaping @Sendable () async throws -> Void) {
-            stage.launch(what, on: program.cluster, in: program.process) { try? await body() }
+            runState.launch(what, on: program.cluster, in: program.process) { try? await body() }
         }
-        switch dice.number(1...40) {
-        case 1...18: program.caller.send(.work(seed: dice.next()))
+        switch random.number(1...40) {
+        case 1...18: program.caller.send(.work(seed: random.next()))
         case 19, 20:
-            guard let clerk = dice.pick(program.clerks.members) else { return }
+            guard let clerk = random.pick(program.clerks.members) else { return }
             let stream = deliveries.open(from: program.process)
             launch("a wait for room") { for _ in 0..<6 { try await clerk.sendWhenRoom(deliveries.stamp(stream)) } }
         case 21...26: route.router.send(.note(deliveries.stamp(route.stream)))
@@ -91,7 +91,7 @@ struct RemoteWorkload: ActorWorkload {
         case 31...34: launch("a registration") { try await register(name, on: program) }
         case 35...37: launch("a search for a name") { _ = try await find(name, from: program) }
         default:
-            let unregisters = dice.oneIn(2)
+            let unregisters = random.oneIn(2)
             launch("the release of a name") { try await release(on: program, unregisters: unregisters) }
         }
     }
@@ -110,7 +110,7 @@ struct RemoteWorkload: ActorWorkload {
         defer { program.holders.withLock { $0.append((name, actor)) } }
         do {
             let token = try await program.cluster.register(actor, as: name, timeout: Self.timeout)
-            if token == predecessor?.token { stage.fail("tokens rise", "\(name) has got the token \(token) twice") }
+            if token == predecessor?.token { runState.fail("tokens rise", "\(name) has got the token \(token) twice") }
             owners.granted(.init(name: name, token: token, process: process, claim: number), after: predecessor)
             return number
         } catch let error as ClusterError where error.reason == .nameTaken {
@@ -139,10 +139,10 @@ struct RemoteWorkload: ActorWorkload {
             let actor = try await program.cluster.find(name, of: Holder.Message.self, timeout: Self.timeout)
             claim = try await actor.ask(timeout: Self.timeout) { .claim($0) }
         } catch let error as ClusterError where error.reason == .notFound {}
-        if let known, claim != known.claim, owners.owners.contains(known), stage.isAwake(known.process),
-            stage.isRunning(program.process)
+        if let known, claim != known.claim, owners.owners.contains(known), runState.isAwake(known.process),
+            runState.isRunning(program.process)
         {
-            stage.fail("one owner", "\(program.process) did not find \(name), which is on \(known.process)")
+            runState.fail("one owner", "\(program.process) did not find \(name), which is on \(known.process)")
         }
         return claim
     }

@@ -17,7 +17,7 @@ final class Callers: Sendable {
     }
 
     private struct State {
-        var dice: SimulationRandom
+        var random: SimulationRandom
         var programs: [DurableProgram] = []
         /// The requests that may be retried, with the process of their latest attempt.
         var open: [(request: Request, process: SimulatedProcess)] = []
@@ -25,30 +25,30 @@ final class Callers: Sendable {
 
     static let usualTimeout = Duration.seconds(4)
 
-    private let stage: Stage
+    private let runState: RunState
     private let retention: Duration
     private let state: Mutex<State>
 
-    init(_ stage: Stage, _ limits: SmallLimits) {
-        (self.stage, retention) = (stage, limits.retention)
-        state = Mutex(State(dice: stage.simulation.makeRandom()))
+    init(_ runState: RunState, _ limits: SmallLimits) {
+        (self.runState, retention) = (runState, limits.retention)
+        state = Mutex(State(random: runState.simulation.makeRandom()))
     }
 
     func add(_ program: DurableProgram) {
-        state.withLock { $0.programs = $0.programs.filter { stage.isRunning($0.process) } + [program] }
+        state.withLock { $0.programs = $0.programs.filter { runState.isRunning($0.process) } + [program] }
     }
 
     /// Makes one attempt, and ignores its error.
     func call(on program: DurableProgram, _ attempt: @escaping Attempt) {
-        let timeout = state.withLock { Self.timeout(&$0.dice) }
-        stage.launch("an ask of a durable actor", on: program.cluster, in: program.process) {
+        let timeout = state.withLock { Self.timeout(&$0.random) }
+        runState.launch("an ask of a durable actor", on: program.cluster, in: program.process) {
             try? await attempt(program, timeout)
         }
     }
 
     /// Retries through other servers, as long as request ids are kept. Also repeats some calls that have succeeded.
     func callAndRetry(on program: DurableProgram, _ attempt: @escaping Attempt) {
-        begin(Request(attempt: attempt, end: stage.simulation.time + retention), on: program)
+        begin(Request(attempt: attempt, end: runState.simulation.time + retention), on: program)
     }
 
     /// Forgets the requests, which refer to the loads that refer to this object.
@@ -58,28 +58,28 @@ final class Callers: Sendable {
     ///
     /// Their own tasks must not do that: a crash fails its asks in an order that the seed does not decide.
     func retryAfterCrashes() {
-        let lost = state.withLock { $0.open.filter { !stage.isRunning($0.process) } }
+        let lost = state.withLock { $0.open.filter { !runState.isRunning($0.process) } }
         for (request, process) in lost { retry(request, after: process) }
     }
 
     private func begin(_ request: Request, on program: DurableProgram) {
         state.withLock { $0.open.append((request, program.process)) }
         call(on: program) { [self] program, timeout in
-            guard stage.simulation.time < request.end else { return close(request) }
+            guard runState.simulation.time < request.end else { return close(request) }
             let hasFailed = (try? await request.attempt(program, timeout)) == nil
-            guard stage.isRunning(program.process) else { return }
-            let (isRepeated, pause) = state.withLock { ($0.dice.oneIn(4), $0.dice.milliseconds(20...3_000)) }
+            guard runState.isRunning(program.process) else { return }
+            let (isRepeated, pause) = state.withLock { ($0.random.oneIn(4), $0.random.milliseconds(20...3_000)) }
             guard hasFailed || isRepeated else { return close(request) }
-            await stage.simulation.sleep(for: hasFailed ? pause / 20 : pause)
-            if stage.isRunning(program.process) { retry(request, after: program.process) }
+            await runState.simulation.sleep(for: hasFailed ? pause / 20 : pause)
+            if runState.isRunning(program.process) { retry(request, after: program.process) }
         }
     }
 
     private func retry(_ request: Request, after process: SimulatedProcess) {
         close(request)
         let next = state.withLock { state in
-            let running = state.programs.filter { stage.isRunning($0.process) }
-            return state.dice.pick(running.filter { $0.process != process }) ?? running.first
+            let running = state.programs.filter { runState.isRunning($0.process) }
+            return state.random.pick(running.filter { $0.process != process }) ?? running.first
         }
         if let next { begin(request, on: next) }
     }
@@ -87,9 +87,9 @@ final class Callers: Sendable {
     private func close(_ request: Request) { state.withLock { $0.open.removeAll { $0.request === request } } }
 
     /// Some callers give up early, and some wait longer than request ids are kept.
-    private static func timeout(_ dice: inout SimulationRandom) -> Duration {
-        switch dice.number(1...8) {
-        case 1...3: dice.milliseconds(50...1_500)
+    private static func timeout(_ random: inout SimulationRandom) -> Duration {
+        switch random.number(1...8) {
+        case 1...3: random.milliseconds(50...1_500)
         case 4...7: usualTimeout
         default: .seconds(20)
         }

@@ -11,7 +11,7 @@ final class DurableWorkload: ActorWorkload {
     static let startUpTime = Duration.seconds(1)
 
     let handlerLog: HandlerLog
-    private let stage: Stage
+    private let runState: RunState
     private let bug: ActorBug?
     private let limits: SmallLimits
     private let callers: Callers
@@ -22,15 +22,15 @@ final class DurableWorkload: ActorWorkload {
     /// Whether a message has lost its place in an inbox since everything last worked.
     private let hasRetriedMail = Mutex(false)
 
-    init(_ stage: Stage, bug: ActorBug?) {
-        (self.stage, self.bug) = (stage, bug)
-        var dice = stage.simulation.makeRandom()
-        limits = SmallLimits(&dice)
-        (callers, hangs) = (Callers(stage, limits), HungKeys(stage.simulation))
-        handlerLog = HandlerLog(stage.simulation)
-        bank = BankLoad(stage, callers, hangs, limits)
-        sessions = SessionLoad(stage, callers, hangs, handlerLog)
-        profiles = ProfileLoad(stage, callers)
+    init(_ runState: RunState, bug: ActorBug?) {
+        (self.runState, self.bug) = (runState, bug)
+        var random = runState.simulation.makeRandom()
+        limits = SmallLimits(&random)
+        (callers, hangs) = (Callers(runState, limits), HungKeys(runState.simulation))
+        handlerLog = HandlerLog(runState.simulation)
+        bank = BankLoad(runState, callers, hangs, limits)
+        sessions = SessionLoad(runState, callers, hangs, handlerLog)
+        profiles = ProfileLoad(runState, callers)
     }
 
     deinit { callers.end() }
@@ -44,20 +44,22 @@ final class DurableWorkload: ActorWorkload {
     }
 
     func setUp(_ cluster: ActorCluster, in process: SimulatedProcess) throws -> DurableProgram {
-        let program = try DurableProgram(cluster, process, stage.build(of: process.server))
+        let program = try DurableProgram(cluster, process, runState.build(of: process.server))
         callers.add(program)
         return program
     }
 
     func check() { callers.retryAfterCrashes() }
 
-    func work(on program: DurableProgram, _ dice: inout SimulationRandom) {
+    func work(on program: DurableProgram, _ random: inout SimulationRandom) {
         // A write that cannot commit holds back the reads behind it, and so would hide a stale owner's answers.
-        if program.cluster.id.rawValue == 2, stage.simulation.seed % 4 < 2 { return bank.startRead(on: program, &dice) }
-        switch dice.number(1...10) {
-        case 1...7: bank.work(on: program, &dice)
-        case 8, 9: sessions.work(on: program, &dice)
-        default: profiles.work(on: program, &dice)
+        if program.cluster.id.rawValue == 2, runState.simulation.seed % 4 < 2 {
+            return bank.startRead(on: program, &random)
+        }
+        switch random.number(1...10) {
+        case 1...7: bank.work(on: program, &random)
+        case 8, 9: sessions.work(on: program, &random)
+        default: profiles.work(on: program, &random)
         }
     }
 
@@ -71,7 +73,7 @@ final class DurableWorkload: ActorWorkload {
         try await sessions.verify(first, inOrder: inOrder)
         try await profiles.verify(programs)
         hasRetriedMail.withLock { $0 = false }
-        let program = programs[stage.operationCount % programs.count]
+        let program = programs[runState.operationCount % programs.count]
         try await IsolationProbe(program: program, hangs: hangs, limits: limits).run()
         try await sessions.tendFailingTimer(first)
         bank.endRound()
@@ -81,11 +83,11 @@ final class DurableWorkload: ActorWorkload {
     private func retrySetAsideMessages(_ directory: DurableDirectory) async throws {
         for message in try await directory.setAsideMessages() where !sessions.isFailingTimer(message) {
             // A message whose owner crashed three times is taken for the cause.
-            let followsCrashes = message.reason.contains("three times") && stage.endedProcessCount >= 3
+            let followsCrashes = message.reason.contains("three times") && runState.endedProcessCount >= 3
             guard followsCrashes || ProfileLoad.needsNewBuild(message) else {
-                return stage.fail("inboxes", "a message for \(message.key) was set aside: \(message.reason)")
+                return runState.fail("inboxes", "a message for \(message.key) was set aside: \(message.reason)")
             }
-            stage.note("retry a message for \(message.key) that was set aside: \(message.reason)")
+            runState.note("retry a message for \(message.key) that was set aside: \(message.reason)")
             hasRetriedMail.withLock { $0 = true }
             try await directory.retry(message)
         }
@@ -101,10 +103,10 @@ struct SmallLimits {
     /// Messages in flight on one server.
     let router: Int
 
-    init(_ dice: inout SimulationRandom) {
-        retention = .seconds(dice.number(2...4))
-        inbox = 4 << dice.number(0...2)
-        router = 20 * dice.number(1...4)
+    init(_ random: inout SimulationRandom) {
+        retention = .seconds(random.number(2...4))
+        inbox = 4 << random.number(0...2)
+        router = 20 * random.number(1...4)
     }
 }
 

@@ -16,7 +16,7 @@ final class BankLoad: Sendable {
     /// How long after its timeout an ask may still be started, because clocks differ.
     private static let lateness = Duration.seconds(1)
 
-    private let stage: Stage
+    private let runState: RunState
     private let callers: Callers
     private let hangs: HungKeys
     private let limits: SmallLimits
@@ -24,48 +24,48 @@ final class BankLoad: Sendable {
     private let keys: [String]
     private let state = Mutex(State())
 
-    init(_ stage: Stage, _ callers: Callers, _ hangs: HungKeys, _ limits: SmallLimits) {
-        (self.stage, self.callers, self.hangs, self.limits) = (stage, callers, hangs, limits)
-        keys = (0..<4).map { "account-\(stage.simulation.seed % 100)-\($0)" }
+    init(_ runState: RunState, _ callers: Callers, _ hangs: HungKeys, _ limits: SmallLimits) {
+        (self.runState, self.callers, self.hangs, self.limits) = (runState, callers, hangs, limits)
+        keys = (0..<4).map { "account-\(runState.simulation.seed % 100)-\($0)" }
     }
 
-    func work(on program: DurableProgram, _ dice: inout SimulationRandom) {
-        guard let key = dice.pick(keys) else { return }
-        switch dice.number(1...100) {
-        case 1...38: startRead(on: program, &dice)
-        case 39...58: startPayment(from: key, on: program, &dice)
+    func work(on program: DurableProgram, _ random: inout SimulationRandom) {
+        guard let key = random.pick(keys) else { return }
+        switch random.number(1...100) {
+        case 1...38: startRead(on: program, &random)
+        case 39...58: startPayment(from: key, on: program, &random)
         case 59...70:
-            let payment = add(from: key, &dice)
+            let payment = add(from: key, &random)
             state.withLock { $0.repeatable = $0.repeatable.suffix(2) + [payment.transfer.id] }
             callers.callAndRetry(on: program) { try await self.pay(payment, hasRequestID: true, $0, timeout: $1) }
         case 71...82:
-            guard let payment = pickRepeatable(&dice) else { return }
+            guard let payment = pickRepeatable(&random) else { return }
             callers.call(on: program) { try await self.pay(payment, hasRequestID: true, $0, timeout: $1) }
-        case 83...86: misuseRequestID(on: program, &dice)
-        case 87...96: for _ in 0..<2 { send(add(from: key, sentBy: program.process, &dice), program) }
-        case 97, 98: hangs.hang(key, kind: Account.kind, for: ActorFault.duration(&dice))
-        case 99: fillInbox(of: key, on: program, &dice)
-        default: flood(key, on: program, &dice)
+        case 83...86: misuseRequestID(on: program, &random)
+        case 87...96: for _ in 0..<2 { send(add(from: key, sentBy: program.process, &random), program) }
+        case 97, 98: hangs.hang(key, kind: Account.kind, for: ActorFault.duration(&random))
+        case 99: fillInbox(of: key, on: program, &random)
+        default: flood(key, on: program, &random)
         }
     }
 
-    func startRead(on program: DurableProgram, _ dice: inout SimulationRandom) {
-        guard let key = dice.pick(keys) else { return }
+    func startRead(on program: DurableProgram, _ random: inout SimulationRandom) {
+        guard let key = random.pick(keys) else { return }
         callers.call(on: program) { _ = try await self.read(key, $0, timeout: $1) }
     }
 
-    private func startPayment(from key: String, on program: DurableProgram, _ dice: inout SimulationRandom) {
-        let payment = add(from: key, &dice)
+    private func startPayment(from key: String, on program: DurableProgram, _ random: inout SimulationRandom) {
+        let payment = add(from: key, &random)
         callers.call(on: program) { try await self.pay(payment, hasRequestID: false, $0, timeout: $1) }
     }
 
     // MARK: Overload
 
     /// All accounts pay a slow one more often than its inbox allows. Half of the time, it also pays them.
-    private func fillInbox(of key: String, on program: DurableProgram, _ dice: inout SimulationRandom) {
-        hangs.hang(key, kind: Account.kind, for: dice.milliseconds(0...3_000))
-        let (isCycle, delay) = (dice.oneIn(2), dice.oneIn(2) ? dice.number(0...1_000) : nil)
-        for other in (0..<limits.inbox + 6).compactMap({ _ in dice.pick(keys) }) {
+    private func fillInbox(of key: String, on program: DurableProgram, _ random: inout SimulationRandom) {
+        hangs.hang(key, kind: Account.kind, for: random.milliseconds(0...3_000))
+        let (isCycle, delay) = (random.oneIn(2), random.oneIn(2) ? random.number(0...1_000) : nil)
+        for other in (0..<limits.inbox + 6).compactMap({ _ in random.pick(keys) }) {
             for (payer, receiver) in [(other, key), (key, other)].prefix(isCycle ? 2 : 1) {
                 send(add(from: payer, to: receiver, amount: 0, delay: delay, sentBy: program.process), program)
             }
@@ -73,11 +73,11 @@ final class BankLoad: Sendable {
     }
 
     /// Asks one key more often than a server lets it wait. Half of the time, the key also hangs.
-    private func flood(_ key: String, on program: DurableProgram, _ dice: inout SimulationRandom) {
-        if dice.oneIn(2) { hangs.hang(key, kind: Account.kind, for: ActorFault.duration(&dice)) }
+    private func flood(_ key: String, on program: DurableProgram, _ random: inout SimulationRandom) {
+        if random.oneIn(2) { hangs.hang(key, kind: Account.kind, for: ActorFault.duration(&random)) }
         for _ in 0..<limits.router + 10 {
-            guard !dice.oneIn(4) else {
-                startPayment(from: key, on: program, &dice)
+            guard !random.oneIn(4) else {
+                startPayment(from: key, on: program, &random)
                 continue
             }
             callers.call(on: program) { _ = try await self.read(key, $0, timeout: $1) }
@@ -86,11 +86,11 @@ final class BankLoad: Sendable {
 
     // MARK: Payments
 
-    private func add(from key: String, sentBy sender: SimulatedProcess? = nil, _ dice: inout SimulationRandom)
+    private func add(from key: String, sentBy sender: SimulatedProcess? = nil, _ random: inout SimulationRandom)
         -> BankModel.Payment
     {
-        let (receiver, delay) = (dice.pick(keys) ?? key, dice.oneIn(5) ? dice.number(0...2_000) : nil)
-        return add(from: key, to: receiver, amount: dice.number(1...40), delay: delay, sentBy: sender)
+        let (receiver, delay) = (random.pick(keys) ?? key, random.oneIn(5) ? random.number(0...2_000) : nil)
+        return add(from: key, to: receiver, amount: random.number(1...40), delay: delay, sentBy: sender)
     }
 
     private func add(from key: String, to receiver: String, amount: Int, delay: Int?, sentBy sender: SimulatedProcess?)
@@ -106,14 +106,14 @@ final class BankLoad: Sendable {
         }
     }
 
-    private func pickRepeatable(_ dice: inout SimulationRandom) -> BankModel.Payment? {
-        state.withLock { state in dice.pick(state.repeatable).map { state.model.payments[$0] } }
+    private func pickRepeatable(_ random: inout SimulationRandom) -> BankModel.Payment? {
+        state.withLock { state in random.pick(state.repeatable).map { state.model.payments[$0] } }
     }
 
     // MARK: Calls
 
     private func start(on key: String) -> BankModel.Start {
-        BankModel.Start(known: state.withLock { $0.model.length(of: key) }, time: stage.simulation.time)
+        BankModel.Start(known: state.withLock { $0.model.length(of: key) }, time: runState.simulation.time)
     }
 
     private func send(_ payment: BankModel.Payment, _ program: DurableProgram) {
@@ -128,7 +128,7 @@ final class BankLoad: Sendable {
             .pay(payment.transfer, known: payment.start.known, $0)
         }
         // The caller's clock may be 5 % slow.
-        let deadline = stage.simulation.time + timeout * 1.05 + Self.lateness
+        let deadline = runState.simulation.time + timeout * 1.05 + Self.lateness
         state.withLock { $0.model.noteAttempt(id, deadline: deadline) }
         do {
             let account =
@@ -143,26 +143,26 @@ final class BankLoad: Sendable {
         } catch let error as ClusterError where error.reason == .limit && !hasRequestID {
             update { (model) throws(Violation) in try model.refuse(id) }
         } catch let error as ClusterError where [.invalid, .incompatible].contains(error.reason) {
-            stage.fail("request ids", "payment \(id) was refused: \(error)")
+            runState.fail("request ids", "payment \(id) was refused: \(error)")
         }
     }
 
     /// Uses the request id of a payment that has taken effect for a read, or for another amount.
-    private func misuseRequestID(on program: DurableProgram, _ dice: inout SimulationRandom) {
-        guard let payment = pickRepeatable(&dice), state.withLock({ $0.model.hasTakenEffect(payment.transfer.id) })
+    private func misuseRequestID(on program: DurableProgram, _ random: inout SimulationRandom) {
+        guard let payment = pickRepeatable(&random), state.withLock({ $0.model.hasTakenEffect(payment.transfer.id) })
         else { return }
-        let (transfer, isRead) = (payment.transfer, dice.oneIn(2))
+        let (transfer, isRead) = (payment.transfer, random.oneIn(2))
         let other = Account.Transfer(
             id: transfer.id,
             amount: transfer.amount + 1,
             receiver: transfer.receiver,
             delayMilliseconds: transfer.delayMilliseconds
         )
-        callers.call(on: program) { [stage] program, timeout in
+        callers.call(on: program) { [runState] program, timeout in
             _ = try await program.accounts.ask(payment.payer, requestID: "\(transfer.id)", timeout: timeout) {
                 isRead ? .read($0) : .pay(other, known: payment.start.known, $0)
             }
-            stage.fail("request ids", "another message with the id of payment \(transfer.id) has succeeded")
+            runState.fail("request ids", "another message with the id of payment \(transfer.id) has succeeded")
         }
     }
 
@@ -174,7 +174,7 @@ final class BankLoad: Sendable {
     }
 
     private func observe(_ account: Account, of key: String, start: BankModel.Start, payment: Int?) {
-        let (now, tolerance) = (stage.simulation.time, stage.clockTolerance)
+        let (now, tolerance) = (runState.simulation.time, runState.clockTolerance)
         update { (model) throws(Violation) in
             model.clockTolerance = tolerance
             try model.observe(account, of: key, start: start, payment: payment, at: now)
@@ -182,7 +182,7 @@ final class BankLoad: Sendable {
     }
 
     private func update(_ change: (inout BankModel) throws(Violation) -> Void) {
-        stage.check { () throws(Violation) in
+        runState.check { () throws(Violation) in
             try state.withLock { (state) throws(Violation) in try change(&state.model) }
         }
     }

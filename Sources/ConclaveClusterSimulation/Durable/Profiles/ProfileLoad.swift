@@ -10,15 +10,15 @@ final class ProfileLoad: Sendable {
         case planGrant(after: Duration)
     }
 
-    private let stage: Stage
+    private let runState: RunState
     private let callers: Callers
     private let keys: [String]
     /// The highest count that a reply has shown, by key.
     private let visitCounts = Mutex<[String: Int]>([:])
 
-    init(_ stage: Stage, _ callers: Callers) {
-        (self.stage, self.callers) = (stage, callers)
-        keys = (0..<2).map { "profile-\(stage.simulation.seed % 100)-\($0)" }
+    init(_ runState: RunState, _ callers: Callers) {
+        (self.runState, self.callers) = (runState, callers)
+        keys = (0..<2).map { "profile-\(runState.simulation.seed % 100)-\($0)" }
     }
 
     /// Whether the old build has set a grant aside, as it does after 15 minutes.
@@ -26,10 +26,10 @@ final class ProfileLoad: Sendable {
         message.kind == ProfileCard.kind && message.messageJSON.contains("\"bonus\"")
     }
 
-    func work(on program: DurableProgram, _ dice: inout SimulationRandom) {
-        guard let key = dice.pick(keys) else { return }
+    func work(on program: DurableProgram, _ random: inout SimulationRandom) {
+        guard let key = random.pick(keys) else { return }
         let call: Call =
-            dice.oneIn(4) ? .planGrant(after: dice.milliseconds(0...8_000)) : .visit(wantsBonus: dice.oneIn(2))
+            random.oneIn(4) ? .planGrant(after: random.milliseconds(0...8_000)) : .visit(wantsBonus: random.oneIn(2))
         callers.call(on: program) { _ = try await self.ask(key, call, $0, timeout: $1) }
     }
 
@@ -53,11 +53,12 @@ final class ProfileLoad: Sendable {
         }
         do {
             let view = try await send(call, hasBonus: hasBonus, to: key, program.profiles, timeout: timeout)
-            stage.check { () throws(Violation) in try view.check(of: key, visitCount: visitCount, hadBonus: hasBonus) }
+            runState.check { () throws(Violation) in try view.check(of: key, visitCount: visitCount, hadBonus: hasBonus)
+            }
             visitCounts.withLock { $0[key] = max($0[key] ?? 0, view.card.visitCount) }
             return view
         } catch let error as ClusterError where error.reason == .incompatible && !hasBonus {
-            stage.fail("builds", "\(key) has refused a message that both builds know: \(error)")
+            runState.fail("builds", "\(key) has refused a message that both builds know: \(error)")
             throw error
         }
     }

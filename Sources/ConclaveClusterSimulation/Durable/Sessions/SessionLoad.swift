@@ -18,34 +18,34 @@ final class SessionLoad: Sendable {
     private static let failingKey = "failing"
     private static let hourMilliseconds = 3_600_000
 
-    private let stage: Stage
+    private let runState: RunState
     private let callers: Callers
     private let hangs: HungKeys
     private let log: HandlerLog
     private let keys: [String]
     private let state = Mutex(State())
 
-    init(_ stage: Stage, _ callers: Callers, _ hangs: HungKeys, _ log: HandlerLog) {
-        (self.stage, self.callers, self.hangs, self.log) = (stage, callers, hangs, log)
-        keys = (0..<3).map { "session-\(stage.simulation.seed % 100)-\($0)" }
+    init(_ runState: RunState, _ callers: Callers, _ hangs: HungKeys, _ log: HandlerLog) {
+        (self.runState, self.callers, self.hangs, self.log) = (runState, callers, hangs, log)
+        keys = (0..<3).map { "session-\(runState.simulation.seed % 100)-\($0)" }
     }
 
-    func work(on program: DurableProgram, _ dice: inout SimulationRandom) {
-        guard let key = dice.pick(keys), let name = dice.pick(Self.names) else { return }
+    func work(on program: DurableProgram, _ random: inout SimulationRandom) {
+        guard let key = random.pick(keys), let name = random.pick(Self.names) else { return }
         func start(_ event: Session.Event) {
             callers.call(on: program) { try await self.call(key, event, $0, timeout: $1) }
         }
-        switch dice.number(1...12) {
+        switch random.number(1...12) {
         case 1...3:
-            let effect = dice.pick([Session.Timer.Effect.nothing, .repeats, .deletes]) ?? .nothing
-            start(.start(makeTimer(name, dice.number((effect == .repeats ? 1_500 : 0)...3_000), effect)))
+            let effect = random.pick([Session.Timer.Effect.nothing, .repeats, .deletes]) ?? .nothing
+            start(.start(makeTimer(name, random.number((effect == .repeats ? 1_500 : 0)...3_000), effect)))
         case 4: start(.start(makeTimer(name, Self.hourMilliseconds, .deletes)))
         case 5, 6: start(.cancel(name))
         case 7: start(.delete)
         case 8...10: pay(key, on: program)
         default:
             // Both a payment and a timer wait when the session continues.
-            let (timer, isHung) = (makeTimer(name, dice.number(1_200...3_000), .nothing), dice.oneIn(2))
+            let (timer, isHung) = (makeTimer(name, random.number(1_200...3_000), .nothing), random.oneIn(2))
             callers.call(on: program) { [self] program, timeout in
                 try await call(key, .start(timer), program, timeout: timeout)
                 if isHung { hangs.hang(key, kind: Session.kind, for: timer.delay + .milliseconds(200)) }
@@ -75,15 +75,15 @@ final class SessionLoad: Sendable {
     private func pay(_ key: String, on program: DurableProgram) {
         let id = nextID()
         callers.callAndRetry(on: program) { [self] program, timeout in
-            let attempt = stage.simulation.time
+            let attempt = runState.simulation.time
             do {
                 _ = try await program.services.ask("till-\(id)", requestID: "\(id)", timeout: timeout) {
                     .pay(id, session: key, attempt: attempt, $0)
                 }
             } catch let error as ClusterError where error.reason == .invalid {
-                return stage.fail("request ids", "a retry of payment \(id) for \(key) was refused: \(error)")
+                return runState.fail("request ids", "a retry of payment \(id) for \(key) was refused: \(error)")
             }
-            state.withLock { [now = stage.simulation.time] in $0.model.confirm(payment: id, at: now) }
+            state.withLock { [now = runState.simulation.time] in $0.model.confirm(payment: id, at: now) }
         }
     }
 
@@ -102,7 +102,7 @@ final class SessionLoad: Sendable {
                 "\(key) is \(actor), but has had \(session.turnCount) turns and the timers \(session.timers.keys.sorted())"
             )
             let isDone = session.timers.values.allSatisfy {
-                $0.timer.effect == .repeats || $0.due > stage.simulation.time + .seconds(5)
+                $0.timer.effect == .repeats || $0.due > runState.simulation.time + .seconds(5)
             }
             try Unsettled.unless(isDone, "a timer of \(key) has not fired")
         }
@@ -117,8 +117,8 @@ final class SessionLoad: Sendable {
         try Unsettled.unless(isWhole, "a message is set aside")
         let known = state.withLock { $0.replayed }
         let numbers = try await program.services.ask(Service.journal) { .list(forgetting: known, $0) }
-        let (runs, tolerance) = ((inOrder ? numbers : numbers.sorted()).map { log[$0] }, stage.clockTolerance)
-        stage.check { () throws(Violation) in
+        let (runs, tolerance) = ((inOrder ? numbers : numbers.sorted()).map { log[$0] }, runState.clockTolerance)
+        runState.check { () throws(Violation) in
             try state.withLock { (state) throws(Violation) in
                 (state.replayed, state.model.isInOrder, state.model.clockTolerance) = (numbers, inOrder, tolerance)
                 for run in runs { try state.model.replay(run) }
@@ -140,7 +140,7 @@ final class SessionLoad: Sendable {
             state.withLock { $0.hasFailingTimer = false }
             try await call(key, event, program, timeout: timeout)
             if try await directory.setAsideMessages().contains(where: isFailingTimer) {
-                stage.fail("timers", "a timer that was set aside has survived \(event)")
+                runState.fail("timers", "a timer that was set aside has survived \(event)")
             }
         }
         guard !state.withLock({ $0.hasFailingTimer }) else { return }

@@ -15,7 +15,7 @@ struct SimulatedProcess: Hashable, Sendable, CustomStringConvertible {
 enum Build { case old, new }
 
 /// What the faults and the checkers of one run share: which processes run, and what they wait for.
-final class Stage: Sendable {
+final class RunState: Sendable {
     private struct State {
         var lives: [NodeID: Int] = [:]
         var pausedUntil: [NodeID: Duration] = [:]
