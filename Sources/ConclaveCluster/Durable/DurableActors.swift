@@ -23,6 +23,8 @@ package struct DurableOptions: Sendable {
         case sharedRoom
     }
 
+    static let defaultRouterLimit = 10_000
+
     package var plantedBug: PlantedBug?
     /// Called with the actor's name if a handler sends a message without its `Turn`. Works only in a simulation.
     package var onDirectSend: (@Sendable (String) -> Void)?
@@ -31,7 +33,7 @@ package struct DurableOptions: Sendable {
     /// The items of one inbox. It decides what commands do, so it must be the same on all servers.
     package var inboxLimit = DurableLimit.inboxItems
     /// The small messages that a router has in flight. The limits for one key and one kind follow from it.
-    package var routerLimit = 10_000
+    package var routerLimit = defaultRouterLimit
     /// While this many actors have work, mail for further ones waits.
     var gateLimit = 4096
     /// Lets the next turns of an actor hang for a time. A handler cannot do that in a simulation.

@@ -32,7 +32,8 @@ struct DurableOwner: Behavior {
     }
 
     /// Twice the room of all routers.
-    private static let weightLimit = 2 * ClusterState.serverLimit * 10_000 * RouterRoom.usualWeight
+    private static let weightLimit =
+        2 * ClusterState.serverLimit * DurableOptions.defaultRouterLimit * RouterRoom.usualWeight
 
     let parts: ClusterParts
     let noticeSender: ActorRef<Notice>
