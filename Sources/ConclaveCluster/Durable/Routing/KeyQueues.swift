@@ -46,9 +46,12 @@ struct KeyQueues {
     }
 
     mutating func append(_ pending: PendingCall) {
-        queues[pending.call.actor]?.waiting.append(pending)
-        if !pending.replies.isEmpty { queues[pending.call.actor]?.askCount += 1 }
-        queues[pending.call.actor]?.waitingBytes += pending.sizeBytes
+        guard let index = queues.index(forKey: pending.call.actor) else {
+            preconditionFailure("the call was not admitted")
+        }
+        queues.values[index].waiting.append(pending)
+        if !pending.replies.isEmpty { queues.values[index].askCount += 1 }
+        queues.values[index].waitingBytes += pending.sizeBytes
         waitingCount += 1
     }
 
