@@ -17,6 +17,9 @@ enum Packet: Sendable {
     /// The router has the outcomes of all calls that it sent to the server that stops.
     case settled
 
+    /// The second byte. See "Between actors" in Formats.md.
+    private enum Kind: UInt8 { case calls = 1, outcomes, shutdownNotice, settled, callsWithTimes }
+
     static let service: UInt8 = 1
     /// A packet with one call or outcome is at most this much larger than the message or the answers.
     static let overheadBytes = 4096
@@ -28,15 +31,15 @@ enum Packet: Sendable {
     ///
     /// - Parameter time: nil before the upgrade, when the receiver may run release 0.2.0.
     func encoded(from sender: ServerProcess, to process: UInt64, at time: PacketTime? = nil) -> [[UInt8]] {
-        func split<Part>(_ code: UInt8, _ parts: [Part], _ put: (Part, inout FieldWriter) -> Void) -> [[UInt8]] {
+        func split<Part>(_ kind: Kind, _ parts: [Part], _ put: (Part, inout FieldWriter) -> Void) -> [[UInt8]] {
             var (packets, writer) = ([[UInt8]](), FieldWriter())
             writer.reserve(
-                bytes: min(64 + parts.count * (code == 2 ? 16 : FieldWriter.usualEntryBytes), Self.targetBytes)
+                bytes: min(64 + parts.count * (kind == .outcomes ? 16 : FieldWriter.usualEntryBytes), Self.targetBytes)
             )
             writer.put(byte: 1)
-            writer.put(byte: code)
+            writer.put(byte: kind.rawValue)
             writer.put(sender.server.rawValue, sender.process, process)
-            if code == 5 { writer.put(short: time?.agreed ?? 0) }
+            if kind == .callsWithTimes { writer.put(short: time?.agreed ?? 0) }
             let headerBytes = writer.bytes.count
             for part in parts {
                 let size = writer.bytes.count
@@ -51,7 +54,7 @@ enum Packet: Sendable {
         }
         switch self {
         case .calls(let calls):
-            return split(time == nil ? 1 : 5, calls) { entry, writer in
+            return split(time == nil ? .calls : .callsWithTimes, calls) { entry, writer in
                 writer.put(entry.call.actor)
                 writer.put(optional: entry.call.request?.id)
                 writer.put(blob: entry.call.message)
@@ -60,12 +63,12 @@ enum Packet: Sendable {
                 if let time { writer.putTimes(of: entry.call, at: time.now) }
             }
         case .outcomes(let outcomes):
-            return split(2, outcomes) { entry, writer in
+            return split(.outcomes, outcomes) { entry, writer in
                 writer.put(short: entry.number)
                 writer.put(entry.outcome)
             }
-        case .shutdownNotice: return split(3, [Void]()) { _, _ in }
-        case .settled: return split(4, [Void]()) { _, _ in }
+        case .shutdownNotice: return split(.shutdownNotice, [Void]()) { _, _ in }
+        case .settled: return split(.settled, [Void]()) { _, _ in }
         }
     }
 
@@ -78,25 +81,27 @@ enum Packet: Sendable {
         try from.require(format == 1)
         let sender = try ServerProcess(server: from.server(), process: from.number())
         guard try from.number() == process else { return nil }
-        switch code {
-        case 1, 5:
-            let sentAt = code == 5 ? try from.short() : 0
+        guard let kind = Kind(rawValue: code) else { throw UnreadableClusterData() }
+        switch kind {
+        case .calls, .callsWithTimes:
+            let sentAt = kind == .callsWithTimes ? try from.short() : 0
             var calls: [RoutedCall] = []
             calls.reserveCapacity(usualCount)
             // By the agreed clocks. It includes a pause of either process.
             let transit = sentAt > 0 ? min((time.agreed ?? 0) - min(time.agreed ?? 0, sentAt), 1 << 50) : 0
             while !from.isAtEnd {
-                calls.append(try from.call(of: sender, hasTimes: code == 5, transit: transit, at: time.now))
+                calls.append(
+                    try from.call(of: sender, hasTimes: kind == .callsWithTimes, transit: transit, at: time.now)
+                )
             }
             return (.calls(calls), sender)
-        case 2:
+        case .outcomes:
             var outcomes: [(number: UInt64, outcome: CallOutcome)] = []
             outcomes.reserveCapacity(usualCount)
             while !from.isAtEnd { outcomes.append(try (from.short(), from.outcome())) }
             return (.outcomes(outcomes), sender)
-        case 3: return (.shutdownNotice, sender)
-        case 4: return (.settled, sender)
-        default: throw UnreadableClusterData()
+        case .shutdownNotice: return (.shutdownNotice, sender)
+        case .settled: return (.settled, sender)
         }
     }
 }
