@@ -33,31 +33,31 @@ enum ActorFault: CaseIterable {
     }
 
     /// The time until the next fault or repair. A long partition outlasts the retention of request ids.
-    func duration(_ dice: inout SimulationRandom) -> Duration {
-        self == .longPartition ? dice.milliseconds(9_000...15_000) : Self.duration(&dice)
+    func duration(_ random: inout SimulationRandom) -> Duration {
+        self == .longPartition ? random.milliseconds(9_000...15_000) : Self.duration(&random)
     }
 
     /// A short time, one near the lease and the other time limits, or one beyond all of them.
-    static func duration(_ dice: inout SimulationRandom) -> Duration {
-        switch dice.number(1...8) {
-        case 1: dice.milliseconds(0...20)
-        case 2, 3: dice.milliseconds(20...800)
-        case 4...7: dice.milliseconds(800...4_000)
-        default: dice.milliseconds(4_000...9_000)
+    static func duration(_ random: inout SimulationRandom) -> Duration {
+        switch random.number(1...8) {
+        case 1: random.milliseconds(0...20)
+        case 2, 3: random.milliseconds(20...800)
+        case 4...7: random.milliseconds(800...4_000)
+        default: random.milliseconds(4_000...9_000)
         }
     }
 
     /// Returns the victim, or nil if no server runs.
-    func inject<Program>(_ person: Operator<Program>, _ stage: RunState, _ dice: inout SimulationRandom) throws
+    func inject<Program>(_ person: Operator<Program>, _ runState: RunState, _ random: inout SimulationRandom) throws
         -> NodeID?
     {
-        guard let victim = (dice.oneIn(3) ? person.leader : nil) ?? dice.pick(person.running) else { return nil }
+        guard let victim = (random.oneIn(3) ? person.leader : nil) ?? random.pick(person.running) else { return nil }
         let (servers, others) = (person.servers, person.members.filter { $0 != victim })
-        let (machine, other) = (servers.machine(of: victim), dice.pick(others) ?? victim)
+        let (machine, other) = (servers.machine(of: victim), random.pick(others) ?? victim)
         var detail = ""
         switch self {
         case .partition, .longPartition:
-            let side = [victim] + others.filter { _ in others.count > 2 && dice.oneIn(4) }
+            let side = [victim] + others.filter { _ in others.count > 2 && random.oneIn(4) }
             servers.partition(Set(side))
             detail = "\(side)"
         case .oneWayCut, .pairCut:
@@ -68,43 +68,47 @@ enum ActorFault: CaseIterable {
         case .disconnect:
             servers.disconnect(victim, other)
             detail = "from \(other)"
-        case .lossyNetwork: servers.setNetworkFaults(.swarm(using: &dice))
+        case .lossyNetwork: servers.setNetworkFaults(.swarm(using: &random))
         case .distantLinks: servers.setNetworkFaults(.distant)
         case .thinLink:
-            let bitsPerSecond = 20_000 << dice.number(0...7)
+            let bitsPerSecond = 20_000 << random.number(0...7)
             servers.limitBandwidth(from: victim, to: other, bitsPerSecond: bitsPerSecond)
             detail = "to \(other), \(bitsPerSecond) bit/s"
         case .pause:
-            let duration = Self.duration(&dice)
-            stage.notePause(of: victim, for: duration)
+            let duration = Self.duration(&random)
+            runState.notePause(of: victim, for: duration)
             servers.pause(victim, for: duration)
             detail = "for \(duration)"
         case .busyWorkers:
-            let duration = Self.duration(&dice)
+            let duration = Self.duration(&random)
             // An actor that is killed meanwhile handles no more messages, but ends only when it gets a worker.
-            stage.notePause(of: victim, for: duration)
+            runState.notePause(of: victim, for: duration)
             machine.occupyWorkers(for: duration)
             detail = "for \(duration)"
         case .clockDrift:
-            let rates = person.running.map { ($0, Self.driftPartsPerMillion * dice.number(-1...1)) }
+            let rates = person.running.map { ($0, Self.driftPartsPerMillion * random.number(-1...1)) }
             for (server, rate) in rates { servers.machine(of: server).setClockRate(partsPerMillion: rate) }
             detail = rates.map { "\($0): \($1) ppm" }.joined(separator: ", ")
         case .kill, .powerCut: person.crash(victim, cutsPower: self == .powerCut)
         case .quickRestart:
-            person.crash(victim, cutsPower: dice.oneIn(2))
+            person.crash(victim, cutsPower: random.oneIn(2))
             try person.restart(victim)
         case .blackout: for server in person.running { person.crash(server, cutsPower: true) }
-        case .slowDisk: machine.slowDisk(by: dice.milliseconds(1...80))
-        case .hungDisk: machine.hangDisk(for: Self.duration(&dice))
+        case .slowDisk: machine.slowDisk(by: random.milliseconds(1...80))
+        case .hungDisk: machine.hangDisk(for: Self.duration(&random))
         case .gracefulStop: person.stop(victim)
         case .changeOfMembers: try person.changeMembers()
-        case .wrongClock: person.shiftClock(of: victim, seconds: dice.pick([0] + Self.clockShiftsSeconds) ?? 0)
-        case .joinerWithWrongClock: try person.addServer(clockShiftSeconds: dice.pick(Self.clockShiftsSeconds) ?? 0)
+        case .wrongClock: person.shiftClock(of: victim, seconds: random.pick([0] + Self.clockShiftsSeconds) ?? 0)
+        case .joinerWithWrongClock: try person.addServer(clockShiftSeconds: random.pick(Self.clockShiftsSeconds) ?? 0)
         case .otherBuild:
-            try person.install(stage.build(of: victim) == .old ? .new : .old, on: victim, isGraceful: dice.oneIn(2))
+            try person.install(
+                runState.build(of: victim) == .old ? .new : .old,
+                on: victim,
+                isGraceful: random.oneIn(2)
+            )
         case .rollback: for server in person.members { try person.install(.old, on: server, isGraceful: false) }
         }
-        stage.note("fault: \(self) at \(victim) \(detail)")
+        runState.note("fault: \(self) at \(victim) \(detail)")
         return victim
     }
 }

@@ -78,7 +78,7 @@ private struct Lobby: DurableBehavior {
         #expect(try world.ask(key, .append(3), through: caller) == [3])
     }
 
-    @Test("a patient call is refused once its id may be forgotten", arguments: [true, false])
+    @Test("a call with a long timeout is refused once its id may be forgotten", arguments: [true, false])
     func forgottenID(isRetry: Bool) throws {
         let world = try DurableWorld { $0.requestIDRetention = .seconds(10) }
         let key = try world.key(on: Self.second)

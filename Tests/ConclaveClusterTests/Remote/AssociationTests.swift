@@ -97,7 +97,7 @@ import Testing
 
     // MARK: Records
 
-    @Test("each sender's letters leave whole and in order, however large they are")
+    @Test("each sender's messages leave whole and in order, however large they are")
     func queueOrder() throws {
         var random = TestRandom.seeded()
         var (queue, pieces) = (SendQueue<UInt64>(), Reassembly())
