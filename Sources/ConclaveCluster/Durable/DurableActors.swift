@@ -59,6 +59,7 @@ struct DurableActors: Sendable {
     init<Message>(_ parts: ClusterParts, _ options: SpawnOptions, under context: borrowing Context<Message>) throws {
         var buffer = options
         buffer.mailbox = .bounded(10_000, overflow: .rejectNewest)
+        buffer.standby = .none
         let noticeSender = try context.spawn("durable-notices", options: buffer) { NoticeSender(parts: parts) }
         let (pacer, room) = (
             try context.spawn("durable-pacer", options: options) { Pacer() }, RouterRoom(parts.durable)
