@@ -179,7 +179,8 @@ import Testing
     @Test("P24, P25: a leader stops using its lease when it transfers leadership")
     func transfer() throws {
         for seed in 0..<20 as Range<UInt64> {
-            let cluster = try Cluster(seed: seed)
+            // On a busy machine, the transfer could begin after the second read.
+            let cluster = try Cluster(seed: seed, isBusy: false)
             let target = NodeID(seed % 2 == 0 ? 2 : 3)
             let bothLed = Mutex(false)
             try cluster.run {

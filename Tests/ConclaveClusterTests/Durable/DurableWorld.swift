@@ -141,8 +141,11 @@ struct DurableWorld: Sendable {
     func wait(_ limit: Duration, at location: SourceLocation = #_sourceLocation, _ condition: () throws -> Bool) throws
     {
         let end = simulation.time + limit
-        while try !condition(), simulation.time < end { try simulation.advance(by: .milliseconds(100)) }
-        let holds = try condition()
+        var holds = try condition()
+        while !holds, simulation.time < end {
+            try simulation.advance(by: .milliseconds(100))
+            holds = try condition()
+        }
         try #require(holds, "seed \(simulation.seed): \(ledger.now.lines.suffix(12))", sourceLocation: location)
     }
 }
