@@ -6,17 +6,28 @@ enum Reader: Sendable {
     case remote(NodeID, ReadTicket)
 }
 
-/// The reads of a leader in one term. At most one round is under way, and reads that arrive meanwhile share the next
-/// one. Each round has a new number, so that a late acknowledgement cannot confirm a later round (rule P22).
+/// The reads of a leader in one term. Reads that arrive during a round share the next one. Each round has a new
+/// number, so that a late acknowledgement cannot confirm a later round (rule P22).
 struct LeaderReads: Sendable {
+    struct Round: Sendable {
+        /// A quorum must confirm this number or a later one.
+        let number: ReadRound
+        /// The commit index and the tick when the round began.
+        let index: LogIndex
+        let beganAt: UInt64
+        let readers: [Reader]
+    }
+
+    /// The next round begins when the last one ends, or after this many ticks. On a distant link, a read would
+    /// otherwise wait for two round trips.
+    private static var overlapTicks: UInt64 { 2 }
+    /// Bounds the messages that a slow link must carry.
+    private static var roundLimit: Int { 8 }
+
     /// The latest round. Every AppendEntries carries it, so a heartbeat makes up for a lost message.
     var startedRound = ReadRound.zero
-    /// The commit index when the round under way began.
-    var index = LogIndex.zero
-    /// The round under way. A quorum must confirm it or a later one.
-    var confirmingRound = ReadRound.zero
-    /// The reads of the round under way. Empty if there is no such round.
-    var confirming: [Reader] = []
+    /// The rounds under way that have reads, oldest first.
+    var confirming: [Round] = []
     /// The reads of the next round.
     var waiting: [Reader] = []
 
@@ -27,12 +38,19 @@ struct LeaderReads: Sendable {
     /// Another server was told to campaign, so voters no longer keep their promises to this leader.
     var leaseIsForfeited = false
 
-    var count: Int { confirming.count + waiting.count }
+    var count: Int { confirming.reduce(waiting.count) { $0 + $1.readers.count } }
 
-    mutating func beginConfirming(at commitIndex: LogIndex) {
-        confirmingRound = startedRound
-        index = commitIndex
-        swap(&confirming, &waiting)
+    /// The tick at which waiting reads stop waiting for the rounds under way.
+    var nextRoundAt: UInt64? {
+        guard !waiting.isEmpty, confirming.count < Self.roundLimit else { return nil }
+        return confirming.last.map { $0.beganAt + Self.overlapTicks }
+    }
+
+    func isRoundDue(at now: UInt64) -> Bool { !waiting.isEmpty && (confirming.isEmpty || nextRoundAt ?? .max <= now) }
+
+    mutating func beginConfirming(_ commitIndex: LogIndex, at now: UInt64) {
+        confirming.append(Round(number: startedRound, index: commitIndex, beganAt: now, readers: waiting))
+        waiting = []
     }
 }
 
@@ -87,7 +105,7 @@ extension RaftCore {
 
     var readsWaitToStart: Bool {
         switch role {
-        case .leader: !leading.reads.waiting.isEmpty && leading.reads.confirming.isEmpty && hasCommittedInTerm
+        case .leader: leading.reads.isRoundDue(at: now) && hasCommittedInTerm
         case .follower: following.leader?.reads.unasked.isEmpty == false
         case .preCandidate, .candidate: false
         }
@@ -102,7 +120,7 @@ extension RaftCore {
     /// Requires a committed entry of this term. Until there is one, the commit index may be too low (rule P21).
     private mutating func startRound() {
         beginRound()
-        leading.reads.beginConfirming(at: commitIndex)
+        leading.reads.beginConfirming(commitIndex, at: now)
         finishRoundIfConfirmed()
         requestMessageToAll()
     }
@@ -155,20 +173,22 @@ extension RaftCore {
 
     /// Called when a peer has confirmed a round, and when the quorum has changed.
     mutating func finishRoundIfConfirmed() {
-        guard !leading.reads.confirming.isEmpty else { return }
-        let wanted = leading.reads.confirmingRound
-        if leading.isQuorum(where: { $0.confirmedRound >= wanted }) { finishRound() }
+        while let wanted = leading.reads.confirming.first?.number,
+            leading.isQuorum(where: { $0.confirmedRound >= wanted })
+        {
+            finishOldestRound()
+        }
     }
 
-    private mutating func finishRound() {
-        let index = leading.reads.index
-        for reader in leading.reads.confirming {
+    private mutating func finishOldestRound() {
+        let round = leading.reads.confirming.removeFirst()
+        let index = round.index
+        for reader in round.readers {
             switch reader {
             case .local(let id): output.readsReady.append(ReadyRead(id: id, index: index))
             case .remote(let peer, let ticket): send(.readIndexResponse(ticket, index: index), to: peer)
             }
         }
-        leading.reads.confirming.removeAll(keepingCapacity: true)
     }
 }
 
@@ -184,7 +204,7 @@ extension RaftCore {
             output.readsFailed.append(contentsOf: reads.unasked)
             following.leader?.reads = ForwardedReads()
         case .leader:
-            for reader in leading.reads.confirming + leading.reads.waiting {
+            for reader in leading.reads.confirming.flatMap(\.readers) + leading.reads.waiting {
                 switch reader {
                 case .local(let id): output.readsFailed.append(id)
                 case .remote(let peer, let ticket): send(.readIndexResponse(ticket, index: nil), to: peer)

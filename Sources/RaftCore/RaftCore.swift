@@ -335,7 +335,8 @@ extension RaftCore {
     package var ticksUntilTimeout: UInt64 {
         let next =
             role == .leader
-            ? timeoutAt : min(max(timeoutAt, promiseUntil), state.follower?.leader?.reads.firstDeadline ?? .max)
+            ? min(timeoutAt, state.leader?.reads.nextRoundAt ?? .max)
+            : min(max(timeoutAt, promiseUntil), state.follower?.leader?.reads.firstDeadline ?? .max)
         return next > now ? next - now : 1
     }
 

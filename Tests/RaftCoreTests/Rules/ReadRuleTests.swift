@@ -129,6 +129,20 @@ import Testing
         #expect(core.takeOutput().readsReady.count == 49)
     }
 
+    @Test("a slow round does not hold up the next one, and cannot confirm it")
+    func overlapping() {
+        var core = settledLeader()
+        for read in 1...UInt64(2) {
+            core.read(ReadID(read))
+            #expect(core.takeOutput().messages.count == 2)
+            for _ in 0..<2 { core.tick() }
+        }
+        for round in 1...UInt64(2) {
+            core.hear(accepted(1, round: round), from: n2)
+            #expect(core.takeOutput().readsReady.map(\.id) == [ReadID(round)])
+        }
+    }
+
     @Test("a round among five servers needs two confirmations")
     func quorumOfFive() {
         var core = RaftCore.lone(voters: 5)
