@@ -36,7 +36,8 @@ import Testing
         [3, 5]
     )
     func distantElection(seed: UInt64, servers count: Int) throws {
-        let world = try CounterCluster(seed: seed, servers: count)
+        // With five voters, a renewal takes two round trips.
+        let world = try CounterCluster(seed: seed, servers: count) { if count == 5 { $0.lease = .seconds(3) } }
         world.servers.setNetworkFaults(.distant)
         let leader = try leader(of: world)
         try expectNamesSurvive(world, on: world.others(than: leader)) {
