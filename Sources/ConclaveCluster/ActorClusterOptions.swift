@@ -50,7 +50,8 @@ public struct ActorClusterOptions: Sendable {
     /// How long this server keeps its names and singletons without a majority: 0.5 to 120 s, and 2 s by default.
     ///
     /// A failed server's singletons move within two leases. Raft's heartbeat is a twentieth of the lease, and a round
-    /// trip may take at most two heartbeats. Use the same value on all servers.
+    /// trip may take at most two heartbeats, or four thirds of one with more than three servers. Use the same value on
+    /// all servers.
     ///
     /// References to a silent server end after one and a half leases, but not before 3 s.
     public var lease = Duration.seconds(2)

@@ -48,12 +48,16 @@ import Testing
         return try disk.size(of: file)
     }
 
-    @Test("if only the followers are full, deletions are refused in time too")
+    @Test("if only the followers are full, writes and then deletions are refused in time")
     func followersFirst() throws {
         let followers = cluster.ids.filter { $0 != leader }
         for id in followers { cluster.disks[id]?.setCapacity(0) }
         var refusal: RaftError?
-        for _ in 0..<400 where refusal == nil { refusal = try propose(255, on: leader) }
+        for _ in 0..<200 where refusal == nil { refusal = try propose(CountingMachine.overwriting, on: leader) }
+        #expect(refusal == .diskFull)
+        refusal = try propose(255, on: leader)
+        #expect(refusal == nil, "the writes have used up the room for deletions")
+        for _ in 0..<200 where refusal == nil { refusal = try propose(255, on: leader) }
         #expect(refusal == .diskFull)
 
         cluster.network.isolate(leader)

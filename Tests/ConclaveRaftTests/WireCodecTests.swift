@@ -106,7 +106,7 @@ struct WireCodecTests {
                 Term(3),
                 VersionGap(member: NodeID(4), needed: 6, found: 5)
             ),
-            .hasNoLog(isQuestion: true), .hasNoLog(isQuestion: false), .hasNoRoom,
+            .hasNoLog(isQuestion: true), .hasNoLog(isQuestion: false), .diskFull(takesDeletions: true),
         ] + commands.map { .adminRequest(.max, $0) } + errors.map { .adminReply(3, $0) }
     }()
 

@@ -50,7 +50,7 @@ extension NotDone: CustomStringConvertible {
         case .overloaded: "not done: the cluster is overloaded"
         case .tooLarge: "not done: the command is too large for the log"
         case .unreadable: "not done: \(gap?.description ?? "the state machine cannot read the command")"
-        case .diskFull: "not done: the disk is full; delete data or make room on it"
+        case .diskFull: "not done: the disk of this node, or of most nodes, is full; delete data or free space"
         case .outOfMemory: "not done: the memory limit is reached; delete data or raise the limit"
         case .answerTooLarge: "not done: a node with a full disk cannot give an answer of more than 16 MB"
         case .cancelled: "not done: cancelled"

@@ -57,7 +57,7 @@ extension Consensus {
     /// Checks a leader's memory and disk. Waiting for snapshots keeps the log from crowding out the state.
     mutating func obstacle(to payload: [UInt8]) -> Obstacle? {
         guard core.role == .leader else { return nil }
-        if disk.isRoomExhausted || lacksQuorumWithRoom() { return .refusal(.diskFull) }
+        if disk.isRoomExhausted || lacksQuorum(withRoomFor: payload) { return .refusal(.diskFull) }
         let (room, isLogFull) = (self.room(for: payload.count), self.isLogFull)
         if case .enough = room, !isLogFull { return nil }
         guard adds(payload) else { return nil }
@@ -66,17 +66,24 @@ extension Consensus {
         return .wait
     }
 
-    mutating func noteLackOfRoom(on peer: NodeID) {
-        guard core.configuration.isVoter(peer) else { return }
-        lacksRoomUntil[peer] = now + UInt64(options.timing.electionTicks.lowerBound)
+    func reportFullDisk(to leader: NodeID) {
+        outbox.send(.diskFull(takesDeletions: disk.space == .low && !disk.isRoomExhausted), to: leader)
     }
 
-    /// Whether a new entry would need a follower that has no room. The next leader could not commit after that entry.
-    private mutating func lacksQuorumWithRoom() -> Bool {
-        if lacksRoomUntil.isEmpty { return false }
-        lacksRoomUntil = lacksRoomUntil.filter { [now] in $0.value > now }
-        let able = core.configuration.members.filter { $0 == core.id || links.reaches($0) && lacksRoomUntil[$0] == nil }
-        return !lacksRoomUntil.isEmpty && !core.configuration.isQuorum(Set(able))
+    mutating func noteFullDisk(of peer: NodeID, takesDeletions: Bool) {
+        guard core.configuration.isVoter(peer) else { return }
+        fullDisks[peer] = (takesDeletions, now + UInt64(options.timing.electionTicks.lowerBound))
+    }
+
+    /// Whether the entry would need a follower that has no room for it. A leader cannot commit past an entry that most
+    /// servers cannot store, so after the next election it would answer no reads.
+    private mutating func lacksQuorum(withRoomFor payload: [UInt8]) -> Bool {
+        if fullDisks.isEmpty { return false }
+        fullDisks = fullDisks.filter { [now] in $0.value.until > now }
+        let addsData = adds(payload)
+        let unable = fullDisks.filter { addsData || !$0.value.takesDeletions }
+        let able = core.configuration.members.filter { $0 == core.id || links.reaches($0) && unable[$0] == nil }
+        return !unable.isEmpty && !core.configuration.isQuorum(Set(able))
     }
 
     /// Requests a snapshot to shrink the log in memory. The snapshot policy is not enough, because it does not count

@@ -48,8 +48,8 @@ struct Consensus: Behavior {
     /// The next time to transfer leadership because of a full disk, in ticks.
     var handoverDueAt: UInt64 = 0
     var handoverCount = 0
-    /// The followers that have reported a lack of room, each with the tick at which its report expires.
-    var lacksRoomUntil: [NodeID: UInt64] = [:]
+    /// The followers that have reported a full disk, each with the tick at which its report expires.
+    var fullDisks: [NodeID: (takesDeletions: Bool, until: UInt64)] = [:]
     /// Queries that wait for a read index. All queries of a batch share one read of the core.
     private var reads = PendingReads<Completion>()
     private var leaderWait: LeaderWait<MembershipMessage>
@@ -129,7 +129,7 @@ struct Consensus: Behavior {
             // A server that is low on disk space declines a leadership transfer.
             if case .timeoutNow = message.kind, disk.space != .ample { break }
             if unreadableLogs.ignores(message) { break }
-            if case .appendEntries = message.kind, disk.isRoomExhausted { outbox.send(.hasNoRoom, to: message.from) }
+            if case .appendEntries = message.kind, disk.space != .ample { reportFullDisk(to: message.from) }
             core.step(message)
         case .forwarded(let proposal, let peer): accept(proposal, from: peer)
         case .refused(let refused): wasRefused(refused)
@@ -138,7 +138,7 @@ struct Consensus: Behavior {
         case .attempts(let attempts): for attempt in attempts { begin(attempt) }
         case .versions(let message): receive(message)
         case .clock(let reading, let peer): receive(reading, from: peer)
-        case .hasNoRoom(let peer): noteLackOfRoom(on: peer)
+        case .diskFull(let peer, let takesDeletions): noteFullDisk(of: peer, takesDeletions: takesDeletions)
         case .olderBuild(let peer): linkedToOlderBuild(peer)
         case .read(let completion): read(completion)
         case .reportProgress(let completion): reportProgress(to: completion)

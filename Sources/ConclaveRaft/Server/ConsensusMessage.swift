@@ -11,7 +11,7 @@ enum ConsensusMessage: RoutineMessage, Sendable {
     case attempts([ClientAttempt])
     case versions(VersionMessage)
     case clock(ClockReading, from: NodeID)
-    case hasNoRoom(NodeID)
+    case diskFull(NodeID, takesDeletions: Bool)
     /// Follows `linkUp` if the peer's protocol has neither clocks nor versions.
     case olderBuild(NodeID)
     case read(Completion)

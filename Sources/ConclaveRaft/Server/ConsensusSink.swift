@@ -70,7 +70,7 @@ struct ConsensusSink: TransportSink {
             }
             consensus.send(.request(id, request, from: peer))
         case .clock(let reading): consensus.send(.clock(reading, from: peer))
-        case .hasNoRoom: consensus.send(.hasNoRoom(peer))
+        case .diskFull(let takesDeletions): consensus.send(.diskFull(peer, takesDeletions: takesDeletions))
         case .machineVersion(let version, let isQuestion):
             consensus.send(.versions(.reported(version, by: peer, isQuestion: isQuestion)))
         case .notAdmitted(let id, let term, let gap): consensus.send(.versions(.notAdmitted(id, term, gap)))

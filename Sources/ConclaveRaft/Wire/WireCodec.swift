@@ -57,8 +57,8 @@ package enum WireMessage: Hashable, Sendable {
     /// The leader of the term refuses a forwarded command, because a member may be unable to apply it.
     case notAdmitted(ProposalID, Term, VersionGap)
     case clock(ClockReading)
-    /// The sender has nearly used up the room for deletions on its full disk. It answers each heartbeat with this.
-    case hasNoRoom
+    /// The sender's disk is full. It answers each message of the leader that may carry entries with this.
+    case diskFull(takesDeletions: Bool)
 }
 
 extension WireMessage {
@@ -66,7 +66,7 @@ extension WireMessage {
     var since: ProtocolVersion {
         switch self {
         case .proposalRefused(let refused): refused.reason.since
-        case .hasNoRoom: .v7
+        case .diskFull: .v7
         case .machineVersion, .notAdmitted, .clock, .answer(_, .notAdmitted): .v6
         case .request(_, .progress): .v5
         case .request, .answer: .v4
@@ -129,7 +129,7 @@ package enum WireCodec {
         static let machineVersion: UInt8 = 32
         static let notAdmitted: UInt8 = 33
         static let clock: UInt8 = 34
-        static let hasNoRoom: UInt8 = 35
+        static let diskFull: UInt8 = 35
     }
 
     package static func encode(_ message: WireMessage) -> [UInt8] {
@@ -158,7 +158,7 @@ package enum WireCodec {
         case .request(let id, let request): encode(request, id: id)
         case .answer(let id, let answer): encode(answer, id: id)
         case .clock(let reading): encoded(kind: Kind.clock, reserving: 24) { $0.put(reading) }
-        case .hasNoRoom: [Kind.hasNoRoom]
+        case .diskFull(let takesDeletions): encoded(kind: Kind.diskFull, reserving: 2) { $0.put(takesDeletions) }
         case .machineVersion(let version, let isQuestion):
             encoded(kind: Kind.machineVersion, reserving: 8) { writer in
                 writer.put(version)
@@ -327,7 +327,7 @@ package enum WireCodec {
             message = .answer(id, try reader.takeRemoteAnswer())
         case Kind.machineVersion: message = .machineVersion(try reader.take(), isQuestion: try reader.takeFlag())
         case Kind.clock: message = .clock(try reader.takeClockReading())
-        case Kind.hasNoRoom: message = .hasNoRoom
+        case Kind.diskFull: message = .diskFull(takesDeletions: try reader.takeFlag())
         case Kind.notAdmitted:
             let id = ProposalID(process: try reader.take(), sequence: try reader.take())
             message = .notAdmitted(id, try reader.takeTerm(), try reader.takeGap())

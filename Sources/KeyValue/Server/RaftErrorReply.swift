@@ -9,7 +9,7 @@ extension RaftError {
         case .notDone(.overloaded): .error("BUSY", "Too many commands wait for the cluster, try again later")
         case .notDone(.tooLarge): .error("ERR", "The command is too long for an entry of the replicated log")
         case .notDone(.diskFull):
-            .error("MISCONF", "The server's disk is full: only reads and deletions are accepted until there is space")
+            .error("MISCONF", "The disk of this server, or of most servers, is full: delete keys or free space")
         case .notDone(.outOfMemory): .failure(.outOfMemory)
         case .notDone(.answerTooLarge):
             .error(
