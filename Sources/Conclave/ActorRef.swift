@@ -16,15 +16,14 @@ public struct ActorRef<Message>: Sendable {
     @inlinable @inline(__always)
     public func send(_ message: consuming sending Message) {
         // Relaxed: a hint, see `ActorCell.hasEnded`.
-        guard let thread = ThreadState.sender, cell.isPlain.load(ordering: .relaxed), thread.pointee.trail.isEmpty
-        else {
+        guard let thread = ThreadState.sender, cell.isPlain.load(ordering: .relaxed), !thread.isWatched else {
             return sendSpecially(message)
         }
         cell.enqueue(Self.makeNode(message, thread), thread)
     }
 
     /// The slow path of `send`: the mailbox is bounded, the actor is starting or has ended, the system has an
-    /// instrument, an ask is followed, or the caller's thread is cut off.
+    /// instrument, or the caller's thread is watched or cut off.
     @inlinable @inline(never)
     func sendSpecially(_ message: consuming sending Message) { cell.send(makeNode(message)) }
 
@@ -38,12 +37,20 @@ public struct ActorRef<Message>: Sendable {
         -> NodePointer
     {
         let (thread, header) = (ThreadState.current, cell.header)
-        guard
-            header.pointee.isInstrumented || header.pointee.keyedRole != .none || ask != nil || wait != nil
-                || !thread.pointee.trail.isEmpty
-        else { return Self.makeNode(message, thread) }
-        let wait = wait != nil && cell.isAsynchronous ? wait : nil
-        return makeNode(message, in: Envelope(baggage: cell.packBaggage(), wait: wait, trail: cell.makeTrail(for: ask)))
+        let isForwarded = header.pointee.keyedRole == .parent
+        guard header.pointee.isInstrumented || isForwarded || ask != nil || wait != nil || thread.isWatched else {
+            return Self.makeNode(message, thread)
+        }
+        if isForwarded { SendWitness.noteSendToKey() }
+        thread.noteSend()
+        let envelope = Envelope(
+            baggage: cell.packBaggage(),
+            wait: wait != nil && cell.isAsynchronous ? wait : nil,
+            cause: thread.cause(with: ask)
+        )
+        let node = makeNode(message, in: envelope)
+        if isForwarded, let ask { (Message.self as? any ForwardedMessage.Type)?.attach(ask, wait, to: node.payload) }
+        return node
     }
 
     @inlinable @inline(never)

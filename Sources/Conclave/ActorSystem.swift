@@ -29,6 +29,7 @@ public final class ActorSystem: @unchecked Sendable {
     let instrument: UnsafePointer<any Instrument>?
     let carriedValues: [CarriedValue]
     let inquiries = Inquiries()
+    let openAsks = OpenAsks()
     /// See `describeInSnapshots`.
     let snapshotAddition = Guarded<@Sendable () -> (any Sendable & CustomStringConvertible)?>({ nil })
     private let rootLock = SpinLock()
@@ -316,6 +317,7 @@ public final class ActorSystem: @unchecked Sendable {
     }
 
     func rootIsGone() {
+        openAsks.end()
         rootLock.lock()
         defer { rootLock.unlock() }
         liveRoot = nil  // not the last reference: the caller holds one
@@ -368,6 +370,7 @@ extension ActorCell {
         _ options: SpawnOptions,
         _ factory: AnyObject?
     ) throws(SpawnError) -> ActorCell {
+        ThreadState.current.noteSend()
         if options.isSignificant { try parent.checkSignificant(options) }
         let cell = ActorCell(
             runtime: runtime,

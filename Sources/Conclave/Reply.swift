@@ -16,6 +16,7 @@ public struct Reply<Value>: Sendable {
         guard token.promise.isPending, ThreadState.sender != nil || !ThreadState.current.isDiscarding else {
             return token.promise.noteLateReply()
         }
+        if !_isPOD(Value.self) { ThreadState.current.noteSend() }
         let node = NodePool.store(value)
         if token.promise.succeed(node) { return }
         _ = NodePool.take(Value.self, node)
@@ -24,6 +25,7 @@ public struct Reply<Value>: Sendable {
 
     /// Fails the ask: the asker gets `error` instead of a value.
     public func callAsFunction(throwing error: any Error) {
+        ThreadState.current.noteSend()
         let isDiscarded = ThreadState.sender == nil && ThreadState.current.isDiscarding
         if isDiscarded || !token.promise.end(throwing: error) { token.promise.noteLateReply() }
     }

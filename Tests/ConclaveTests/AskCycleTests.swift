@@ -315,6 +315,37 @@ private func outcome(_ body: () async throws -> Int) async -> String {
         await expect(["2", "1"])
     }
 
+    @Test("a request in a mailbox makes no cycle certain if its closure gave the token away", arguments: [false, true])
+    func divertedBeforeReceipt(toTask: Bool) async throws {
+        let (third, gate, tasks) = (try world.system.spawn { Puppet() }, AsyncGate(), Journal<Task<Void, Never>>())
+        b.act { context in
+            try await context.sleep(for: .seconds(1))
+            results.note(await a.call())
+        }
+        a.act { _ in
+            let result = await outcome {
+                try await b.ask { (reply: Reply<Int>) in
+                    if toTask {
+                        let task = Task {
+                            await gate.wait()
+                            reply(2)
+                        }
+                        tasks.note(task)
+                    } else {
+                        third.act { $0.after(.seconds(2), send: .count(reply)) }
+                    }
+                    return .act { _ in }
+                }
+            }
+            results.note(result)
+        }
+        world.settle()
+        for _ in 0..<2 { world.advance(by: .seconds(1)) }
+        gate.open()
+        for task in tasks.entries { await task.value }
+        await expect(["2", "1"])
+    }
+
     @Test("an ask can inherit the remaining time of the ask that it answers")
     func remainingTime() async throws {
         let silent = try world.system.spawn { Puppet() }

@@ -75,7 +75,7 @@ import Testing
         await expect(["-1", "timeout", "-0"], after: 80)
     }
 
-    @Test("an ask is followed through several actors, and later messages do not carry it")
+    @Test("a Reply keeps its key running after it has passed through several actors")
     func twoHops() async throws {
         let keyed = try spawn()
         let (front, middle) = (try world.system.spawn { Puppet() }, try world.system.spawn { AsyncPuppet() })
@@ -85,8 +85,7 @@ import Testing
                 keyed.send(.keep(reply), to: 0)
             }
         }
-        middle.act { _ in keyed.send(.run {}, to: 1) }
-        await expect(["-1", "timeout", "-0"], after: 80)
+        await expect(["timeout", "-0"], after: 80)
     }
 
     @Test("an ask is followed if an actor stores its Reply and forwards it later")
@@ -150,9 +149,8 @@ import Testing
             let (reply, relay) = Reply<Int>.relayed(in: root) { _ in journal.note("settled") }
             relay.limit(to: .seconds(55))
             keyed.send(.keep(reply), to: 0)
-            keyed.send(.run {}, to: 1)
         }
-        await expect(["-1", "settled", "-0"], after: 80)
+        await expect(["settled", "-0"], after: 80)
     }
 
     @Test("a request that leads to more keys than the limit reaches them all")
@@ -162,7 +160,7 @@ import Testing
             stored.note(reply)
             for key in 0..<4 { keyed.send(.run { journal.note("\(key)") }, to: key) }
         }
-        await expect(["0", "1", "-1", "2", "-2", "3"], after: 3)
+        await expect(["0", "1", "2", "3"], after: 3)
     }
 
     @Test("at the limit, a stopping hook can save to another key")

@@ -24,7 +24,7 @@ final class TimerCallback: TimerEntry, @unchecked Sendable {
 
 /// A binary min-heap of timer entries by deadline. Entries know their position, so a cancelled one is removed at once.
 struct TimerHeap {
-    private var entries: [TimerEntry] = []
+    private(set) var entries: [TimerEntry] = []
 
     var count: Int { entries.count }
     var nextDeadline: UInt64? { entries.first?.deadline }

@@ -73,8 +73,8 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
     private let loop: (RunnableCell) -> BatchEnd
     @usableFromInline var schedule: KeyedSchedule
     private var isIdleTimerSet = false
-    /// `schedule.placements` when the timer for `reconsider` was set. Nil if it is not set.
-    private var placementsAtTimer: UInt64?
+    /// `schedule.placements` and the newest ask when the timer for `reconsider` was set. Nil if it is not set.
+    private var atTimer: (placements: UInt64, newestAsk: UInt64)?
     private var nextWarning: UInt64 = 0
 
     /// Makes the actor that starts and stops the others.
@@ -97,8 +97,8 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
     /// Makes the actor that starts and stops the others, and runs at most `limit` of them.
     ///
     /// At the limit, a new key waits until the least recently used actor has stopped. Actors that would not be stopped
-    /// as idle are passed over. A key that a running actor waits for may start beyond the limit: see
-    /// <doc:NamesGroupsPools>. The other initialiser describes the other parameters.
+    /// as idle are passed over. <doc:NamesGroupsPools> says when a key may start beyond the limit. The other
+    /// initialiser describes the other parameters.
     @inlinable
     public init(
         idleTime: Duration,
@@ -139,8 +139,7 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
 
     /// Sets up supervision. Actors start on demand.
     public mutating func started(_ context: borrowing Context<Message>) throws {
-        // Relaxed: a thread that gets this actor's reference also sees the flag.
-        OpenAsk.areFollowed.store(true, ordering: .relaxed)
+        context.system.openAsks.follow(context.system.timers)
         // Senders read the role during a restart.
         if context.header.pointee.keyedRole == .none { context.header.pointee.keyedRole = .parent }
         context.superviseDynamically()
@@ -152,13 +151,14 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
     public mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
         let now = context.cell.now
         switch (consume message).take() {
-        case .deliver(let key, let message, let ticket, let wait):
+        case .deliver(let key, let message, let ticket, let ask, let wait):
             let known = table.entries[key]
             let entry: KeyedChild
             do { entry = try known ?? add(key, context.cell.packBaggage(), context) } catch {
                 return context.refuse(consume message, to: "\(key)", .failed(error))
             }
-            let node = ActorRef(entry.actor).makeNode(Transferred(consume message).value, awaitedBy: wait)
+            let node = ActorRef(entry.actor).makeNode(Transferred(consume message).value, for: ask, awaitedBy: wait)
+            if let ask { entry.add(ask) }
             schedule.use(entry, at: now)
             let isAwaited = node.pointee.hasEnvelope && noteDemand(for: entry, by: node, context)
             entry.send(node, ticket: ticket)
@@ -180,7 +180,7 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
     mutating func noteDemand(for entry: KeyedChild, by node: NodePointer, _ context: borrowing Context<Message>) -> Bool
     {
         guard entry.stage == .waitsForPlace, node.pointee.hasEnvelope,
-            let origin = node.envelope.pointee.trail.ask?.origin,
+            let origin = node.envelope.pointee.cause?.origin,
             origin.parent == ObjectIdentifier(context.cell)
         else { return false }
         schedule.noteDemand(for: entry, isUrgent: origin.isStopping)
@@ -212,8 +212,11 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
 
     @usableFromInline
     mutating func reconsider(at now: UInt64, _ context: borrowing Context<Message>) {
-        if placementsAtTimer.take() == schedule.placements, !schedule.breakStall(), schedule.isStuck {
-            warn(at: now, context)
+        guard let before = atTimer.take() else { return }
+        let oldest = context.system.openAsks.oldestLoose
+        schedule.mayExceedLimit = schedule.hasSpared && oldest <= before.newestAsk
+        if before.placements == schedule.placements, !schedule.breakStall(), schedule.isStuck, !schedule.hasSpared {
+            warn("wait: the limit of actors is reached, and all of them have timers or other work", at: now, context)
         }
         schedule.reconsiderDeclined()
         performSteps(at: now, context)
@@ -221,7 +224,7 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
 
     @usableFromInline
     mutating func add(_ key: Key, _ baggage: Baggage?, _ context: borrowing Context<Message>) throws -> KeyedChild {
-        let entry = Entry(key, baggage)
+        let entry = Entry(key, baggage, in: context.system)
         entry.cell = try context.call { try $0.spawnUnstarted(options, factory, keeper: entry) }
         if entry.cell === nil { throw SpawnError.parentStopping }
         table.entries[key] = entry
@@ -242,6 +245,7 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
             ended.discardLeftovers()
             return
         }
+        next.addAsks(of: ended)
         schedule.use(next, at: now)
         for parcel in ended.takeLeftovers() {
             _ = noteDemand(for: next, by: parcel.node, context)
@@ -251,15 +255,18 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
 
     @usableFromInline
     mutating func performSteps(at now: UInt64, _ context: borrowing Context<Message>) {
+        if schedule.hasSpared { schedule.reconsiderSpared(oldestAsk: context.system.openAsks.oldestLoose) }
         while let step = schedule.nextStep(at: now) {
             switch step {
             case .start(let entry): entry.cell?.allowStart()
             case .catchUp(let entry): question(entry, stops: false)
             case .stop(let entry): question(entry, stops: true)
+            case .warnOfExcess:
+                warn("start beyond the limit: the other actors may hold the Reply of a long ask", at: now, context)
             }
         }
-        if placementsAtTimer == nil, schedule.hasDeclined || schedule.isStuck || schedule.hasDemand {
-            placementsAtTimer = schedule.placements
+        if atTimer == nil, schedule.hasDeclined || schedule.hasSpared || schedule.isStuck || schedule.hasDemand {
+            atTimer = (schedule.placements, context.system.openAsks.newest)
             context.after(Self.patience, send: Message(request: .reconsider))
         }
         guard !isIdleTimerSet, let due = schedule.nextIdleTime else { return }
@@ -268,17 +275,13 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
     }
 
     private func question(_ entry: KeyedChild, stops: Bool) {
-        if let cell = entry.cell {
-            cell.deliver(KeyedQuestion(entry, cell, stops: stops, isPressing: schedule.hasStalled))
-        }
+        if let cell = entry.cell { cell.deliver(KeyedQuestion(entry, cell, stops: stops)) }
     }
 
-    private mutating func warn(at now: UInt64, _ context: borrowing Context<Message>) {
+    private mutating func warn(_ fate: String, at now: UInt64, _ context: borrowing Context<Message>) {
         guard now >= nextWarning else { return }
         nextWarning = now.addingWithoutOverflow(Self.warningPause)
-        let text =
-            "new keys of \(context.myself) wait: the limit of actors is reached, and all of them have timers or other "
-            + "work. Raise the limit."
+        let text = "new keys of \(context.myself) \(fate). Raise the limit."
         context.system.logLines.publish(LogLine(.warning, text, event: "keysWaiting", ["actor": context.myself.path]))
     }
 }

@@ -29,7 +29,10 @@ class KeyedChild: MailboxKeeper, @unchecked Sendable {
     /// That of the first message.
     private var baggage: Baggage?
 
-    init(_ baggage: Baggage?) { self.baggage = baggage }
+    init(_ baggage: Baggage?, in system: ActorSystem) {
+        self.baggage = baggage
+        super.init(in: system)
+    }
 
     // MARK: Called by the actor
 
@@ -147,9 +150,9 @@ final class KeyedEntry<Key: Hashable & Sendable, ChildMessage>: KeyedChild, @unc
     // SAFETY: constant.
     let key: Key
 
-    init(_ key: Key, _ baggage: Baggage?) {
+    init(_ key: Key, _ baggage: Baggage?, in system: ActorSystem) {
         self.key = key
-        super.init(baggage)
+        super.init(baggage, in: system)
     }
 
     override var name: String { "\(key)" }
@@ -173,16 +176,12 @@ final class KeyedQuestion: Signal {
     private let child: KeyedChild
     private let cell: ActorCell
     private let stops: Bool
-    private let isPressing: Bool
 
-    /// - Parameters:
-    ///   - stops: the actor ends, unless it has or expects more work. If false, it only answers.
-    ///   - isPressing: an ask that has reached another key first does not count as work.
-    init(_ child: KeyedChild, _ cell: ActorCell, stops: Bool, isPressing: Bool) {
+    /// - Parameter stops: the actor ends, unless it has or expects more work. If false, it only answers.
+    init(_ child: KeyedChild, _ cell: ActorCell, stops: Bool) {
         self.child = child
         self.cell = cell
         self.stops = stops
-        self.isPressing = isPressing
     }
 
     override func makeMessage(at destination: UnsafeMutableRawPointer) -> Bool {
@@ -190,16 +189,15 @@ final class KeyedQuestion: Signal {
             child.tell(.caughtUp, from: cell)
         } else if isBusy {
             child.tell(.declined, from: cell)
+        } else if cell.system.openAsks.oldestLoose <= child.lastAsk.load(ordering: .relaxed) {
+            child.tell(.mayHoldReply, from: cell)
         } else {
             cell.orderEnd(isFinal: true)
         }
         return false
     }
 
-    private var isBusy: Bool {
-        cell.relations?.isBusy == true || !cell.bounded.isQuiet
-            || cell.relations?.keptAsks.hasOpenAsk(firstAt: isPressing ? cell.header : nil) == true
-    }
+    private var isBusy: Bool { cell.relations?.isBusy == true || !cell.bounded.isQuiet || child.isAsked }
 }
 
 extension ActorCell {

@@ -1,3 +1,5 @@
+internal import Synchronization
+
 /// How far a keyed actor's start has come.
 ///
 ///     waitsForPlace ──► waitsForStart ──► starting ──► running        each stage ──► ended
@@ -14,7 +16,7 @@ enum KeyedStage {
 
 /// What the parent has asked a keyed actor.
 ///
-///     none ──► catchingUp ──► caughtUp ──► stopping ──► declined ──► none
+///     none ──► catchingUp ──► caughtUp ──► stopping ──► declined or spared ──► none
 ///       └──────────────────────────────────────▲
 enum KeyedInquiry {
     case none
@@ -26,12 +28,14 @@ enum KeyedInquiry {
     case stopping
     /// It has work, and is left alone for a moment.
     case declined
+    /// It may hold the token of a loose ask, and is left alone until that ask has ended.
+    case spared
 }
 
 /// What a keyed actor tells its parent.
 @usableFromInline
 enum KeyedNews: Sendable {
-    case started, caughtUp, declined, ended
+    case started, caughtUp, declined, mayHoldReply, ended
 }
 
 /// Decides which keyed actors start and stop next. The caller passes the time, in nanoseconds, and performs the steps.
@@ -44,6 +48,8 @@ struct KeyedSchedule {
         /// Ask the actor to answer after its waiting messages.
         case catchUp(Child)
         case stop(Child)
+        /// The waiting keys become guests.
+        case warnOfExcess
     }
 
     /// Well below the thread budget, so that starts that block leave threads for running actors.
@@ -59,13 +65,15 @@ struct KeyedSchedule {
     /// that a message does not have to move its child.
     private var byUse = TimerHeap()
     private var declined: [Child] = []
+    /// By the newest ask whose token each may hold.
+    private var spared = TimerHeap()
     /// Children without a place that a running actor waits for. They get one at once, or after a stall.
     private var (urgent, awaited) = (Ring<Child>(), Ring<Child>())
     /// Children beyond the limit, which `placed` does not count. May contain children that have ended.
     private var guests = Ring<Child>()
     private var guestCount = 0
-    /// Keys have waited since `breakStall`.
-    private(set) var hasStalled = false
+    /// A long ask keeps children from stopping. It may wait for a key, so no key must wait for its end.
+    var mayExceedLimit = false
     private var latestUse: UInt64 = 0
     /// The numbers of children that have a place, wait for one, are `starting` and are `stopping`.
     private var (placed, unplaced, starting, stopping) = (0, 0, 0, 0)
@@ -84,6 +92,7 @@ struct KeyedSchedule {
     }
 
     var hasDeclined: Bool { !declined.isEmpty }
+    var hasSpared: Bool { spared.count > 0 }
 
     /// Whether keys wait for a place, and every actor has declined to stop or has not answered.
     var isStuck: Bool { unplaced > 0 && stopping == 0 }
@@ -122,6 +131,10 @@ struct KeyedSchedule {
             child.inquiry = .declined
             declined.append(child)
             use(child, at: now)
+        case .mayHoldReply:
+            stopping -= 1
+            child.inquiry = .spared
+            spared.insert(child, deadline: child.lastAsk.load(ordering: .relaxed))  // relaxed: see `lastAsk`
         case .ended:
             if child.stage == .waitsForPlace {
                 unplaced -= 1
@@ -132,7 +145,7 @@ struct KeyedSchedule {
             }
             if child.inquiry == .stopping { stopping -= 1 }
             child.stage = .ended
-            byUse.remove(child)
+            if child.inquiry == .spared { spared.remove(child) } else { byUse.remove(child) }
         }
     }
 
@@ -147,7 +160,6 @@ struct KeyedSchedule {
     /// Called if no key has got a place for some time. Returns true if running actors wait for keys, which now start.
     mutating func breakStall() -> Bool {
         while let child = awaited.popFirst() { if child.stage == .waitsForPlace { urgent.append(child) } }
-        if urgent.isEmpty, isStuck { hasStalled = true }
         return !urgent.isEmpty
     }
 
@@ -158,6 +170,16 @@ struct KeyedSchedule {
             byUse.insert(child, deadline: child.lastUse)
         }
         declined = []
+    }
+
+    /// Lets the spared children be asked again that cannot hold the token of `oldestAsk` or a later one.
+    mutating func reconsiderSpared(oldestAsk: UInt64) {
+        while oldestAsk > 0, let entry = spared.popDue(at: oldestAsk - 1) {
+            let child = unsafeDowncast(entry, to: Child.self)
+            child.inquiry = .none
+            byUse.insert(child, deadline: child.lastUse)
+        }
+        if !hasSpared { mayExceedLimit = false }
     }
 
     // MARK: Steps
@@ -179,14 +201,16 @@ struct KeyedSchedule {
             if guest.stage != .ended { (placed, guestCount, guest.isGuest) = (placed + 1, guestCount - 1, false) }
             _ = guests.popFirst()
         }
-        if unplaced == 0 { hasStalled = false }
         while starting < Self.startsAtOnce, let child = waitingForStart.popFirst() {
             guard child.stage == .waitsForStart else { continue }
             starting += 1
             child.stage = .starting
             return .start(child)
         }
-        return nextStop(at: now)
+        if let step = nextStop(at: now) { return step }
+        guard mayExceedLimit, isStuck else { return nil }
+        while let child = waitingForPlace.popFirst() { urgent.append(child) }
+        return .warnOfExcess
     }
 
     private mutating func place(_ child: Child) {

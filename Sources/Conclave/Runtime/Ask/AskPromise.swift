@@ -22,15 +22,15 @@ class AskPromise: TimerEntry, @unchecked Sendable {
     /// The actor that was asked. This reference keeps the system and its timers alive.
     final let asked: ActorCell
 
-    /// Nil unless the ask is followed to keyed actors.
+    /// Nil unless the system of `asked` has keyed actors.
     @usableFromInline final let open: OpenAsk?
 
     /// Fired when the ask fails. See `onFailure`.
     private final let failureNotice = AtomicLazyReference<TimerEntry>()
 
-    init(asking asked: ActorCell, open: OpenAsk? = .begin()) {
+    init(asking asked: ActorCell, isFollowed: Bool = true) {
         self.asked = asked
-        self.open = open
+        open = isFollowed ? asked.owningSystem._withUnsafeGuaranteedRef { $0.openAsks.begin(asking: asked) } : nil
         super.init()
     }
 
@@ -85,6 +85,7 @@ class AskPromise: TimerEntry, @unchecked Sendable {
     final func startTimer(_ timeout: Duration, since start: UInt64? = nil) -> Bool {
         asked.owningSystem._withUnsafeGuaranteedRef { system in
             let deadline = (start ?? system.timers.now).addingWithoutOverflow(timeout.nanoseconds)
+            defer { if open == nil { system.openAsks.noteTimer(ofUnfollowed: self) } }
             return system.timers.addTimeout(self, deadline: deadline)
         }
     }
@@ -115,7 +116,7 @@ class AskPromise: TimerEntry, @unchecked Sendable {
                 ordering: .acquiringAndReleasing
             )
             if done {
-                open?.close()
+                open?.close(asking: asked)
                 return before == Phase.awaited
             }
             before = now

@@ -2,7 +2,7 @@
 //
 // An actor receives nothing while its handler awaits an ask. So a cycle is certain if each of its requests is still in
 // a mailbox. A handler that has received a request may have passed its token on, so that cycle counts only at a
-// timeout.
+// timeout. So does one with a request whose own closure may have given the token away.
 
 internal import Synchronization
 
@@ -25,8 +25,9 @@ final class HandlerWait: @unchecked Sendable {
     private var place: WaitingLine<HandlerWait>.Ticket = 0
     /// The ask has timed out in a cycle. It stays a part of it for others that time out before its task resumes.
     private var hasTimedOut = false
-    /// Relaxed: the target sets the flag before it takes the lock for an ask of its own, and only then does it matter.
-    private let isReceived = Atomic<Bool>(false)
+    /// Code other than the target's next handlers may have the token. Relaxed: the asker or the target sets the flag
+    /// before it takes the lock for an ask of its own, and only then does it matter.
+    private let mayBeAnswered = Atomic<Bool>(false)
 
     /// One table for the process, because a cycle may span systems.
     private static let table = Guarded(Table())
@@ -35,7 +36,7 @@ final class HandlerWait: @unchecked Sendable {
     /// asynchronous actor.
     @usableFromInline
     static func begin(_ promise: AwaitedAsk) -> HandlerWait? {
-        guard promise.asked.isAsynchronous || promise.asked.forwardedKind != nil else { return nil }
+        guard promise.asked.isAsynchronous || promise.asked.header.pointee.keyedRole == .parent else { return nil }
         ThreadState.current.pointee.current?.call { cell in
             guard let role = cell.roleOfCurrentTask else { return }
             promise.handlerWait = HandlerWait(cell, promise, isInChildTask: role == .child)
@@ -52,7 +53,6 @@ final class HandlerWait: @unchecked Sendable {
     /// Sends the request, unless it closes a cycle. A supervisor that forwards it checks that instead.
     @usableFromInline
     func send(_ request: NodePointer) {
-        promise.asked.forwardedKind?.attach(self, to: request.payload)
         if !request.dropIfInCycle(at: promise.asked) { promise.send(request) }
     }
 
@@ -62,7 +62,7 @@ final class HandlerWait: @unchecked Sendable {
             // The asker settles the ask before it takes this lock in `end`, so no entry stays behind.
             guard promise.isPending else { return nil }
             (target, promise.listedWait) = (cell, self)
-            if cell === asker { return [self] }
+            if cell === asker, !mayBeAnswered.load(ordering: .relaxed) { return [self] }
             guard isInChildTask else {
                 table.ofHandlers[ObjectIdentifier(asker)] = self
                 return certainCycle(in: table)
@@ -73,8 +73,9 @@ final class HandlerWait: @unchecked Sendable {
         return cycle.map { promise.end(throwing: AskCycle(actors: $0.map(\.asker.path))) } ?? false
     }
 
-    /// Called by the target, just before its handler gets the request.
-    func noteReceipt() { isReceived.store(true, ordering: .relaxed) }
+    /// Called before the target's handler gets the request, or if the token may not be in the request.
+    @usableFromInline
+    func noteTokenOut() { mayBeAnswered.store(true, ordering: .relaxed) }
 
     /// Called by the asker after the ask is settled.
     func end() {
@@ -94,7 +95,7 @@ final class HandlerWait: @unchecked Sendable {
         var wait = self
         // The path may lead into another cycle.
         while cycle.count < table.ofHandlers.count {
-            guard !wait.isReceived.load(ordering: .relaxed), let target = wait.target,
+            guard !wait.mayBeAnswered.load(ordering: .relaxed), let target = wait.target,
                 let next = table.ofHandlers[ObjectIdentifier(target)], next.promise.isPending
             else { return nil }
             cycle.append(wait)
@@ -140,8 +141,12 @@ extension ActorRef {
         _ promise: AwaitedAsk,
         _ request: (Reply<Value>) -> sending Message
     ) -> (NodePointer, HandlerWait?) {
-        let wait = HandlerWait.begin(promise)
-        return (makeNode(request(Reply(promise)), for: promise.open, awaitedBy: wait), wait)
+        guard let wait = HandlerWait.begin(promise) else {
+            return (makeNode(request(Reply(promise)), for: promise.open), nil)
+        }
+        var message: Transferred<Message>?
+        if SendWitness.watch(nil, { message = Transferred(request(Reply(promise))) }) { wait.noteTokenOut() }
+        return (makeNode(message.take().unsafelyUnwrapped.value, for: promise.open, awaitedBy: wait), wait)
     }
 
 }

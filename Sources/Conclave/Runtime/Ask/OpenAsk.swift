@@ -1,139 +1,146 @@
 // Tells which keyed actors may hold a reply token, without a look at their state.
 //
-// An ask travels in the envelope of its request, and of each message that is sent while that request is handled. An
-// actor keeps the asks that are still open when its handler returns, and passes them to each key that it sends to. An
-// actor without a key forgets an ask whose handler has sent a message to a key.
+// Asks are numbered as they begin. A key can hold only the token of an ask that began before the end of its last
+// handler, so it continues until those asks have ended. An ask that is addressed to a key counts for that key alone,
+// until the key could have passed the token on: see `SendWitness`.
 
 internal import Synchronization
 
-/// Stands for an ask, or for a group of asks. It retains no promise, because a promise may own other tokens.
-///
-/// Relaxed everywhere: no other data depends on these values, and a stale one only delays a stop.
+/// Stands for an ask. It does not retain the promise, because a promise may own other tokens.
 @usableFromInline
-final class OpenAsk: Sendable {
+final class OpenAsk: TimerEntry, @unchecked Sendable {
+    // SAFETY: constant or atomic. The lock of `OpenAsks` guards the place in its heap.
+
     /// The keyed actor that waits for an ask, and so keeps its place.
     struct Origin {
         let parent: ObjectIdentifier
         let isStopping: Bool
     }
 
-    /// Set by the first `KeyedActors` of the process. Other programs do not pay for envelopes.
-    static let areFollowed = Atomic<Bool>(false)
+    ///     addressed ──► loose ──► closed        addressed ──► closed
+    fileprivate enum Phase: UInt8, AtomicRepresentable {
+        /// Only the key that was asked can have the token.
+        case addressed
+        /// Any actor may have the token.
+        case loose
+        case closed
+    }
 
     let origin: Origin?
-    /// Empty unless this is a group. Members may be groups, so that a large group is shared and not copied.
-    private let members: [OpenAsk]
-    /// Of nested groups. Invariant: at most `depthLimit`, which bounds the recursion.
-    private let depth: Int
-    private static let depthLimit = 64
-    /// The position of the first member that may be open. For a single ask, 1 once it is settled.
-    private let settled = Atomic<Int>(0)
-    /// The address of the first keyed actor that has received this ask on its own, outside a group.
-    private let firstKey = Atomic<UInt>(0)
+    fileprivate let number: UInt64
+    /// Relaxed: it becomes `loose` under the lock of `OpenAsks`, and a stale value only delays a stop.
+    fileprivate let phase = Atomic(Phase.addressed)
 
-    private init(origin: Origin?, members: [OpenAsk] = []) {
+    fileprivate init(number: UInt64, origin: Origin?) {
+        self.number = number
         self.origin = origin
-        self.members = members
-        depth = members.reduce(0) { max($0, $1.depth + 1) }
+    }
+
+    var isOpen: Bool { phase.load(ordering: .relaxed) != .closed }
+
+    func close(asking asked: ActorCell) {
+        guard phase.exchange(.closed, ordering: .relaxed) == .loose else { return }
+        asked.owningSystem._withUnsafeGuaranteedRef { $0.openAsks.remove(self) }
+    }
+}
+
+/// The asks of one system's actors. They are followed from the start of its first `KeyedActors`.
+struct OpenAsks: ~Copyable, Sendable {
+    /// Not private: other files inline the destruction of this struct, and the compiler then crashes.
+    struct State {
+        /// By number.
+        var loose = TimerHeap()
+        /// Asks that began before they were followed. They count as number 0.
+        var earlier: [AskPromise] = []
+    }
+
+    /// Relaxed: a timer is added under the same lock as `follow` takes. So either that finds it, or its ask sees this.
+    private let areFollowed = Atomic(false)
+    /// Relaxed: a thread that has an ask's token also sees that the ask was counted.
+    private let begun = Atomic<UInt64>(0)
+    private let state = Guarded(State())
+
+    /// The number of the newest ask.
+    var newest: UInt64 { begun.load(ordering: .relaxed) }
+
+    /// The number of the oldest ask whose token may be anywhere, or `.max`.
+    var oldestLoose: UInt64 {
+        let (oldest, _) = state.withLock { state in
+            // Returned, so that they are released outside the lock.
+            var ended: [AskPromise] = []
+            while let last = state.earlier.last, !last.isPending { ended.append(state.earlier.removeLast()) }
+            return (state.earlier.isEmpty ? state.loose.nextDeadline ?? .max : 0, ended)
+        }
+        return oldest
+    }
+
+    func follow(_ timers: TimerService) {
+        if areFollowed.exchange(true, ordering: .relaxed) { return }
+        for case let ask as AskPromise in timers.all where ask.open == nil { noteTimer(ofUnfollowed: ask) }
+    }
+
+    func noteTimer(ofUnfollowed ask: AskPromise) {
+        guard areFollowed.load(ordering: .relaxed) else { return }
+        state.withLock { if areFollowed.load(ordering: .relaxed) { $0.earlier.append(ask) } }
+    }
+
+    /// Called when no actor is left. The earlier asks would keep the system alive.
+    func end() {
+        areFollowed.store(false, ordering: .relaxed)
+        _ = state.withLock { exchange(&$0.earlier, with: []) }
     }
 
     /// For an ask by the calling code. Nil if asks are not followed.
-    static func begin() -> OpenAsk? {
+    func begin(asking asked: ActorCell) -> OpenAsk? {
         guard areFollowed.load(ordering: .relaxed) else { return nil }
         let thread = ThreadState.current
-        let (own, inherited) = (thread.incarnationInCode?.call(\.origin) ?? nil, thread.pointee.trail.ask?.origin)
-        return OpenAsk(origin: inherited?.isStopping == true && own?.isStopping != true ? inherited : own ?? inherited)
+        let (own, inherited) = (thread.incarnationInCode?.call { $0.origin } ?? nil, thread.pointee.cause?.origin)
+        let ask = OpenAsk(
+            number: begun.add(1, ordering: .relaxed).newValue,
+            origin: inherited?.isStopping == true && own?.isStopping != true ? inherited : own ?? inherited
+        )
+        if asked.header.pointee.keyedRole != .parent { loosen(ask) }
+        return ask
     }
 
-    /// One value for all that are open. Nil if none is.
-    static func group(_ asks: [OpenAsk?]) -> OpenAsk? {
-        let open = asks.compactMap { $0?.isOpen == true ? $0 : nil }
-        guard open.count > 1 else { return open.first }
-        if open.allSatisfy({ $0.depth < depthLimit }) { return OpenAsk(origin: nil, members: open) }
-        var (waiting, seen, members) = (open, Set<ObjectIdentifier>(), [OpenAsk]())
-        while let ask = waiting.popLast() {
-            guard ask.isOpen, seen.insert(ObjectIdentifier(ask)).inserted else { continue }
-            if ask.members.isEmpty { members.append(ask) } else { waiting += ask.members }
-        }
-        return members.isEmpty ? nil : OpenAsk(origin: nil, members: members)
-    }
-
-    fileprivate static func distinctOpen(_ asks: [OpenAsk]) -> [OpenAsk] {
-        var seen = Set<ObjectIdentifier>()
-        return asks.filter { $0.isOpen && seen.insert(ObjectIdentifier($0)).inserted }
-    }
-
-    var isOpen: Bool {
-        let first = settled.load(ordering: .relaxed)
-        if members.isEmpty { return first == 0 }
-        let open = members[first...].firstIndex(where: \.isOpen) ?? members.count
-        settled.store(open, ordering: .relaxed)
-        return open < members.count
-    }
-
-    func close() { settled.store(1, ordering: .relaxed) }
-
-    fileprivate func noteReceipt(by key: CellPointer) {
-        guard members.isEmpty else { return }
-        _ = firstKey.compareExchange(expected: 0, desired: UInt(bitPattern: key), ordering: .relaxed)
-    }
-
-    fileprivate func wentFirst(to key: CellPointer) -> Bool {
-        firstKey.load(ordering: .relaxed) == UInt(bitPattern: key)
-    }
-}
-
-/// The asks whose tokens a message may contain.
-@usableFromInline
-struct AskTrail {
-    /// The ask that has led to the message.
-    @usableFromInline var ask: OpenAsk?
-    /// Other asks that the sender had.
-    @usableFromInline var others: OpenAsk?
-
-    @inlinable init() {}
-
-    @inlinable var isEmpty: Bool { ask == nil && others == nil }
-}
-
-/// The asks whose tokens an incarnation may hold.
-struct KeptAsks {
-    private var asks: [OpenAsk] = []
-    /// Settled asks are removed when the list has doubled.
-    private var nextCleaning = 16
-    /// Groups of the first `groupedCount` asks, with falling sizes like the digits of a binary number.
-    private var parts: [(group: OpenAsk, size: Int)] = []
-    private var groupedCount = 0
-    private var cachedGroup: OpenAsk?
-
-    fileprivate mutating func add(_ ask: OpenAsk?) {
-        guard let ask, ask !== asks.last, ask.isOpen else { return }
-        asks.append(ask)
-        cachedGroup = nil
-        guard asks.count >= nextCleaning else { return }
-        asks = OpenAsk.distinctOpen(asks)
-        (nextCleaning, parts, groupedCount) = (16 + 2 * asks.count, [], 0)
-    }
-
-    fileprivate mutating func group() -> OpenAsk? {
-        guard cachedGroup?.isOpen != true, !asks.isEmpty else { return cachedGroup }
-        parts.removeAll { !$0.group.isOpen }
-        for ask in asks[groupedCount...] where ask.isOpen {
-            var part = (group: ask, size: 1)
-            while let last = parts.last, last.size <= part.size {
-                parts.removeLast()
-                part = (OpenAsk.group([last.group, part.group]) ?? ask, last.size + part.size)
+    func loosen(_ ask: OpenAsk) {
+        state.withLock { state in
+            guard ask.phase.compareExchange(expected: .addressed, desired: .loose, ordering: .relaxed).exchanged else {
+                return
             }
-            parts.append(part)
+            state.loose.insert(ask, deadline: ask.number)
         }
-        if parts.isEmpty { asks.removeAll(keepingCapacity: true) }
-        (groupedCount, cachedGroup) = (asks.count, OpenAsk.group(parts.map(\.group)))
-        return cachedGroup
     }
 
-    /// - Parameter key: if not nil, only asks count that have reached this keyed actor before any other.
-    func hasOpenAsk(firstAt key: CellPointer?) -> Bool {
-        asks.contains { ask in ask.isOpen && key.map(ask.wentFirst) ?? true }
+    fileprivate func remove(_ ask: OpenAsk) { state.withLock { _ = $0.loose.remove(ask) } }
+}
+
+/// The asks that are addressed to one key. Its owner guards it.
+struct AddressedAsks {
+    private(set) var all: [OpenAsk] = []
+    /// The asks before this position are loose or closed.
+    private var loosened = 0
+
+    /// Adds an ask in the place of those that have ended. Takes constant time on average.
+    mutating func add(_ ask: OpenAsk) {
+        _ = hasOpen()
+        if all.count == all.capacity {
+            all.removeAll { !$0.isOpen }
+            all.reserveCapacity(2 * all.count)
+            loosened = 0
+        }
+        all.append(ask)
+    }
+
+    mutating func hasOpen() -> Bool {
+        while all.last?.isOpen == false { all.removeLast() }
+        loosened = min(loosened, all.count)
+        return !all.isEmpty
+    }
+
+    mutating func loosen(in asks: borrowing OpenAsks) {
+        for ask in all[loosened...] where ask.isOpen { asks.loosen(ask) }
+        loosened = all.count
     }
 }
 
@@ -144,24 +151,6 @@ enum KeyedRole: UInt8 {
 }
 
 extension ActorCell {
-    /// The asks for a message that the calling code sends to this actor.
-    ///
-    /// - Parameter ask: set if the message is a request.
-    @usableFromInline
-    func makeTrail(for ask: OpenAsk?) -> AskTrail {
-        let thread = ThreadState.current
-        var trail = thread.pointee.trail
-        if thread.pointee.isTrailDecoded { thread.setTrail(AskTrail()) }
-        if trail.ask?.isOpen == false { trail.ask = nil }
-        let isKeyed = header.pointee.keyedRole != .none
-        let kept = isKeyed ? thread.incarnationInCode?.call { $0.relations?.keptAsks.group() } ?? nil : nil
-        let displaced = ask == nil ? nil : trail.ask
-        if kept != nil || displaced != nil { trail.others = OpenAsk.group([trail.others, kept, displaced]) }
-        if isKeyed, ask == nil, !thread.pointee.trail.isEmpty { thread.pointee.hasPassedTrail = true }
-        trail.ask = ask ?? trail.ask
-        return trail
-    }
-
     fileprivate var origin: OpenAsk.Origin? {
         let isStopping = life.phase == .ending
         var cell: ActorCell? = self
@@ -172,51 +161,29 @@ extension ActorCell {
     }
 }
 
-extension UnsafeMutablePointer where Pointee == ThreadState {
-    func setTrail(_ trail: AskTrail, isPassed: Bool = false) {
-        pointee.trail = trail
-        pointee.hasPassedTrail = isPassed
-        pointee.isTrailDecoded = false
-    }
-
-    /// A reply from another server was decoded. It travels in the next message that this thread sends.
-    func noteDecoded(_ ask: OpenAsk) {
-        var trail = pointee.isTrailDecoded ? pointee.trail : AskTrail()
-        (trail.ask, trail.others) = (ask, OpenAsk.group([trail.ask, trail.others]))
-        setTrail(trail)
-        pointee.isTrailDecoded = true
-    }
-
-    /// Called before a handler gets the message of `node`.
-    @inlinable @inline(__always)
-    func beginTrail(of node: NodePointer, in header: CellPointer) {
-        if node.pointee.hasEnvelope { takeTrail(node, header) }
-    }
-
+extension ThreadState {
+    /// Never inlined: the task may resume on another thread, and the compiler must not reuse the old thread's state.
     @usableFromInline @inline(never)
-    func takeTrail(_ node: NodePointer, _ header: CellPointer) {
-        setTrail(node.envelope.pointee.trail)
-        guard header.pointee.keyedRole == .key else { return }
-        pointee.trail.ask?.noteReceipt(by: header)
-        pointee.trail.others?.noteReceipt(by: header)
+    static func endAwaitedHandler() { current.noteHandlerEnd() }
+}
+
+extension UnsafeMutablePointer where Pointee == ThreadState {
+    /// The `Envelope.cause` of a message from this thread.
+    ///
+    /// - Parameter ask: set if the message is a request.
+    @usableFromInline
+    func cause(with ask: OpenAsk?) -> OpenAsk? {
+        if ask?.origin != nil { return ask }
+        return pointee.cause?.isOpen == true ? pointee.cause : nil
     }
 
     /// Called after a handler has returned or thrown.
     @inlinable @inline(__always)
-    func endTrail(in incarnation: IncarnationPointer) {
-        if !pointee.trail.isEmpty { keepTrail(incarnation) }
-    }
+    func noteHandlerEnd() { if isWatched { endWatchedHandler() } }
 
     @usableFromInline @inline(never)
-    func keepTrail(_ incarnation: IncarnationPointer) {
-        let (trail, isPassed) = (pointee.trail, pointee.hasPassedTrail)
-        setTrail(AskTrail())
-        guard !isPassed || incarnation.pointee.header.pointee.keyedRole == .key,
-            trail.ask?.isOpen == true || trail.others?.isOpen == true
-        else { return }
-        incarnation.call { cell in
-            cell.require().keptAsks.add(trail.others)
-            cell.require().keptAsks.add(trail.ask)
-        }
+    func endWatchedHandler() {
+        pointee.cause = nil
+        pointee.witness?._withUnsafeGuaranteedRef { $0.key?.noteHandlerEnd() }
     }
 }

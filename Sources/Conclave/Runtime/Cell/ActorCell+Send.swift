@@ -30,6 +30,7 @@ extension ActorCell {
     func send(_ signal: Signal) {
         let thread = ThreadState.current
         if thread.isDiscarding { return }
+        thread.noteSend()
         let node = signal.makeNode(thread)
         if !sendAheadIfStarting(node), !addSignal(node, thread) { refuseAfterEnd(node) }
     }

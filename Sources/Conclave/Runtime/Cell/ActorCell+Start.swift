@@ -114,6 +114,7 @@ extension ActorCell {
     }
 
     func startIsOver() {
+        lane?.keeper?.noteHandlerEnd()
         isStarting.store(false, ordering: .relaxed)
         let watchesSenders = owningSystem._withUnsafeGuaranteedRef { $0.onOutsider != nil }
         let needsEnvelopes = header.pointee.isInstrumented || header.pointee.keyedRole != .none

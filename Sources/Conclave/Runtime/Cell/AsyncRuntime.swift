@@ -81,6 +81,7 @@ extension AsyncBehavior {
                     } else {
                         try await behavior.pointee.receive(message, Context<Message>(incarnation))
                     }
+                    ThreadState.endAwaitedHandler()
                     probe.didReceive(header)
                 case .endBatch: try await behavior.pointee.batchEnded(Context<Message>(incarnation))
                 case .finish: break loop
@@ -104,7 +105,6 @@ extension AsyncBehavior {
     ) -> AsyncStep<Message> {
         let thread = ThreadState.current
         thread.leaveCode()
-        thread.endTrail(in: incarnation)
         let header = incarnation.pointee.header
         while true {
             // `needsAttention` comes first, because the actor may have continued without this incarnation.
@@ -171,7 +171,6 @@ extension AsyncBehavior {
             let message = node.payload.assumingMemoryBound(to: Message.self).move()
             node.pointee.kind = .hollow
             probe.willReceive(header, mark: mark)
-            thread.beginTrail(of: node, in: header)
             if node.pointee.hasEnvelope { baggage = node.openEnvelope() }
             return message
         case .doorbell:

@@ -76,6 +76,7 @@ private final class MessageWork<Value: Sendable, Message>: AnyMessageWork, @unch
     }
 
     func start(_ work: @escaping @Sendable () async throws -> Value) {
+        ThreadState.current.noteSend()
         place = target.require().work.join(self)
         // Detached, so that it inherits nothing from a task that has lent this thread.
         task = Task.detached(executorPreference: target.system.executorOfWork) { [self] in

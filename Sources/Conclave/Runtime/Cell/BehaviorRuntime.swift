@@ -181,7 +181,6 @@ extension Behavior {
         _ probe: Probe
     ) throws {
         let mark = probe.mark(of: batch.node, MessageLayout<Message>.markOffset)
-        thread.beginTrail(of: batch.node, in: header)
         let baggage = probe.baggage(of: batch.node)
         let message = batch.node.payload.assumingMemoryBound(to: Message.self).move()
         batch.node.pointee.kind = .hollow
@@ -193,7 +192,7 @@ extension Behavior {
         thread.enterCode()
         try behavior.pointee.receive(consume message, context, with: baggage)
         thread.leaveCode()
-        thread.endTrail(in: context.incarnation)
+        thread.noteHandlerEnd()
         probe.didReceive(header)
     }
 
@@ -260,7 +259,6 @@ extension Behavior {
         guard let waiting = context.header.takeWaiting(behind: node) else { return false }
         if waiting.pointee.kind == .message {
             let mark = probe.mark(of: waiting, MessageLayout<Message>.markOffset)
-            ThreadState.current.beginTrail(of: waiting, in: context.header)
             let baggage = probe.baggage(of: waiting)
             let message = waiting.payload.assumingMemoryBound(to: Message.self).move()
             waiting.pointee.kind = .hollow
@@ -269,7 +267,7 @@ extension Behavior {
             ThreadState.current.enterCode()
             try behavior.pointee.receive(message, context, with: baggage)
             ThreadState.current.leaveCode()
-            ThreadState.current.endTrail(in: context.incarnation)
+            ThreadState.current.noteHandlerEnd()
             probe.didReceive(context.header)
             return true
         }
@@ -292,6 +290,7 @@ extension Behavior {
             ThreadState.current.enterCode()
             try signal.run(on: UnsafeMutableRawPointer(behavior), context.incarnation)
             ThreadState.current.leaveCode()
+            ThreadState.current.noteHandlerEnd()
             probe.didReceive(context.header)
             return
         }
@@ -302,6 +301,7 @@ extension Behavior {
             ThreadState.current.enterCode()
             try behavior.pointee.receive(slot.move(), context, with: probe.baggage(of: signal))
             ThreadState.current.leaveCode()
+            ThreadState.current.noteHandlerEnd()
             probe.didReceive(context.header)
         } else if context.header.takeLastBatchEnd() {
             endBatch(behavior, context, ThreadState.current)

@@ -31,7 +31,6 @@ final class CellRelations {
     /// This incarnation's background work that has not delivered its result yet.
     var work = WaitingLine<AnyMessageWork>()
     var stash: NodeChain?
-    var keptAsks = KeptAsks()
     /// The stashed messages are to be received again.
     var unstashes = false
     /// Messages that `started` has sent to its own actor. Held until it returns.
@@ -77,7 +76,6 @@ final class CellRelations {
         while let job = work.popFirst() { job.cancel() }
         while let watch = monitoring.popFirst() { watch.cancel() }
         exitTrap = nil
-        keptAsks = KeptAsks()
     }
 
     func add(_ watch: Watch) {

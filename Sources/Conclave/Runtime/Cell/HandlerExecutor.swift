@@ -4,14 +4,14 @@ internal import Synchronization
 final class HandlerExecutor: TaskExecutor, @unchecked Sendable {
     // SAFETY: `header` is only posted to, which any thread may do. The handler's task keeps it alive. The first two
     // variables change only on the thread that makes the task, before any other job exists.
-    // Only the jobs use `suspended`, and they run one at a time.
+    // Only the jobs use `cause`, and they run one at a time.
     private let header: CellPointer
     /// Takes the jobs once the actor has continued without the handler.
     let abandoned = AtomicLazyReference<AbandonedCode>()
     @exclusivity(unchecked) private var keepsFirstJob: Bool
     private var firstJob: UnownedJob?
-    /// The state of `OpenAsk` while the handler is suspended.
-    @exclusivity(unchecked) fileprivate var suspended = (trail: AskTrail(), isPassed: false)
+    /// `ThreadState.cause` while the handler is suspended.
+    @exclusivity(unchecked) fileprivate var cause: OpenAsk?
 
     /// - Parameter keepsFirstJob: the first job is not posted, but waits for `runFirstJob`.
     init(_ header: CellPointer, keepsFirstJob: Bool = false) {
@@ -60,11 +60,11 @@ struct HandlerJob {
             incarnation.enterHook(thread)
             thread.enterCode()
             // This may be the hook of an actor that another handler is spawning.
-            let outer = (thread.pointee.trail, thread.pointee.hasPassedTrail)
-            thread.setTrail(executor.suspended.trail, isPassed: executor.suspended.isPassed)
+            let outer = thread.pointee.cause
+            thread.pointee.cause = executor.cause
             job.runSynchronously(on: executor.asUnownedTaskExecutor())
-            executor.suspended = (thread.pointee.trail, thread.pointee.hasPassedTrail)
-            thread.setTrail(outer.0, isPassed: outer.1)
+            executor.cause = thread.pointee.cause
+            thread.pointee.cause = outer
             thread.leaveCode()
             thread.leave()
             thread.pointee.current = nil
@@ -94,10 +94,11 @@ extension ActorCell {
         incarnation.pointee.isAwaiting = true
         let relations = require()
         relations.handlerExecutor = executor
+        let key = lane?.keeper
         // The task retains the actor, because the parent may release the actor first. The task is detached, so that it
         // inherits nothing from a task that has lent this thread.
         relations.handler = Task.detached(executorPreference: executor) {
-            await body()
+            if let key { await SendWitness.watchTasks(key, body) } else { await body() }
             withExtendedLifetime((self, executor)) {}
         }
     }

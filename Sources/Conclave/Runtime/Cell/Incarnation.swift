@@ -68,7 +68,7 @@ extension UnsafeMutablePointer where Pointee == Incarnation {
     @usableFromInline @inline(never)
     func noteFailure(_ error: any Error) {
         ThreadState.current.leaveCode()
-        ThreadState.current.endTrail(in: self)
+        ThreadState.current.noteHandlerEnd()
         call { $0.requestEnd(.failed(error)) }
     }
 

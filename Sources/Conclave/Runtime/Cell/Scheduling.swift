@@ -195,6 +195,14 @@ extension Context {
 extension RunnableCell {
     /// Runs one batch. Returns true if the caller keeps the scheduling right and must reschedule the actor.
     package func runBatch() -> Bool {
+        guard header.pointee.keyedRole == .key else { return runUnwatched() }
+        var goesOn = false
+        SendWitness.watch(header.pointee.cell.lane?.keeper) { goesOn = runUnwatched() }
+        return goesOn
+    }
+
+    @inline(__always)
+    private func runUnwatched() -> Bool {
         let thread = ThreadState.current
         let before = thread.pointee.current
         thread.pointee.current = incarnation

@@ -10,15 +10,17 @@ struct Envelope {
     /// Set if the message is a request that an asynchronous handler awaits.
     @usableFromInline var wait: HandlerWait?
 
-    @usableFromInline var trail: AskTrail
+    /// The ask of a keyed actor that has led to this message, through any number of handlers. At the limit of
+    /// `KeyedActors`, such a message must not wait for the place of that actor.
+    @usableFromInline var cause: OpenAsk?
 
-    @inlinable init(baggage: Baggage? = nil, wait: HandlerWait? = nil, trail: AskTrail = AskTrail()) {
+    @inlinable init(baggage: Baggage? = nil, wait: HandlerWait? = nil, cause: OpenAsk? = nil) {
         self.baggage = baggage
         self.wait = wait
-        self.trail = trail
+        self.cause = cause
     }
 
-    @inlinable var isEmpty: Bool { baggage == nil && wait == nil && trail.isEmpty }
+    @inlinable var isEmpty: Bool { baggage == nil && wait == nil && cause == nil }
 
     /// The bytes in front of the node: a multiple of the node's alignment that holds an envelope.
     static var prefixBytes: Int { 2 * NodeHeader.payloadOffset }
@@ -30,18 +32,12 @@ extension UnsafeMutablePointer where Pointee == NodeHeader {
         (UnsafeMutableRawPointer(self) - Envelope.prefixBytes).assumingMemoryBound(to: Envelope.self)
     }
 
-    /// Takes the envelope out of this node, whose message is sent again.
-    func takeEnvelope() -> Envelope {
-        guard pointee.hasEnvelope else { return Envelope() }
-        defer { envelope.pointee = Envelope() }
-        return envelope.pointee
-    }
-
-    /// Notes that the running handler receives this node's message, and returns its baggage.
-    @usableFromInline
+    /// Notes that the running handler receives this node's message, and returns its baggage. Requires `hasEnvelope`.
+    @usableFromInline @inline(never)
     func openEnvelope() -> Baggage? {
-        let envelope = takeEnvelope()
-        envelope.wait?.noteReceipt()
+        let envelope = exchange(&envelope.pointee, with: Envelope())
+        envelope.wait?.noteTokenOut()
+        ThreadState.current.pointee.cause = envelope.cause
         return envelope.baggage
     }
 }

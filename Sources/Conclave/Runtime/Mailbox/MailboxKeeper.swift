@@ -8,12 +8,33 @@ internal import Synchronization
 /// keeper is a `TimerEntry`, so that the parent can sort its children in a `TimerHeap`.
 @usableFromInline
 class MailboxKeeper: TimerEntry, @unchecked Sendable {
-    // SAFETY: `mayStart` is atomic. The actor writes `hasFinishedMail`, and its parent reads it after the actor's end.
+    // SAFETY: `lock` guards `asks`. The actor writes `hasFinishedMail`, and its parent reads it after the actor's end.
 
     /// Relaxed: the system mail that follows the store makes it visible.
     final let mayStart = Atomic<Bool>(false)
     /// The actor has received all that its parent forwarded before it began to end: see `EndOfMail`.
     final var hasFinishedMail = false
+
+    /// The newest ask whose token the actor may have. Relaxed: the parent reads it after a message from the actor.
+    final let lastAsk = Atomic<UInt64>(0)
+    private final let lock = SpinLock()
+    @exclusivity(unchecked) private final var asks = AddressedAsks()
+    /// Retained, because a task that the actor has started may outlive it.
+    private final let system: ActorSystem
+
+    init(in system: ActorSystem) { self.system = system }
+
+    /// Whether an ask that is addressed to this actor is open.
+    final var isAsked: Bool { lock.withLock { asks.hasOpen() } }
+
+    @usableFromInline final func add(_ ask: OpenAsk) { lock.withLock { asks.add(ask) } }
+
+    /// Takes over the asks of an actor whose messages go to this one.
+    final func addAsks(of ended: MailboxKeeper) { for ask in ended.lock.withLock({ ended.asks.all }) { add(ask) } }
+
+    final func loosenAsks() { lock.withLock { asks.loosen(in: system.openAsks) } }
+
+    final func noteHandlerEnd() { lastAsk.store(system.openAsks.newest, ordering: .relaxed) }
 
     /// The actor's name. Called on any thread.
     var name: String { fatalError("MailboxKeeper.name is abstract") }

@@ -13,16 +13,17 @@ final class RoomTicket: Sendable {
 }
 
 /// A message that a supervisor passes on to a child.
+@usableFromInline
 protocol ForwardedMessage {
     /// - Parameter message: an initialised value of this type, which only the caller uses.
     static func attach(_ ticket: RoomTicket, to message: UnsafeMutableRawPointer)
-    /// The supervisor puts `wait` into the envelope for the child.
-    static func attach(_ wait: HandlerWait, to message: UnsafeMutableRawPointer)
+    /// Marks the message as a request. The supervisor puts `wait` into the envelope for the child.
+    static func attach(_ ask: OpenAsk, _ wait: HandlerWait?, to message: UnsafeMutableRawPointer)
 }
 
 extension ActorCell {
     /// The type of this actor's messages, if it forwards them.
-    var forwardedKind: (any ForwardedMessage.Type)? {
+    private var forwardedKind: (any ForwardedMessage.Type)? {
         let runtime = header.pointee.runtime
         // The condition spares other actors the cast.
         let forwards = runtime.isSupervisor || lane?.issuesTickets.load(ordering: .relaxed) == true

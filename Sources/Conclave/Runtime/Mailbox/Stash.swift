@@ -14,7 +14,7 @@ extension Context {
         var message: Message? = message
         call { cell in
             let (message, thread) = (message.take().unsafelyUnwrapped, ThreadState.current)
-            let envelope = Envelope(baggage: cell.packBaggage(), trail: thread.pointee.trail)
+            let envelope = Envelope(baggage: cell.packBaggage(), cause: thread.pointee.cause)
             let node =
                 cell.header.pointee.isInstrumented || !envelope.isEmpty
                 ? ActorRef<Message>.makeNode(message, thread, mark: InstrumentProbe.noMark, envelope)

@@ -4,7 +4,7 @@
 protocol BatchProbe: Sendable {
     /// The mark of a message, `markOffset` bytes after the start of its payload; `noMark` if it has none.
     func mark(of node: NodePointer, _ markOffset: Int) -> UInt64
-    /// Takes the baggage of a message that is about to be received.
+    /// Opens the envelope of a message that is about to be received.
     func baggage(of node: NodePointer) -> Baggage?
     func baggage(of signal: Signal) -> Baggage?
     /// Called after the message has left the mailbox, so that a trap in the instrument cannot deliver it twice.
@@ -17,7 +17,10 @@ protocol BatchProbe: Sendable {
 struct NoProbe: BatchProbe {
     @inlinable init() {}
     @inlinable @inline(__always) func mark(of node: NodePointer, _ markOffset: Int) -> UInt64 { InstrumentProbe.noMark }
-    @inlinable @inline(__always) func baggage(of node: NodePointer) -> Baggage? { nil }
+    @inlinable @inline(__always) func baggage(of node: NodePointer) -> Baggage? {
+        if node.pointee.hasEnvelope { _ = node.openEnvelope() }
+        return nil
+    }
     @inlinable @inline(__always) func baggage(of signal: Signal) -> Baggage? { nil }
     @inlinable @inline(__always) func willReceive(_ header: CellPointer, mark: UInt64) {}
     @inlinable @inline(__always) func didReceive(_ header: CellPointer) {}
@@ -33,7 +36,9 @@ struct InstrumentProbe: BatchProbe {
         (node.payload + markOffset).load(as: UInt64.self)
     }
 
-    @usableFromInline func baggage(of node: NodePointer) -> Baggage? { node.takeEnvelope().baggage }
+    @usableFromInline func baggage(of node: NodePointer) -> Baggage? {
+        node.pointee.hasEnvelope ? node.openEnvelope() : nil
+    }
 
     @usableFromInline func baggage(of signal: Signal) -> Baggage? { signal.baggage }
 

@@ -12,7 +12,7 @@ package struct KeptReply: Sendable {
 
     fileprivate let token: ReplyToken
 
-    package init(in root: ActorHandle) { token = ReplyToken(Promise(asking: root.cell, open: nil)) }
+    package init(in root: ActorHandle) { token = ReplyToken(Promise(asking: root.cell, isFollowed: false)) }
 
     /// Returns nil if the reply was not called, and throws the error that it was called with. Later calls of it are
     /// discarded.

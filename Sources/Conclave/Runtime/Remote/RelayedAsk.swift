@@ -66,7 +66,6 @@ extension Reply {
         -> (reply: Reply, relay: ReplyRelay)
     {
         let promise = RelayedAsk(in: root.cell, relay)
-        if let open = promise.open { ThreadState.current.noteDecoded(open) }
         return (Reply(promise), ReplyRelay(promise: promise))
     }
 

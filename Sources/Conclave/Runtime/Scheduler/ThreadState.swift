@@ -27,12 +27,10 @@ struct ThreadState: ~Copyable {
     let senderSlot = conclave_own_sender_slot()!
     /// `SizeClass.count` lists of free mailbox nodes.
     @usableFromInline let freeLists: UnsafeMutablePointer<FreeList>
-    /// The asks of the message that is being handled. See `OpenAsk`.
-    @usableFromInline var trail = AskTrail()
-    /// The handler has sent a message to a key.
-    var hasPassedTrail = false
-    /// `trail` belongs to the next message that is sent, and to no other.
-    var isTrailDecoded = false
+    /// The `Envelope.cause` of the message that is being handled.
+    @usableFromInline var cause: OpenAsk?
+    /// Not retained: `SendWitness.watch` owns it.
+    @usableFromInline var witness: Unmanaged<SendWitness>?
     @usableFromInline var worker: WorkerPointer?
     /// Whether this thread stands in for busy workers. See `Standby`.
     var isStandby = false

@@ -44,6 +44,14 @@ final class TimerService: Sendable {
     /// Timers that have neither fired nor been cancelled.
     var count: Int { state.withLock { $0.heap.count + $0.recent.count } }
 
+    /// The same timers, in no order.
+    var all: [TimerEntry] {
+        state.withLock { state in
+            state.recent.moveAll(to: &state.heap)
+            return state.heap.entries
+        }
+    }
+
     /// The time after `delay`. A negative delay counts as 0.
     func deadline(after delay: Duration) -> UInt64 { now.addingWithoutOverflow(delay.nanoseconds) }
 
