@@ -46,6 +46,8 @@ public final class ActorSystem: @unchecked Sendable {
     let endReport = EndReport()
     /// Set by `shutdownAfterMail`.
     let stopsAfterMail = Atomic<Bool>(false)
+    /// Orders `sendWhenRoom` to an unbounded mailbox with `stopAfterMail`. A lock in each actor would enlarge it.
+    let endOfMailLock = SpinLock()
     /// When `shutdown` kills the remaining actors: 0 before it is called, and `.max` without a time limit. Relaxed: it
     /// guards no other data.
     private let shutdownDeadline = Atomic<UInt64>(0)

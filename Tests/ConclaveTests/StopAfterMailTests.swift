@@ -102,6 +102,17 @@ import Testing
         await world.shutdown()
     }
 
+    @Test("sendWhenRoom still fails after a restart that came before the end of the mail")
+    func restartBeforeEnd() async throws {
+        let store = try world.system.spawn(options: .transient) { SlowStore(store: Store(written: written)) }
+        for row in [-1, 2] { store.send(row) }
+        store.stopAfterMail()
+        world.settle()
+        world.advance(by: .seconds(1))
+        await #expect(throws: SendError.self) { try await store.sendWhenRoom(3) }
+        await world.shutdown()
+    }
+
     @Test("a permanent actor keeps what sendWhenRoom sends after stopAfterMail")
     func permanent() async throws {
         let options = SpawnOptions(restart: .permanent, mailbox: .bounded(4, overflow: .suspendSender))

@@ -136,12 +136,11 @@ extension ActorCell {
         guard life.phase == .suspended else { return }
         if onRestart == .discardMailbox { discardMessages() }
         life.restartIncarnation()
-        lane?.noteRestart()
-        isMailEnding.store(false, ordering: .relaxed)
         codeDeadline = CodeDeadline(unread: relations?.unreadMail ?? [])
         if codeDeadline.isSet { codeDeadline.allowGrace(from: system.timers.now) }
         expectEndOfHook()
         if let relations {
+            if exchange(&relations.hasReachedEndOfMail, with: false) { endsOfMail.subtract(1, ordering: .relaxed) }
             relations.restartTimer = nil
             relations.children?.reopen(relations.intensity)
         }

@@ -19,11 +19,12 @@ extension ActorCell {
     }
 
     private func sendWhenRoomHere(_ message: RoomNode) async throws {
-        if isMailEnding.load(ordering: .relaxed), !ThreadState.current.isDiscarding {
+        if ThreadState.current.isDiscarding { return send(message.node) }
+        guard let lane else {
+            if sendBeforeEndOfMail(message.node) { return }
             refuse(message.node, .ended(.shutdown))
             throw SendError.ended(.shutdown)
         }
-        guard let lane, !ThreadState.current.isDiscarding else { return send(message.node) }
         let waiter = RoomWaiter(message.node)
         try await withTaskCancellationHandler {
             try await withUnsafeThrowingContinuation { continuation in

@@ -31,8 +31,8 @@ final class ActorCell: @unchecked Sendable {
     /// True until `started` returns, or until the incarnation ends if an asynchronous `started` fails. Other threads
     /// may read it.
     let isStarting = Atomic<Bool>(true)
-    /// An unbounded mailbox has an `EndOfMail` behind which mail is lost. Relaxed: it guards no other data.
-    let isMailEnding = Atomic<Bool>(false)
+    /// See `SpawnOptions.borrowsTaskThreads`. Cleared by `Context.blocking`.
+    let borrowsTaskThreads: Atomic<Bool>
     let restart: RestartType
     let isSignificant: Bool
     let onRestart: OnRestart
@@ -43,8 +43,9 @@ final class ActorCell: @unchecked Sendable {
     @exclusivity(unchecked) var isStartAnswered = false
     /// The parent has been notified that it need not wait for this actor any longer.
     @exclusivity(unchecked) var isGone = false
-    /// See `SpawnOptions.borrowsTaskThreads`. Cleared by `Context.blocking`. Declared here to avoid padding.
-    let borrowsTaskThreads: Atomic<Bool>
+    /// The `EndOfMail` signals behind which mail is lost, until the incarnation that reaches one is over. Relaxed: a
+    /// sender reads it under the lock that orders its message with such a signal.
+    let endsOfMail = Atomic<UInt16>(0)
     /// Not retained, to avoid contention on the system's reference count. Each actor retains its parent, and the root
     /// retains the system.
     let owningSystem: Unmanaged<ActorSystem>

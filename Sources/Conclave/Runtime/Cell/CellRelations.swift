@@ -48,6 +48,8 @@ final class CellRelations {
     var hasReportedFailure = false
     /// The actor has just reached its `EndOfMail`, and must call `batchEnded` before it stops.
     var owesLastBatchEnd = false
+    /// This incarnation has reached a signal that `ActorCell.endsOfMail` counts.
+    var hasReachedEndOfMail = false
     /// System mail that was taken out of its lane and waits until the running code returns.
     @exclusivity(unchecked) var unreadMail: ArraySlice<SystemMail> = []
     var ownQueue: DispatchQueue?

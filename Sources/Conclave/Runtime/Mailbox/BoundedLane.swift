@@ -13,8 +13,6 @@ final class BoundedLane: @unchecked Sendable {
     private var queue: BoundedQueue
     private var wasMessageTaken = false
     private var isPaused = false
-    /// `EndOfMail` signals behind which mail is lost: how many are queued, and whether the incarnation has reached one.
-    private var endsOfMail = (waiting: 0, isReached: false)
     let overflow: Mailbox.Overflow
     /// The number of this actor's asks whose results are outstanding. Relaxed: only the actor's code accesses the
     /// count.
@@ -65,7 +63,7 @@ final class BoundedLane: @unchecked Sendable {
             lock.unlock()
             return .withdrawn
         }
-        let isTooLate = waiter.isSendWhenRoom && queue.end == nil && endsOfMail != (0, false)
+        let isTooLate = waiter.isSendWhenRoom && queue.end == nil && cell.isMailEnding
         let verdict = isTooLate ? .ended(.shutdown) : queue.addOrWait(waiter)
         let rings = queue.takeRing()
         lock.unlock()
@@ -91,12 +89,11 @@ final class BoundedLane: @unchecked Sendable {
 
     /// Returns false if the actor has ended. The caller then keeps the signal.
     ///
-    /// - Parameter isLast: the signal follows all senders that wait, and `sendWhenRoom` fails from now on.
+    /// - Parameter isLast: the signal follows all senders that wait.
     func addSignal(_ signal: NodePointer, for cell: ActorCell, isLast: Bool) -> Bool {
         conclave_enter_section()
         defer { conclave_leave_section() }
         lock.lock()
-        if isLast { endsOfMail.waiting += 1 }
         let isAdded = queue.addSignal(signal, followsAllSenders: isLast)
         let rings = queue.takeRing()
         lock.unlock()
@@ -167,10 +164,6 @@ final class BoundedLane: @unchecked Sendable {
         lock.unlock()
         for waiter in left { waiter.resume(throwing: SendError.ended(reason)) }
     }
-
-    func noteEndOfMail() { lock.withLock { endsOfMail = (endsOfMail.waiting - 1, true) } }
-
-    func noteRestart() { lock.withLock { endsOfMail.isReached = false } }
 
     /// Records that the receiver has handled an overflow, so that the next overflow is reported too.
     func noteFailure() {

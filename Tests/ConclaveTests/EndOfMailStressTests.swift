@@ -1,0 +1,23 @@
+import Conclave
+import TestSupport
+import Testing
+
+@Suite(.timeLimit(.minutes(30))) struct EndOfMailStressTests {
+    @Test("a message for which sendWhenRoom succeeds is received despite stopAfterMail", arguments: [false, true])
+    func race(isBounded: Bool) async throws {
+        let end = ContinuousClock.now + stressDuration(testSize(quick: 0.4, full: 2)) / 2
+        let system = ActorSystem("stress")
+        let options = SpawnOptions(mailbox: isBounded ? .bounded(1000, overflow: .suspendSender) : .unbounded)
+        repeat {
+            let (actor, received) = (try system.spawn(options: options) { Puppet() }, Counter())
+            let act: Puppet.Act = { _ in received.up() }
+            actor.act { $0.myself.stopAfterMail() }
+            var sent = 0
+            // An actor that has ended refuses the message too.
+            while (try? await actor.sendWhenRoom(.act(act))) != nil { sent += 1 }
+            _ = try await actor.terminated()
+            try #require(received.value == sent)
+        } while ContinuousClock.now < end
+        await system.shutdown()
+    }
+}
