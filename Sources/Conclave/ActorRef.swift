@@ -102,7 +102,7 @@ public struct ActorRef<Message>: Sendable {
     /// `fail`, later messages can displace the waiting ones or fail the actor.
     public func stopAfterMail() {
         if ThreadState.current.isDiscarding { return }
-        if let proxy = cell.proxy { proxy.outlet.stop(.afterMail) } else { EndOfMail.send(to: cell, isFinal: false) }
+        if let proxy = cell.proxy { proxy.outlet.stop(.afterMail) } else { cell.sendEndOfMail(isFinal: false) }
     }
 
     /// Like `stop`, but with the reason `killed` and without the `stopping` hook.

@@ -86,7 +86,7 @@ public struct Context<Message>: ~Copyable {
     /// Monitors end with the incarnation that made them.
     @discardableResult
     public func monitor<Other>(_ target: ActorRef<Other>, _ message: @escaping (ExitReason) -> Message) -> Monitor {
-        let watch = ActorWatch(watcher: cell, target: target.cell, makeMessage: message)
+        let watch = ActorWatch(watcher: cell, target: target.cell, messageWriter(message))
         call { cell in
             watch.placeAtWatcher = cell.require().monitoring.join(watch)
             watch.begin()
@@ -120,12 +120,8 @@ public struct Context<Message>: ~Copyable {
 
     /// Cancels a timer and discards its message, even if it is already in the mailbox.
     public func cancel(_ timer: ActorTimer) {
-        call { cell in
-            // The timer of another actor belongs to another thread.
-            guard timer.timer.target === cell else { return }
-            timer.timer.cancel()
-            timer.timer.leave()
-        }
+        // The timer of another actor belongs to another thread.
+        call { if timer.timer.target === $0 { timer.timer.cancel() } }
     }
 
     private func startTimer(
@@ -133,7 +129,7 @@ public struct Context<Message>: ~Copyable {
         every interval: Duration?,
         _ message: @escaping () -> Message
     ) -> ActorTimer {
-        let timer = MessageTimer(target: cell, interval: interval, makeMessage: message)
+        let timer = MessageTimer(target: cell, interval: interval, messageWriter { message() })
         call { _ in timer.start(after: delay) }
         return ActorTimer(timer: timer)
     }

@@ -4,7 +4,7 @@ public final class Group<Message>: @unchecked Sendable {
 
     private struct Member {
         let actor: ActorRef<Message>
-        let watch: ListingWatch
+        let watch: Watch
     }
 
     private let lock = SpinLock()
@@ -27,7 +27,9 @@ public final class Group<Message>: @unchecked Sendable {
     /// Adds `actor` to the group, unless it is already a member or has ended.
     public func join(_ actor: ActorRef<Message>) {
         if actor.cell.isKnownToHaveEnded || ThreadState.current.isDiscarding { return }
-        let watch = ListingWatch(actor.cell) { [weak self, unowned cell = actor.cell] in self?.remove(cell) }
+        let watch = CallbackWatch(target: actor.cell, comesFirst: true) { [weak self, unowned cell = actor.cell] _ in
+            self?.remove(cell)
+        }
         lock.lock()
         let previous = entries.set(Member(actor: actor, watch: watch), for: ObjectIdentifier(actor.cell))
         lock.unlock()

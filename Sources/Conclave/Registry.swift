@@ -12,7 +12,7 @@ public final class Registry: @unchecked Sendable {
 
     private struct Entry {
         let cell: ActorCell
-        let watch: ListingWatch
+        let watch: Watch
         /// False until the actor that took the name has started.
         var isVisible: Bool
     }
@@ -77,7 +77,9 @@ public final class Registry: @unchecked Sendable {
     func add(_ name: String, _ cell: ActorCell, isVisible: Bool) throws(RegistryError) {
         // If the actor ends during or after this check, the watch below removes the name.
         if cell.isKnownToHaveEnded { throw .ended }
-        let watch = ListingWatch(cell) { [weak self, unowned cell] in self?.remove(name, cell) }
+        let watch = CallbackWatch(target: cell, comesFirst: true) { [weak self, unowned cell] _ in
+            _ = self?.remove(name, cell)
+        }
         lock.lock()
         if let holder = entries[name]?.cell {
             lock.unlock()

@@ -8,7 +8,7 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
     // SAFETY: `entries` and `isFinished` are only accessed under `lock`.
 
     private enum Subscriber {
-        case actor(watch: ListingWatch, deliver: @Sendable (Event) -> Void)
+        case actor(watch: Watch, deliver: @Sendable (Event) -> Void)
         case sequence(AsyncStream<Event>.Continuation, dropped: DroppedCount)
         case handler(@Sendable (Event) -> Void)
     }
@@ -68,7 +68,7 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
         _ message: @escaping @Sendable (Event) -> sending Message?
     ) {
         if actor.cell.isKnownToHaveEnded || ThreadState.current.isDiscarding { return }
-        let watch = ListingWatch(actor.cell) { [weak self, unowned cell = actor.cell] in
+        let watch = CallbackWatch(target: actor.cell, comesFirst: true) { [weak self, unowned cell = actor.cell] _ in
             self?.remove(ObjectIdentifier(cell))
         }
         add(

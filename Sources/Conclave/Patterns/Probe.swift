@@ -44,7 +44,7 @@ public struct Probe<Message>: Sendable {
         }
         // A message that was sent in time may still be in the mailbox.
         let sleeper = Sleeper()
-        ref.cell.deliver(MailboxMark(sleeper))
+        ActorHandle(ref).keepBehindMail(MailMarker { sleeper.fire() })
         await sleeper.wait()
         try Task.checkCancellation()
         return record.first(takes: takes, orWake: nil)
@@ -88,8 +88,7 @@ private final class ProbeRecord<Message>: Sendable {
     func append(_ message: Transferred<Message>) {
         let sleepers = state.withLock { state in
             state.messages.append(message)
-            defer { state.sleepers = [] }
-            return state.sleepers
+            return exchange(&state.sleepers, with: [])
         }
         for sleeper in sleepers { sleeper.fire() }
     }
@@ -101,15 +100,4 @@ private final class ProbeRecord<Message>: Sendable {
             return takes ? state.messages.popFirst() : state.messages.first
         }
     }
-}
-
-/// Wakes a task when everything before it in a mailbox has been received or discarded.
-private final class MailboxMark: Signal {
-    private let sleeper: Sleeper
-
-    init(_ sleeper: Sleeper) { self.sleeper = sleeper }
-
-    deinit { sleeper.fire() }
-
-    override func makeMessage(at destination: UnsafeMutableRawPointer) -> Bool { false }
 }

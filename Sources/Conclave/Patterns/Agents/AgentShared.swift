@@ -21,32 +21,17 @@ final class AgentShared<State: Sendable>: @unchecked Sendable {
     func hold(_ action: consuming AgentAction<State>, for agent: ActorCell) {
         if !isEndWatched {
             isEndWatched = true
-            HeldActionsWatch(of: agent, self).begin()
+            // It comes first, so that monitors are notified after the held actions are gone.
+            CallbackWatch(target: agent, comesFirst: true) { self.discardHeld(of: agent, $0) }.begin()
         }
         held.append(action)
     }
 
-    fileprivate func discardHeld(of agent: ActorCell, _ reason: ExitReason) {
+    private func discardHeld(of agent: ActorCell, _ reason: ExitReason) {
         ThreadState.current.withAskFailure(.afterEnd(reason)) {
             while held.popFirst() != nil { agent.publishDeadLetter(sender: nil, .ended(reason)) }
         }
     }
-}
-
-/// Turns held actions into dead letters when an agent ends, since they are not in its mailbox.
-private final class HeldActionsWatch<State: Sendable>: Watch, @unchecked Sendable {
-    // SAFETY: constant.
-    private let shared: AgentShared<State>
-
-    init(of agent: ActorCell, _ shared: AgentShared<State>) {
-        self.shared = shared
-        super.init(target: agent)
-    }
-
-    /// Monitors are notified after the held actions are gone.
-    override var comesFirst: Bool { true }
-
-    override func deliverDown(_ reason: ExitReason) { shared.discardHeld(of: target, reason) }
 }
 
 /// A value that one thread at a time sets and any thread reads.
@@ -61,11 +46,7 @@ final class Published<Value: Sendable>: @unchecked Sendable {
     /// Avoids recursive release, because an agent's state may own other agents.
     deinit { ThreadState.current.release(current as Any) { current = nil } }
 
-    var value: Value {
-        lock.lock()
-        defer { lock.unlock() }
-        return current.unsafelyUnwrapped
-    }
+    var value: Value { lock.withLock { current.unsafelyUnwrapped } }
 
     func publish(_ value: Value) {
         var previous: Value? = value

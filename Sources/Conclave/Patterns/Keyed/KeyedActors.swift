@@ -259,8 +259,8 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
         while let step = schedule.nextStep(at: now) {
             switch step {
             case .start(let entry): entry.cell?.allowStart()
-            case .catchUp(let entry): question(entry, stops: false)
-            case .stop(let entry): question(entry, stops: true)
+            case .catchUp(let entry): entry.question(stops: false)
+            case .stop(let entry): entry.question(stops: true)
             case .warnOfExcess:
                 warn("start beyond the limit: the other actors may hold the Reply of a long ask", at: now, context)
             }
@@ -272,10 +272,6 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
         guard !isIdleTimerSet, let due = schedule.nextIdleTime else { return }
         isIdleTimerSet = true
         context.after(.nanoseconds(due - min(due, now)), send: Message(request: .checkIdle))
-    }
-
-    private func question(_ entry: KeyedChild, stops: Bool) {
-        if let cell = entry.cell { cell.deliver(KeyedQuestion(entry, cell, stops: stops)) }
     }
 
     private mutating func warn(_ fate: String, at now: UInt64, _ context: borrowing Context<Message>) {

@@ -85,6 +85,25 @@ class KeyedChild: MailboxKeeper, @unchecked Sendable {
         }
     }
 
+    /// Sends a question, which the actor answers after the messages before it.
+    ///
+    /// - Parameter stops: the actor ends, unless it has or expects more work. If false, it only answers.
+    final func question(stops: Bool) {
+        guard let cell else { return }
+        cell.deliver { [self] _ in
+            if !stops {
+                tell(.caughtUp, from: cell)
+            } else if cell.relations?.isBusy == true || !cell.bounded.isQuiet || isAsked {
+                tell(.declined, from: cell)
+            } else if cell.system.openAsks.oldestLoose <= lastAsk.load(ordering: .relaxed) {
+                tell(.mayHoldReply, from: cell)
+            } else {
+                cell.orderEnd(isFinal: true)
+            }
+            return false
+        }
+    }
+
     /// Acquiring: see `ActorCell.terminate`.
     var hasEnded: Bool { cell?.hasEnded.load(ordering: .acquiring) == true }
 
@@ -169,35 +188,6 @@ struct KeyedParcel {
     /// The message waits for room in a full mailbox, whatever the overflow rule.
     var mustNotBeDropped = false
     var ticket: RoomTicket?
-}
-
-/// A question of the parent, which the actor answers after the messages before it.
-final class KeyedQuestion: Signal {
-    private let child: KeyedChild
-    private let cell: ActorCell
-    private let stops: Bool
-
-    /// - Parameter stops: the actor ends, unless it has or expects more work. If false, it only answers.
-    init(_ child: KeyedChild, _ cell: ActorCell, stops: Bool) {
-        self.child = child
-        self.cell = cell
-        self.stops = stops
-    }
-
-    override func makeMessage(at destination: UnsafeMutableRawPointer) -> Bool {
-        if !stops {
-            child.tell(.caughtUp, from: cell)
-        } else if isBusy {
-            child.tell(.declined, from: cell)
-        } else if cell.system.openAsks.oldestLoose <= child.lastAsk.load(ordering: .relaxed) {
-            child.tell(.mayHoldReply, from: cell)
-        } else {
-            cell.orderEnd(isFinal: true)
-        }
-        return false
-    }
-
-    private var isBusy: Bool { cell.relations?.isBusy == true || !cell.bounded.isQuiet || child.isAsked }
 }
 
 extension ActorCell {

@@ -28,7 +28,7 @@ extension ActorCell {
             } else {
                 .unanswered
             }
-        for ask in relations.takeDroppedAsks() { ask.fail(failure) }
+        for ask in exchange(&relations.droppedAsks, with: []) { ask.fail(failure) }
     }
 
     fileprivate enum Attended {
@@ -163,7 +163,7 @@ extension ActorCell {
             stopChildren()
             startEndTimer(deadline)
         case .finishMail:
-            EndOfMail.send(to: self, isFinal: true)
+            sendEndOfMail(isFinal: true)
             if let deadline { setEndTimer(deadline) }
         case .killChildren: killChildren()
         case .limitTime: startEndTimer(deadline)

@@ -11,6 +11,9 @@ extension ActorCell {
         return made
     }
 
+    /// Any thread may call this while it retains the actor.
+    var isEndingChildren: Bool { childTable?.takeUnretainedValue().isClosing == true }
+
     func add(_ child: ActorCell) -> SpawnError? {
         let table = childTable ?? Unmanaged.passUnretained(children)
         return table._withUnsafeGuaranteedRef { table in

@@ -43,8 +43,8 @@ final class ActorCell: @unchecked Sendable {
     @exclusivity(unchecked) var isStartAnswered = false
     /// The parent has been notified that it need not wait for this actor any longer.
     @exclusivity(unchecked) var isGone = false
-    /// The `EndOfMail` signals behind which mail is lost, until the incarnation that reaches one is over. Relaxed: a
-    /// sender reads it under the lock that orders its message with such a signal.
+    /// The signals of `sendEndOfMail` behind which mail is lost, until the incarnation that reaches one is over.
+    /// Relaxed: a sender reads it under the lock that orders its message with such a signal.
     let endsOfMail = Atomic<UInt16>(0)
     /// Not retained, to avoid contention on the system's reference count. Each actor retains its parent, and the root
     /// retains the system.

@@ -18,7 +18,7 @@ extension Context {
         _ work: @escaping @Sendable () async throws -> Value,
         then message: @escaping (Result<Value, any Error>) -> Message
     ) -> BackgroundWork {
-        let job = MessageWork(target: cell, makeMessage: message)
+        let job = MessageWork(target: cell, messageWriter { message($0.map { $0 as! Value }) })
         call { _ in job.start(work) }
         return BackgroundWork(job: job)
     }
@@ -30,88 +30,60 @@ extension Context {
 /// A handle to work started by `Context.run`. Pass it to `Context.cancel`.
 public struct BackgroundWork: @unchecked Sendable {
     // SAFETY: only the context of the actor that started the work acts on it.
-    let job: AnyMessageWork
+    let job: MessageWork
 }
 
-/// The part of background work that does not depend on its types.
-class AnyMessageWork: @unchecked Sendable {
-    // SAFETY: only the owning actor uses the variables.
+final class MessageWork: @unchecked Sendable {
+    // SAFETY: only the owning actor uses the variables, and `deinit`.
+    typealias Outcome = Result<any Sendable, any Error>
+
     fileprivate let target: ActorCell
-    fileprivate var task: Task<Void, Never>?
-    fileprivate private(set) var isCancelled = false
-    fileprivate var place: WaitingLine<AnyMessageWork>.Ticket = 0
+    /// Nil once the work is cancelled.
+    private var write: MessageWriter<Outcome>?
+    private var task: Task<Void, Never>?
+    private var place: WaitingLine<MessageWork>.Ticket = 0
 
-    fileprivate init(target: ActorCell) { self.target = target }
-
-    func cancel() {
-        isCancelled = true
-        task?.cancel()
-        leave()
-    }
-
-    fileprivate func leave() {
-        task = nil
-        _ = target.relations?.work.leave(place)
-    }
-}
-
-private final class MessageWork<Value: Sendable, Message>: AnyMessageWork, @unchecked Sendable {
-    // SAFETY: `makeMessage` is only called by the owning actor.
-    private var makeMessage: ((Result<Value, any Error>) -> Message)?
-    fileprivate let baggage: Baggage?
-
-    init(target: ActorCell, makeMessage: @escaping (Result<Value, any Error>) -> Message) {
-        self.makeMessage = makeMessage
-        baggage = target.packBaggage()
-        super.init(target: target)
+    fileprivate init(target: ActorCell, _ write: @escaping MessageWriter<Outcome>) {
+        self.target = target
+        self.write = write
     }
 
     /// Avoids recursive release, because the closure may own other work.
-    deinit { ThreadState.current.release(makeMessage as Any) { makeMessage = nil } }
+    deinit { ThreadState.current.release(write as Any) { write = nil } }
 
-    /// Releases the closure at once. It may own a reply token, and the asker must not wait for the task to finish.
-    override func cancel() {
-        super.cancel()
-        makeMessage = nil
-    }
-
-    func start(_ work: @escaping @Sendable () async throws -> Value) {
+    fileprivate func start(_ work: @escaping @Sendable () async throws -> some Sendable) {
         ThreadState.current.noteSend()
         place = target.require().work.join(self)
+        let baggage = target.packBaggage()
         // Detached, so that it inherits nothing from a task that has lent this thread.
         task = Task.detached(executorPreference: target.system.executorOfWork) { [self] in
             do {
-                try await baggage.bindAwaiting { finish(.success(try await work())) }
+                try await baggage.bindAwaiting { finish(.success(try await work()), baggage) }
             } catch {
-                finish(.failure(error))
+                finish(.failure(error), baggage)
             }
         }
     }
 
-    private func finish(_ result: Result<Value, any Error>) { target.deliver(WorkSignal(work: self, result: result)) }
-
-    fileprivate func message(_ result: Result<Value, any Error>) -> Message? {
-        if isCancelled { return nil }
+    /// Releases the closure at once. It may own a reply token, and the asker must not wait for the task to finish.
+    func cancel() {
+        task?.cancel()
         leave()
-        return makeMessage?(result)
-    }
-}
-
-private final class WorkSignal<Value: Sendable, Message>: Signal {
-    private let work: MessageWork<Value, Message>
-    private let result: Result<Value, any Error>
-
-    init(work: MessageWork<Value, Message>, result: Result<Value, any Error>) {
-        self.work = work
-        self.result = result
+        write = nil
     }
 
-    override var baggage: Baggage? { work.baggage }
+    private func leave() {
+        task = nil
+        _ = target.relations?.work.leave(place)
+    }
 
-    override func makeMessage(at destination: UnsafeMutableRawPointer) -> Bool {
-        guard let message = work.message(result) else { return false }
-        destination.bindMemory(to: Message.self, capacity: 1).initialize(to: message)
-        return true
+    private func finish(_ outcome: Outcome, _ baggage: Baggage?) {
+        target.deliver(baggage: baggage) { [self] destination in
+            guard let write else { return false }
+            leave()
+            write(outcome, destination)
+            return true
+        }
     }
 }
 

@@ -16,7 +16,7 @@ final class CellRelations {
     /// This incarnation's links, keyed by the other actor. Two actors that link simultaneously have two links.
     var links = OrderedEntries<[Link]>()
     /// Turns exit signals into messages, if this incarnation traps them.
-    var exitTrap: AnyExitTrap?
+    var exitTrap: MessageWriter<Exit>?
     /// Watches that remove this actor from registries, groups and topics. Notified before `watches`.
     var listings = WaitingLine<Watch>()
     /// Other watches that are notified when this actor ends.
@@ -24,12 +24,12 @@ final class CellRelations {
     /// This actor's watches on other actors.
     var monitoring = WaitingLine<Watch>()
     /// Timers of the current incarnation that will still fire.
-    var timers = WaitingLine<AnyMessageTimer>()
+    var timers = WaitingLine<MessageTimer>()
     /// Names reserved in `started`. They become visible when it returns.
     var reservedNames: [String] = []
-    var idleTimer: AnyIdleTimer?
+    var idleTimer: IdleTimer?
     /// This incarnation's background work that has not delivered its result yet.
-    var work = WaitingLine<AnyMessageWork>()
+    var work = WaitingLine<MessageWork>()
     var stash: NodeChain?
     /// The stashed messages are to be received again.
     var unstashes = false
@@ -46,7 +46,7 @@ final class CellRelations {
     var hasBegunStopping = false
     /// The failure that ends this incarnation was reported while `stopping` was suspended.
     var hasReportedFailure = false
-    /// The actor has just reached its `EndOfMail`, and must call `batchEnded` before it stops.
+    /// The actor has just reached the end of its mail, and must call `batchEnded` before it stops.
     var owesLastBatchEnd = false
     /// This incarnation has reached a signal that `ActorCell.endsOfMail` counts.
     var hasReachedEndOfMail = false
@@ -61,12 +61,6 @@ final class CellRelations {
         endTimer = nil
         if let restartTimer { service.cancel(restartTimer) }
         restartTimer = nil
-    }
-
-    func takeDroppedAsks() -> [AskPromise] {
-        let dropped = droppedAsks
-        droppedAsks = []
-        return dropped
     }
 
     /// Whether timers, background work or stashed messages are pending.

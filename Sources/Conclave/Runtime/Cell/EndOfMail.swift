@@ -1,45 +1,31 @@
 internal import Synchronization
 
-/// A stop that waits in the mailbox, behind the messages that the actor must still receive.
-final class EndOfMail: Signal {
-    private let cell: ActorCell
-    /// Set if the parent is ending, and so has forwarded all its messages.
-    private let keeper: MailboxKeeper?
-
-    /// Whether messages behind this signal are lost, because no other actor or incarnation receives them.
-    private let isLast: Bool
-
-    private init(_ cell: ActorCell, isLast: Bool) {
-        self.isLast = isLast
-        self.cell = cell
-        let keeper = cell.lane?.keeper
-        let isParentEnding = keeper != nil && cell.parent?.childTable?.takeUnretainedValue().isClosing == true
-        self.keeper = isParentEnding ? keeper : nil
-    }
-
-    /// - Parameter isFinal: the parent has ordered the stop, so not even a permanent actor restarts.
-    static func send(to cell: ActorCell, isFinal: Bool) {
-        let keepsMail = !isFinal && cell.restart == .permanent && cell.onRestart != .discardMailbox
-        let isLast = !keepsMail && cell.lane?.keeper == nil && cell.countEndOfMail()
-        let thread = ThreadState.current
-        let node = EndOfMail(cell, isLast: isLast).makeNode(thread)
-        if !cell.addSignal(node, thread, isLast: isLast) { cell.refuseAfterEnd(node) }
-    }
-
-    override func makeMessage(at destination: UnsafeMutableRawPointer) -> Bool {
-        keeper?.hasFinishedMail = true
-        if isLast { cell.require().hasReachedEndOfMail = true }
-        cell.require().owesLastBatchEnd = true
-        cell.requestEnd(.shutdown)
-        return false
-    }
-}
-
 extension ActorCell {
+    /// Sends a stop that waits in the mailbox, behind the messages that the actor must still receive.
+    ///
+    /// - Parameter isFinal: the parent has ordered the stop, so not even a permanent actor restarts.
+    func sendEndOfMail(isFinal: Bool) {
+        let (keeper, keepsMail) = (lane?.keeper, !isFinal && restart == .permanent && onRestart != .discardMailbox)
+        // Whether messages behind the signal are lost, because no other actor or incarnation receives them.
+        let isLast = !keepsMail && keeper == nil && countEndOfMail()
+        // A parent that is ending has forwarded all its messages.
+        let isParentEnding = keeper != nil && parent?.isEndingChildren == true
+        let signal = MessageSignal(baggage: nil) { [self] _ in
+            if isParentEnding { keeper?.hasFinishedMail = true }
+            if isLast { require().hasReachedEndOfMail = true }
+            require().owesLastBatchEnd = true
+            requestEnd(.shutdown)
+            return false
+        }
+        let thread = ThreadState.current
+        let node = signal.makeNode(thread)
+        if !addSignal(node, thread, isLast: isLast) { refuseAfterEnd(node) }
+    }
+
     var isMailEnding: Bool { endsOfMail.load(ordering: .relaxed) > 0 }
 
     /// Returns false if the count is at its maximum.
-    fileprivate func countEndOfMail() -> Bool {
+    private func countEndOfMail() -> Bool {
         system.endOfMailLock.withLock {
             guard endsOfMail.load(ordering: .relaxed) < .max else { return false }
             endsOfMail.add(1, ordering: .relaxed)
@@ -68,7 +54,7 @@ extension ActorCell {
 }
 
 extension UnsafeMutablePointer where Pointee == CellHeader {
-    /// Whether the signal just received was an `EndOfMail`. The caller then calls `batchEnded`, so that the actor
+    /// Whether the signal just received was the end of the mail. The caller then calls `batchEnded`, so that the actor
     /// flushes what its last messages have buffered.
     @usableFromInline
     func takeLastBatchEnd() -> Bool {

@@ -12,7 +12,7 @@ class MailboxKeeper: TimerEntry, @unchecked Sendable {
 
     /// Relaxed: the system mail that follows the store makes it visible.
     final let mayStart = Atomic<Bool>(false)
-    /// The actor has received all that its parent forwarded before it began to end: see `EndOfMail`.
+    /// The actor has received all that its parent forwarded before it began to end: see `sendEndOfMail`.
     final var hasFinishedMail = false
 
     /// The newest ask whose token the actor may have. Relaxed: the parent reads it after a message from the actor.

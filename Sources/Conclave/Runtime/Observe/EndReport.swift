@@ -88,7 +88,7 @@ extension ActorCell {
     /// Counts a message for this ended actor if its ending parent sends it, as in `stopping`.
     func noteLateMailOfParent() {
         guard let parent, ThreadState.current.incarnationInCode?.pointee.header == parent.header,
-            parent.childTable?.takeUnretainedValue().isClosing == true, !system.endReport.isShuttingDown,
+            parent.isEndingChildren, !system.endReport.isShuttingDown,
             !takesRoutineMessages
         else { return }
         system.endReport.noteDropped(for: path, by: parent)
@@ -99,7 +99,7 @@ extension ActorCell {
         guard owningSystem._withUnsafeGuaranteedRef({ $0.endReport.hasDropped }),
             let mail = system.endReport.takeDropped(by: self)
         else { return }
-        if let parent, parent.childTable?.takeUnretainedValue().isClosing == true {
+        if let parent, parent.isEndingChildren {
             system.endReport.noteDropped(mail.count, for: mail.firstRecipient, by: parent.parent == nil ? nil : parent)
         } else {
             system.logLines.publish(mail.line(when: "when actors ended"))

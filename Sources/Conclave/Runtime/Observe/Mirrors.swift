@@ -14,8 +14,7 @@ extension ActorCell: Unreflected {}
 extension TimerEntry: Unreflected {}
 extension TimerService: Unreflected {}
 extension Watch: Unreflected {}
-extension AnyMessageTimer: Unreflected {}
-extension AnyMessageWork: Unreflected {}
+extension MessageWork: Unreflected {}
 extension HandlerWait: Unreflected {}
 extension RoomTicket: Unreflected {}
 

@@ -65,7 +65,7 @@ package struct ActorHandle: Hashable, Sendable {
     }
 
     /// Keeps `marker` until a local actor has received the messages that are waiting now, or has ended.
-    package func keepBehindMail(_ marker: MailMarker) { cell.deliver(MarkerSignal(marker)) }
+    package func keepBehindMail(_ marker: MailMarker) { cell.deliver { _ in withExtendedLifetime(marker) { false } } }
 
     /// Lets a local actor report where it is in its mailbox. It does not while a handler holds its thread.
     ///
@@ -102,14 +102,6 @@ package final class MailMarker: Sendable {
     package init(_ released: @escaping @Sendable () -> Void) { self.released = released }
 
     deinit { released() }
-}
-
-private final class MarkerSignal: Signal {
-    private let marker: MailMarker
-
-    init(_ marker: MailMarker) { self.marker = marker }
-
-    override func makeMessage(at destination: UnsafeMutableRawPointer) -> Bool { false }
 }
 
 /// A link between a local actor and a proxy.

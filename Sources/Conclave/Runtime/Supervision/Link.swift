@@ -26,31 +26,21 @@ final class Link: @unchecked Sendable {
         if let proxy = receiver.proxy {
             return proxy.outlet.exit(LinkHandle(self), of: ActorHandle(other(than: receiver)), reason)
         }
-        receiver.deliver(ExitSignal(link: self, receiver: receiver, reason: reason))
-    }
-}
-
-private final class ExitSignal: Signal {
-    private let link: Link
-    private let receiver: ActorCell
-    private let reason: ExitReason
-
-    init(link: Link, receiver: ActorCell, reason: ExitReason) {
-        self.link = link
-        self.receiver = receiver
-        self.reason = reason
+        receiver.deliver { self.receiveExit(reason, by: receiver, at: $0) }
     }
 
-    override func makeMessage(at destination: UnsafeMutableRawPointer) -> Bool {
-        let other = link.other(than: receiver)
+    private func receiveExit(_ reason: ExitReason, by receiver: ActorCell, at destination: UnsafeMutableRawPointer)
+        -> Bool
+    {
+        let other = other(than: receiver)
         // Ignored if this end has unlinked, or if the link belonged to an earlier incarnation.
         guard let relations = receiver.relations,
-            relations.links[ObjectIdentifier(other)]?.contains(where: { $0 === link }) == true
+            relations.links[ObjectIdentifier(other)]?.contains(where: { $0 === self }) == true
         else { return false }
         // Keeps an active link to the other actor's next incarnation.
         relations.removeLinks(to: other) { !$0.isActive }
         if let trap = relations.exitTrap {
-            trap.write(Exit(cell: other, reason: reason), at: destination)
+            trap(Exit(cell: other, reason: reason), destination)
             return true
         }
         if case .normal = reason { return false }
@@ -70,20 +60,6 @@ public struct Exit: Sendable {
 
     /// Whether `other` is the actor that ended.
     public func isFrom<Other>(_ other: ActorRef<Other>) -> Bool { other.cell === cell }
-}
-
-class AnyExitTrap {
-    func write(_ exit: Exit, at destination: UnsafeMutableRawPointer) { fatalError("AnyExitTrap.write is abstract") }
-}
-
-final class ExitTrap<Message>: AnyExitTrap {
-    private let makeMessage: (Exit) -> Message
-
-    init(_ makeMessage: @escaping (Exit) -> Message) { self.makeMessage = makeMessage }
-
-    override func write(_ exit: Exit, at destination: UnsafeMutableRawPointer) {
-        destination.bindMemory(to: Message.self, capacity: 1).initialize(to: makeMessage(exit))
-    }
 }
 
 extension Context {
@@ -118,7 +94,7 @@ extension Context {
     ///
     /// A `kill` of this actor cannot be trapped. The exit of a linked actor that was killed can.
     public func trapExits(_ message: @escaping (Exit) -> Message) {
-        call { $0.require().exitTrap = ExitTrap(message) }
+        call { $0.require().exitTrap = messageWriter(message) }
     }
 }
 

@@ -4,19 +4,21 @@ internal import Synchronization
 class Watch: @unchecked Sendable {
     // SAFETY: `target` is constant, `active` is atomic, and each `place…` property is used by only one actor.
     let target: ActorCell
+    /// Whether this watch is notified before monitors, so that they see up-to-date lists of actors.
+    let comesFirst: Bool
     private let active = Atomic<Bool>(true)
     /// The place among the target's watches. Belongs to the holder of the target's scheduling right.
     var placeAtTarget: WaitingLine<Watch>.Ticket = 0
     /// The place among the watcher's monitors. Belongs to the watcher.
     var placeAtWatcher: WaitingLine<Watch>.Ticket = 0
 
-    init(target: ActorCell) { self.target = target }
+    init(target: ActorCell, comesFirst: Bool = false) {
+        self.target = target
+        self.comesFirst = comesFirst
+    }
 
     /// Relaxed: a stale value only costs the target a needless DOWN. The watcher always sees its own cancellation.
     var isActive: Bool { active.load(ordering: .relaxed) }
-
-    /// Whether this watch is notified before monitors, so that they see up-to-date lists of actors.
-    var comesFirst: Bool { false }
 
     var watcher: ActorCell? { nil }
 
@@ -34,47 +36,30 @@ class Watch: @unchecked Sendable {
 }
 
 /// An actor's monitor of another. The DOWN arrives after all messages that the other sent.
-final class ActorWatch<Message>: Watch, @unchecked Sendable {
-    // SAFETY: `makeMessage` is only called by the watching actor, and changes only in `deinit`.
+final class ActorWatch: Watch, @unchecked Sendable {
+    // SAFETY: `write` is only called by the watching actor, and changes only in `deinit`.
     private let watchingCell: ActorCell
-    fileprivate private(set) var makeMessage: ((ExitReason) -> Message)?
+    private var write: MessageWriter<ExitReason>?
 
-    init(watcher: ActorCell, target: ActorCell, makeMessage: @escaping (ExitReason) -> Message) {
+    init(watcher: ActorCell, target: ActorCell, _ write: @escaping MessageWriter<ExitReason>) {
         watchingCell = watcher
-        self.makeMessage = makeMessage
+        self.write = write
         super.init(target: target)
     }
 
     /// Avoids recursive release, because the closure may own another monitor.
-    deinit { ThreadState.current.release(makeMessage as Any) { makeMessage = nil } }
+    deinit { ThreadState.current.release(write as Any) { write = nil } }
 
     override var watcher: ActorCell? { watchingCell }
 
     override func deliverDown(_ reason: ExitReason) {
         guard isActive else { return }
-        watchingCell.deliver(DownSignal(watch: self, reason: reason))
-    }
-
-    fileprivate func isReceived() -> Bool {
-        guard isActive else { return false }
-        watchingCell.relations?.endMonitor(self)
-        return true
-    }
-}
-
-private final class DownSignal<Message>: Signal {
-    private let watch: ActorWatch<Message>
-    private let reason: ExitReason
-
-    init(watch: ActorWatch<Message>, reason: ExitReason) {
-        self.watch = watch
-        self.reason = reason
-    }
-
-    override func makeMessage(at destination: UnsafeMutableRawPointer) -> Bool {
-        guard watch.isReceived(), let makeMessage = watch.makeMessage else { return false }
-        destination.bindMemory(to: Message.self, capacity: 1).initialize(to: makeMessage(reason))
-        return true
+        watchingCell.deliver { [self] destination in
+            guard isActive, let write else { return false }
+            watchingCell.relations?.endMonitor(self)
+            write(reason, destination)
+            return true
+        }
     }
 }
 
@@ -82,21 +67,19 @@ final class CallbackWatch: Watch, @unchecked Sendable {
     // SAFETY: constant.
     private let callback: @Sendable (ExitReason) -> Void
 
-    init(target: ActorCell, callback: @escaping @Sendable (ExitReason) -> Void) {
+    /// - Parameter callback: called once, on the thread where the actor ends. It must be short and must not block.
+    init(target: ActorCell, comesFirst: Bool = false, callback: @escaping @Sendable (ExitReason) -> Void) {
         self.callback = callback
-        super.init(target: target)
+        super.init(target: target, comesFirst: comesFirst)
     }
 
-    override func deliverDown(_ reason: ExitReason) { callback(reason) }
+    override func deliverDown(_ reason: ExitReason) { if isActive { callback(reason) } }
 }
 
 extension ActorCell {
-    /// Adds a signal to the mailbox, in order with the messages.
-    func deliver(_ signal: Signal) {
-        let thread = ThreadState.current
-        let node = signal.makeNode(thread)
-        if !addSignal(node, thread) { refuseAfterEnd(node) }
-    }
+    /// Relaxed: the flag is set before any watcher is notified, and the notification makes it visible. Other threads
+    /// may miss an end that is in progress. The watch of a registry, group or topic then removes the actor again.
+    var isKnownToHaveEnded: Bool { header.pointee.isTerminated.load(ordering: .relaxed) }
 }
 
 /// A monitor that `Context.monitor` made, for `Context.demonitor`.
