@@ -60,6 +60,8 @@ final class Sleeper: TimerEntry, @unchecked Sendable {
     }
     private let state = Guarded(State())
 
+    var hasFired: Bool { state.withLock { $0.isOver } }
+
     func wait() async {
         await withTaskCancellationHandler {
             await withCheckedContinuation { continuation in
@@ -91,8 +93,7 @@ extension ActorSystem {
 extension Context {
     /// The time on the system's clock, which is virtual in a simulation.
     public var now: ActorClock.Instant {
-        let system = header.pointee.cellReference._withUnsafeGuaranteedRef { $0.owningSystem }
-        return ActorClock.Instant(nanoseconds: system._withUnsafeGuaranteedRef { $0.timers.now })
+        ActorClock.Instant(nanoseconds: header.pointee.cellReference._withUnsafeGuaranteedRef { $0.now })
     }
 
     /// Suspends an asynchronous handler without holding a thread, while this actor's messages wait.

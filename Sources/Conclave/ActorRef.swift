@@ -114,7 +114,7 @@ public struct ActorRef<Message>: Sendable {
     /// Waits until the actor has ended and returns the reason; `noProcess` if it had already ended.
     ///
     /// - Throws: `CancellationError` as soon as the calling task is cancelled. The actor is not affected.
-    public func terminated() async throws(CancellationError) -> ExitReason { try await EndWait.wait(for: cell) }
+    public func terminated() async throws(CancellationError) -> ExitReason { try await cell.waitForEnd() }
 
     /// The actor's place in its system's tree, in human-readable form.
     public var path: String { cell.path }

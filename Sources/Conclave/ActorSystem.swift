@@ -41,7 +41,7 @@ public final class ActorSystem: @unchecked Sendable {
     public let events = Topic<SystemEvent>()
     /// Log lines that other modules publish for `onLog`.
     package let logLines = Topic<LogLine>()
-    let counters = EventCounters()
+    let counters = Guarded(EventCounts())
     let failureOutput: FailureOutput
     let endReport = EndReport()
     /// Set by `shutdownAfterMail`.
@@ -241,7 +241,7 @@ public final class ActorSystem: @unchecked Sendable {
                 return entry
             }
             requestShutdown()
-            _ = await EndWait.waitRegardless(for: root)
+            _ = await root.waitForEndRegardless()
             if let timeout { timers.cancel(timeout) }
         }
         await timers.shutdown()
@@ -279,7 +279,7 @@ public final class ActorSystem: @unchecked Sendable {
     /// - Throws: `CancellationError` as soon as the calling task is cancelled. The system is not affected.
     public func terminated() async throws(CancellationError) -> ExitReason {
         guard let root else { return .noProcess }
-        return try await EndWait.wait(for: root)
+        return try await root.waitForEnd()
     }
 
     func checkCallerIsOutside() {
@@ -305,24 +305,16 @@ public final class ActorSystem: @unchecked Sendable {
     }
 
     /// Stores why the root ended, before any watcher is notified.
-    func rootHasEnded(_ reason: ExitReason) {
-        rootLock.lock()
-        defer { rootLock.unlock() }
-        endReason = reason
-    }
+    func rootHasEnded(_ reason: ExitReason) { rootLock.withLock { endReason = reason } }
 
     /// The error of a root that exceeded its restart intensity.
     var failure: (any Error)? {
-        rootLock.lock()
-        defer { rootLock.unlock() }
-        return if case .failed(let error) = endReason { error } else { nil }
+        if case .failed(let error) = rootLock.withLock({ endReason }) { error } else { nil }
     }
 
     func rootIsGone() {
         openAsks.end()
-        rootLock.lock()
-        defer { rootLock.unlock() }
-        liveRoot = nil  // not the last reference: the caller holds one
+        rootLock.withLock { liveRoot = nil }  // not the last reference: the caller holds one
     }
 
     /// Runs tasks on this system's workers, beside its actors: `withTaskExecutorPreference(system.taskExecutor) { … }`.

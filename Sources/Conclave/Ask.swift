@@ -58,9 +58,10 @@ extension Context {
             promise.fail(.selfCall)
             return PendingAsk(promise: promise)
         }
-        promise.begin(timeout: timeout)
+        promise.allowWaiting()
+        promise.startTimer(timeout)
         let node = target.makeNode(request(Reply(promise)), for: promise.open)
-        if let waiting = promise.request { waiting.send(node) } else { target.cell.send(node) }
+        promise.send(node)
         return PendingAsk(promise: promise)
     }
 

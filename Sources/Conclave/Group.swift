@@ -30,9 +30,8 @@ public final class Group<Message>: @unchecked Sendable {
         let watch = CallbackWatch(target: actor.cell, comesFirst: true) { [weak self, unowned cell = actor.cell] _ in
             self?.remove(cell)
         }
-        lock.lock()
-        let previous = entries.set(Member(actor: actor, watch: watch), for: ObjectIdentifier(actor.cell))
-        lock.unlock()
+        let member = Member(actor: actor, watch: watch)
+        let previous = lock.withLock { entries.set(member, for: ObjectIdentifier(actor.cell)) }
         previous?.watch.cancel()
         if previous == nil { changes.publish(.joined(actor)) }
         watch.begin()
@@ -48,16 +47,10 @@ public final class Group<Message>: @unchecked Sendable {
     public var members: [ActorRef<Message>] { all.map(\.actor) }
 
     /// The number of members.
-    public var count: Int {
-        lock.lock()
-        defer { lock.unlock() }
-        return entries.count
-    }
+    public var count: Int { lock.withLock { entries.count } }
 
     package func contains(_ actor: ActorRef<Message>) -> Bool {
-        lock.lock()
-        defer { lock.unlock() }
-        return entries[ObjectIdentifier(actor.cell)] != nil
+        lock.withLock { entries[ObjectIdentifier(actor.cell)] != nil }
     }
 
     /// Sends `message` to all current members, in the order they joined.
@@ -65,17 +58,11 @@ public final class Group<Message>: @unchecked Sendable {
         for member in all { member.actor.send(message) }
     }
 
-    private var all: some Sequence<Member> {
-        lock.lock()
-        defer { lock.unlock() }
-        return entries.all
-    }
+    private var all: some Sequence<Member> { lock.withLock { entries }.all }
 
     @discardableResult
     private func remove(_ cell: ActorCell) -> Member? {
-        lock.lock()
-        let member = entries.remove(ObjectIdentifier(cell))
-        lock.unlock()
+        let member = lock.withLock { entries.remove(ObjectIdentifier(cell)) }
         if let member { changes.publish(.left(member.actor)) }
         return member
     }

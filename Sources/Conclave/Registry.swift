@@ -38,28 +38,18 @@ public final class Registry: @unchecked Sendable {
     /// Removes a name from the actor that has it, if any.
     public func unregister(_ name: String) {
         if ThreadState.current.isDiscarding { return }
-        lock.lock()
-        let entry = entries.removeValue(forKey: name)
-        lock.unlock()
-        entry?.watch.cancel()
+        lock.withLock { entries.removeValue(forKey: name) }?.watch.cancel()
     }
 
     /// Returns the actor with this name, or nil if no actor has it or the message type differs.
     public func lookup<Message>(_ name: String, of message: Message.Type = Message.self) -> ActorRef<Message>? {
-        lock.lock()
-        let entry = entries[name]
-        lock.unlock()
+        let entry = lock.withLock { entries[name] }
         guard let entry, entry.isVisible, entry.cell.header.pointee.runtime.messageType == message else { return nil }
         return ActorRef(entry.cell)
     }
 
     /// All names, sorted.
-    public var names: [String] {
-        lock.lock()
-        let visible = entries.filter(\.value.isVisible)
-        lock.unlock()
-        return visible.keys.sorted()
-    }
+    public var names: [String] { lock.withLock { entries.filter(\.value.isVisible) }.keys.sorted() }
 
     /// Returns the group with this name and message type, which is created on first use and never removed.
     public func group<Message>(_ name: String, of message: Message.Type = Message.self) -> Group<Message> {
@@ -93,28 +83,17 @@ public final class Registry: @unchecked Sendable {
 
     /// Makes names visible after the actor that took them has started.
     func show(_ names: [String], of cell: ActorCell) {
-        lock.lock()
-        for name in names where entries[name]?.cell === cell { entries[name]?.isVisible = true }
-        lock.unlock()
+        lock.withLock { for name in names where entries[name]?.cell === cell { entries[name]?.isVisible = true } }
     }
 
     /// Removes names after the start of the actor that took them has failed.
     func withdraw(_ names: [String], of cell: ActorCell) {
-        var withdrawn: [Entry] = []
-        lock.lock()
-        for name in names where entries[name]?.cell === cell {
-            if let entry = entries.removeValue(forKey: name) { withdrawn.append(entry) }
-        }
-        lock.unlock()
-        for entry in withdrawn { entry.watch.cancel() }
+        for name in names { remove(name, cell)?.watch.cancel() }
     }
 
-    private func remove(_ name: String, _ cell: ActorCell) {
-        lock.lock()
-        let entry = entries[name]?.cell === cell ? entries.removeValue(forKey: name) : nil
-        lock.unlock()
-        // Release the entry outside the lock, because doing so may run a `deinit`.
-        withExtendedLifetime(entry) {}
+    /// Returns the entry, so that it is released outside the lock: that may run a `deinit`.
+    private func remove(_ name: String, _ cell: ActorCell) -> Entry? {
+        lock.withLock { entries[name]?.cell === cell ? entries.removeValue(forKey: name) : nil }
     }
 }
 
@@ -156,13 +135,11 @@ extension ActorCell {
 
     func showReservedNames() {
         guard let relations, !relations.reservedNames.isEmpty else { return }
-        system.registry.show(relations.reservedNames, of: self)
-        relations.reservedNames = []
+        system.registry.show(exchange(&relations.reservedNames, with: []), of: self)
     }
 
     func withdrawReservedNames() {
         guard let relations, !relations.reservedNames.isEmpty else { return }
-        system.registry.withdraw(relations.reservedNames, of: self)
-        relations.reservedNames = []
+        system.registry.withdraw(exchange(&relations.reservedNames, with: []), of: self)
     }
 }

@@ -58,39 +58,16 @@ public struct ActorSnapshot: Sendable {
         get { branch.children ?? [] }
         set { branch = Branch(newValue) }
     }
-    private var branch: Branch
+    var branch = Branch([])
 
     /// A separate object, so that a deep tree is not released by recursion.
-    private final class Branch: @unchecked Sendable {
+    final class Branch: @unchecked Sendable {
         // SAFETY: changes only in `deinit`.
         private(set) var children: [ActorSnapshot]?
 
         init(_ children: [ActorSnapshot]) { self.children = children }
 
         deinit { ThreadState.current.release(children as Any) { children = nil } }
-    }
-
-    init(
-        path: String,
-        label: String,
-        messageType: Any.Type,
-        state: State,
-        current: CurrentMessage?,
-        mailboxDepth: Int?,
-        mailboxCapacity: Int?,
-        overflowCount: Int,
-        details: Details?
-    ) {
-        self.path = path
-        self.label = label
-        self.messageType = messageType
-        self.state = state
-        self.current = current
-        self.mailboxDepth = mailboxDepth
-        self.mailboxCapacity = mailboxCapacity
-        self.overflowCount = overflowCount
-        self.details = details
-        branch = Branch([])
     }
 
     /// What an actor reports about itself.

@@ -32,10 +32,7 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
     /// Delivers `event` to all current subscribers.
     public func publish(_ event: Event) {
         guard hasSubscribers, !ThreadState.current.isDiscarding else { return }
-        lock.lock()
-        let all = entries.all
-        lock.unlock()
-        for subscriber in all {
+        for subscriber in lock.withLock({ entries }).all {
             switch subscriber {
             case .actor(_, let deliver), .handler(let deliver): deliver(event)
             case .sequence(let continuation, let dropped):
@@ -45,11 +42,7 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
     }
 
     /// The number of subscribed actors, sequences and handlers.
-    public var subscriberCount: Int {
-        lock.lock()
-        defer { lock.unlock() }
-        return entries.count
-    }
+    public var subscriberCount: Int { lock.withLock { entries.count } }
 
     /// Acquiring: pairs with the releasing stores of the count.
     var hasSubscribers: Bool { subscribers.load(ordering: .acquiring) > 0 }
@@ -69,9 +62,9 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
     ) {
         if actor.cell.isKnownToHaveEnded || ThreadState.current.isDiscarding { return }
         let watch = CallbackWatch(target: actor.cell, comesFirst: true) { [weak self, unowned cell = actor.cell] _ in
-            self?.remove(ObjectIdentifier(cell))
+            self?.set(nil, ObjectIdentifier(cell))
         }
-        add(
+        set(
             .actor(watch: watch) { event in if let message = message(event) { actor.send(message) } },
             ObjectIdentifier(actor.cell)
         )
@@ -81,7 +74,7 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
     /// Ends a subscription, though the actor may still receive events that were already published.
     public func unsubscribe<Message>(_ actor: ActorRef<Message>) {
         if ThreadState.current.isDiscarding { return }
-        remove(ObjectIdentifier(actor.cell))
+        set(nil, ObjectIdentifier(actor.cell))
     }
 
     // MARK: Tasks
@@ -96,10 +89,10 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
         let (stream, continuation) = AsyncStream.makeStream(of: Event.self, bufferingPolicy: .bufferingNewest(limit))
         let dropped = DroppedCount()
         let id = ObjectIdentifier(dropped)
-        add(.sequence(continuation, dropped: dropped), id)
+        set(.sequence(continuation, dropped: dropped), id)
         // Retains `dropped` until the end of the subscription, so that its identity stays unique.
         continuation.onTermination = { [weak self, dropped] _ in
-            withExtendedLifetime(dropped) { _ = self?.remove(id) }
+            withExtendedLifetime(dropped) { self?.set(nil, id) }
         }
         // Check after adding the subscriber, because an earlier `finish` could not have ended this sequence.
         if lock.withLock({ isFinished }) { continuation.finish() }
@@ -108,11 +101,8 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
 
     /// Ends all current and future sequences after any events they have buffered, without affecting actors.
     public func finish() {
-        lock.lock()
-        isFinished = true
-        let all = entries.all
-        lock.unlock()
-        for case .sequence(let continuation, _) in all { continuation.finish() }
+        lock.withLock { isFinished = true }
+        for case .sequence(let continuation, _) in lock.withLock({ entries }).all { continuation.finish() }
     }
 
     // MARK: Within the library
@@ -121,23 +111,16 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
     package func observe(_ handler: @escaping @Sendable (Event) -> Void) {
         // The handler retains this object, so that its identifier is not reused.
         let identity = DroppedCount()
-        add(.handler { event in withExtendedLifetime(identity) { handler(event) } }, ObjectIdentifier(identity))
+        set(.handler { event in withExtendedLifetime(identity) { handler(event) } }, ObjectIdentifier(identity))
     }
 
-    private func add(_ subscriber: Subscriber, _ id: ObjectIdentifier) {
+    /// Adds or replaces a subscriber, or removes it if `subscriber` is nil.
+    private func set(_ subscriber: Subscriber?, _ id: ObjectIdentifier) {
         lock.lock()
-        let previous = entries.set(subscriber, for: id)
+        let previous = if let subscriber { entries.set(subscriber, for: id) } else { entries.remove(id) }
         subscribers.store(entries.count, ordering: .releasing)
         lock.unlock()
         if case .actor(let watch, _) = previous { watch.cancel() }
-    }
-
-    private func remove(_ id: ObjectIdentifier) {
-        lock.lock()
-        let removed = entries.remove(id)
-        subscribers.store(entries.count, ordering: .releasing)
-        lock.unlock()
-        if case .actor(let watch, _) = removed { watch.cancel() }
     }
 }
 
@@ -145,11 +128,6 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
 public struct TopicEvents<Event: Sendable>: AsyncSequence, Sendable {
     fileprivate let stream: AsyncStream<Event>
     fileprivate let dropped: DroppedCount
-
-    fileprivate init(stream: AsyncStream<Event>, dropped: DroppedCount) {
-        self.stream = stream
-        self.dropped = dropped
-    }
 
     /// Events that were dropped because the buffer was full.
     public var droppedCount: Int { dropped.value }

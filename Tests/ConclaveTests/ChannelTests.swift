@@ -70,7 +70,7 @@ import Testing
         for number in 0..<4 { try await channel.send(number) }
         #expect(channel.tryReceive() == 0 && channel.trySend(4))
         let sender = Task { try await channel.send(5) }
-        try await waitUntil { channel.lock.withLock { channel.state.waitingSenders } == 1 }
+        try await waitUntil { channel.lock.withLock { channel.state.senders.count } == 1 }
         #expect(channel.tryReceive() == 1)
         try #require(!channel.trySend(6))
         try await sender.value

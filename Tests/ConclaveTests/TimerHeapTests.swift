@@ -59,7 +59,7 @@ import Testing
         #expect(wasThere)
         heap.insert(entry, deadline: 6)
         #expect(heap.nextDeadline == 6)
-        heap.removeAll()
+        heap.remove(entry)
         #expect(heap.count == 0)
         let isThere = heap.remove(entry)
         #expect(!isThere)

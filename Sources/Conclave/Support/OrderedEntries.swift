@@ -46,18 +46,20 @@ struct OrderedEntries<Entry> {
     }
 
     private func find(_ number: UInt64) -> (chunk: Int, offset: Int) {
-        let chunk = Self.firstIndex(chunks.count) { chunks[$0][chunks[$0].count - 1].number >= number }
-        return (chunk, Self.firstIndex(chunks[chunk].count) { chunks[chunk][$0].number >= number })
+        let chunk = partitionPoint(below: chunks.count) { chunks[$0][chunks[$0].count - 1].number >= number }
+        return (chunk, partitionPoint(below: chunks[chunk].count) { chunks[chunk][$0].number >= number })
     }
 
-    /// Binary search: the first index below `count` for which `isReached` is true.
-    private static func firstIndex(_ count: Int, _ isReached: (Int) -> Bool) -> Int {
-        var low = 0
-        var high = count
-        while low < high {
-            let middle = (low + high) / 2
-            if isReached(middle) { high = middle } else { low = middle + 1 }
-        }
-        return low
+}
+
+extension OrderedEntries: Sendable where Entry: Sendable {}
+
+/// Binary search: the first index below `count` from which on `isReached` is true, or else `count`.
+func partitionPoint(below count: Int, _ isReached: (Int) -> Bool) -> Int {
+    var (low, high) = (0, count)
+    while low < high {
+        let middle = (low + high) / 2
+        if isReached(middle) { high = middle } else { low = middle + 1 }
     }
+    return low
 }

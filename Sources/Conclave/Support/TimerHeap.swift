@@ -58,11 +58,6 @@ struct TimerHeap {
         return first
     }
 
-    mutating func removeAll() {
-        for entry in entries { entry.position = nil }
-        entries = []
-    }
-
     private mutating func place(_ entry: TimerEntry, at position: Int) {
         entries[position] = entry
         entry.position = position

@@ -41,13 +41,8 @@ struct WaitingLine<Waiter> {
     }
 
     private func find(_ ticket: Ticket) -> Int? {
-        var low = 0
-        var high = places.count
-        while low < high {
-            let middle = (low + high) / 2
-            if places[middle].ticket < ticket { low = middle + 1 } else { high = middle }
-        }
-        return low < places.count && places[low].ticket == ticket ? low : nil
+        let offset = partitionPoint(below: places.count) { places[$0].ticket >= ticket }
+        return offset < places.count && places[offset].ticket == ticket ? offset : nil
     }
 
     @inlinable

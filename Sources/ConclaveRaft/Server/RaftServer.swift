@@ -1,4 +1,5 @@
 package import Conclave
+import ConclaveNet
 package import RaftCore
 package import RaftLog
 

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveNet
 import RaftCore
 import RaftLog
 

@@ -14,16 +14,9 @@ public struct Agent<State: Sendable>: Sendable {
     /// Makes an agent under the root of `system`, or one that has already ended if the system is shut down.
     @inlinable
     public init(_ state: State, in system: ActorSystem, onError mode: AgentErrorMode<State> = .fail) {
-        self.init(state, in: system, onError: mode, AgentLoop())
-    }
-
-    @usableFromInline
-    init(_ state: State, in system: ActorSystem, onError mode: AgentErrorMode<State>, _ loop: AgentLoop<State>) {
-        let shared = AgentShared(state)
-        self.shared = shared
-        self.system = system
+        let recipe = AgentRecipe(state, mode, restart: .temporary, AgentLoop())
         // Without a name, spawning fails only if the system is stopping.
-        ref = try? system.spawn { AgentBehavior(state, shared, mode, loop, isSupervised: false) }
+        self.init(try? system.spawn(nil, recipe.behavior), recipe, system)
     }
 
     /// Makes an agent with a name, or one that its supervisor restarts.
@@ -44,31 +37,28 @@ public struct Agent<State: Sendable>: Sendable {
         options: SpawnOptions = SpawnOptions(),
         onError mode: AgentErrorMode<State> = .fail
     ) throws {
-        try self.init(state, in: system, name: name, options: options, onError: mode, AgentLoop())
+        let recipe = AgentRecipe(state, mode, restart: options.restart, AgentLoop())
+        self.init(try system.spawn(name, options: options, recipe.behavior), recipe, system)
     }
 
     @usableFromInline
-    init(
-        _ state: State,
-        in system: ActorSystem,
-        name: String?,
-        options: SpawnOptions,
-        onError mode: AgentErrorMode<State>,
-        _ loop: AgentLoop<State>
-    ) throws {
-        let shared = AgentShared(state)
-        let isSupervised = options.restart != .temporary
-        self.shared = shared
-        self.system = system
-        ref = try system.spawn(name, options: options) {
-            AgentBehavior(state, shared, mode, loop, isSupervised: isSupervised)
-        }
-    }
-
-    fileprivate init(_ ref: ActorRef<AgentAction<State>>, _ shared: AgentShared<State>, _ system: ActorSystem) {
+    init(_ ref: ActorRef<AgentAction<State>>?, _ recipe: AgentRecipe<State>, _ system: ActorSystem) {
         self.ref = ref
-        self.shared = shared
+        shared = recipe.shared
         self.system = system
+    }
+}
+
+/// Makes the behaviour of each incarnation of an agent.
+@usableFromInline
+struct AgentRecipe<State: Sendable>: Sendable {
+    let shared: AgentShared<State>
+    @usableFromInline let behavior: @Sendable () -> AgentBehavior<State>
+
+    @usableFromInline
+    init(_ state: State, _ mode: AgentErrorMode<State>, restart: RestartType, _ loop: AgentLoop<State>) {
+        shared = AgentShared(state)
+        behavior = { [shared] in AgentBehavior(state, shared, mode, loop, isSupervised: restart != .temporary) }
     }
 }
 
@@ -82,23 +72,8 @@ extension Context {
         options: SpawnOptions = SpawnOptions(),
         onError mode: AgentErrorMode<State> = .fail
     ) throws -> Agent<State> {
-        try spawnAgent(state, name, options, mode, AgentLoop())
-    }
-
-    @usableFromInline
-    func spawnAgent<State: Sendable>(
-        _ state: State,
-        _ name: String?,
-        _ options: SpawnOptions,
-        _ mode: AgentErrorMode<State>,
-        _ loop: AgentLoop<State>
-    ) throws -> Agent<State> {
-        let shared = AgentShared(state)
-        let isSupervised = options.restart != .temporary
-        let ref = try spawn(name, options: options) {
-            AgentBehavior(state, shared, mode, loop, isSupervised: isSupervised)
-        }
-        return Agent(ref, shared, system)
+        let recipe = AgentRecipe(state, mode, restart: options.restart, AgentLoop())
+        return Agent(try spawn(name, options: options, recipe.behavior), recipe, system)
     }
 }
 

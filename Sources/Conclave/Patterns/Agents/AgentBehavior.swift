@@ -5,7 +5,7 @@
 struct AgentLoop<State: Sendable>: Sendable {
     fileprivate let run: @Sendable (RunnableCell) -> BatchEnd
 
-    @inlinable init() { self.init { AgentBehavior<State>.runBatch($0, NoProbe()) } }
+    @inlinable init() { self.init { AgentBehavior<State>.runBatch($0, BatchProbe(isOn: false)) } }
     @usableFromInline init(_ run: @escaping @Sendable (RunnableCell) -> BatchEnd) { self.run = run }
 }
 

@@ -276,7 +276,7 @@ extension Channel {
     /// Serves `receiver` if there is a value, or else queues it.
     func join(_ receiver: ChannelWaiter<Element?>) {
         lockBoth()
-        let hasValue = !front.isEmpty || !state.buffer.isEmpty || state.waitingSenders > 0
+        let hasValue = !front.isEmpty || !state.buffer.isEmpty || !state.senders.isEmpty
         // If another channel has served the receiver, the value stays.
         let action = !hasValue || receiver.claim() ? state.receive(through: &front) : nil
         if case .empty = action { receiver.ticket = state.wait(receiver) }

@@ -24,8 +24,6 @@ struct ChannelState<Element, Sender, Receiver> {
 
     /// Buffered values, excluding those of waiting senders. Exact if `frontCount` is.
     @inlinable var count: Int { frontCount + buffer.count }
-    var waitingSenders: Int { senders.count }
-    var waitingReceivers: Int { receivers.count }
 
     /// Whether a task that cannot continue should try once more before it waits. With a large buffer, a running task at
     /// the other end makes room or values for many calls in less time than a suspension takes.
@@ -100,10 +98,6 @@ struct ChannelState<Element, Sender, Receiver> {
     /// Refuses values from now on. Returns the tasks that wait, and the values that were not sent.
     mutating func close() -> (senders: [(value: Element, sender: Sender)], receivers: [Receiver]) {
         isClosed = true
-        var refused: [(value: Element, sender: Sender)] = []
-        while let waiting = senders.popFirst() { refused.append(waiting) }
-        var left: [Receiver] = []
-        while let receiver = receivers.popFirst() { left.append(receiver) }
-        return (refused, left)
+        return (exchange(&senders, with: WaitingLine()).all, exchange(&receivers, with: WaitingLine()).all)
     }
 }

@@ -106,7 +106,7 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
         options: SpawnOptions = .transient,
         _ make: @escaping @Sendable (Key) throws -> Child
     ) {
-        self.init(idleTime, limit, options, make) { Self.runBatch($0, NoProbe()) }
+        self.init(idleTime, limit, options, make) { Self.runBatch($0, BatchProbe(isOn: false)) }
     }
 
     @usableFromInline

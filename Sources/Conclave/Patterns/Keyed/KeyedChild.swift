@@ -189,8 +189,3 @@ struct KeyedParcel {
     var mustNotBeDropped = false
     var ticket: RoomTicket?
 }
-
-extension ActorCell {
-    /// The time of this actor's system, in nanoseconds.
-    @usableFromInline var now: UInt64 { owningSystem._withUnsafeGuaranteedRef { $0.timers.now } }
-}

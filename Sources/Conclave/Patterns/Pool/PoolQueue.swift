@@ -20,7 +20,6 @@ struct PoolQueue<Job> {
     }
 
     var waitingCount: Int { waiting.count + again.count }
-    var hasIdleWorker: Bool { !idle.isEmpty }
     /// The job of each worker. Nil if a worker has none.
     var jobsIfAllRun: [Job]? { running.contains { $0 == nil } ? nil : running.compactMap { $0?.job } }
     /// Whether no job is left and none will be accepted.

@@ -6,7 +6,8 @@ internal import Synchronization
 /// The class is not generic, so specialised callers need no generic metadata. The reply's value arrives in a node.
 @usableFromInline
 class AskPromise: TimerEntry, @unchecked Sendable {
-    // SAFETY: `phase` is atomic and lets only one thread call `conclude`. The rest is constant or atomic.
+    // SAFETY: `phase` is atomic and lets only one thread call `conclude`. `request` is set before the request can
+    // wait, and before another thread reads it. The rest is constant or atomic.
 
     private enum Phase {
         /// Not settled, and no task is suspended.
@@ -25,6 +26,8 @@ class AskPromise: TimerEntry, @unchecked Sendable {
     /// Nil unless the system of `asked` has keyed actors.
     @usableFromInline final let open: OpenAsk?
 
+    /// The request, if it may have to wait for room in a bounded mailbox.
+    @exclusivity(unchecked) private final var request: RoomWaiter?
     /// Fired when the ask fails. See `onFailure`.
     private final let failureNotice = AtomicLazyReference<TimerEntry>()
 
@@ -47,7 +50,7 @@ class AskPromise: TimerEntry, @unchecked Sendable {
     /// Returns false if the ask was already settled. The caller then keeps the node and its value.
     @usableFromInline
     final func succeed(_ value: NodePointer) -> Bool {
-        settle(with: .value(value))
+        settle(with: .success(value))
     }
 
     /// Ends the ask without a reply.
@@ -89,6 +92,20 @@ class AskPromise: TimerEntry, @unchecked Sendable {
             return system.timers.addTimeout(self, deadline: deadline)
         }
     }
+
+    /// Lets the request wait for room, if the overflow rule is `suspendSender`. Call it before `startTimer`.
+    final func allowWaiting() { if asked.lane?.overflow == .suspendSender { request = RoomWaiter(nil) } }
+
+    @usableFromInline
+    final func send(_ node: NodePointer) {
+        guard let request, !ThreadState.current.isDiscarding else { return asked.send(node) }
+        request.message = node
+        // The result reaches the asker through its reply token.
+        asked.addOrWait(request)
+    }
+
+    /// Called when the ask has ended. Destroys the request if it still waits for room.
+    final func withdrawRequest() { if let request { asked.withdraw(request) } }
 
     /// The time until the timeout; zero once the ask is settled.
     final var remainingTime: Duration {
@@ -145,11 +162,8 @@ class AskPromise: TimerEntry, @unchecked Sendable {
     final var isConcluded: Bool { phase.load(ordering: .acquiring) == Phase.concluded }
 }
 
-enum AskOutcome {
-    /// The node's payload is the value.
-    case value(NodePointer)
-    case failure(any Error)
-}
+/// The node's payload is the value.
+typealias AskOutcome = Result<NodePointer, any Error>
 
 extension NodePool {
     /// Stores a value that is not a message. A value with a larger alignment than the node's gets separate memory.

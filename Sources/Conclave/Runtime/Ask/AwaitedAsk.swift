@@ -4,15 +4,11 @@ internal import Synchronization
 @usableFromInline
 final class AwaitedAsk: AskPromise, @unchecked Sendable {
     // SAFETY: `continuation` is written before `beginAwaiting` and read by the thread that settles the ask. That thread
-    // writes `value` and `error` before it concludes, and the asking task reads them after that. `request` belongs to
-    // the asking task until it is suspended, then to the thread that settles. Only the asking task uses `handlerWait`.
-    // It writes `isFromActor` and `timeoutBeforeTimer` before another thread knows the ask. No two accesses overlap, so
-    // none needs an exclusivity check.
+    // writes `outcome` before it concludes, and the asking task reads it after that. Only the asking task uses
+    // `handlerWait`. It writes `isFromActor` and `timeoutBeforeTimer` before another thread knows the ask. No two
+    // accesses overlap, so none needs an exclusivity check.
     @exclusivity(unchecked) private var continuation: UnsafeContinuation<Void, Never>?
-    @exclusivity(unchecked) private var value: NodePointer?
-    @exclusivity(unchecked) private var error: (any Error)?
-    /// The request, if it may have to wait for room in a bounded mailbox.
-    @exclusivity(unchecked) private var request: WaitingRequest?
+    @exclusivity(unchecked) private var outcome: AskOutcome?
     /// The asking task runs as an actor's code.
     @exclusivity(unchecked) @usableFromInline private(set) var isFromActor = false
     @exclusivity(unchecked) var handlerWait: HandlerWait?
@@ -36,13 +32,10 @@ final class AwaitedAsk: AskPromise, @unchecked Sendable {
     override func fire() { end(throwing: (isFromActor ? HandlerWait.cycle(at: self) : nil) ?? AskError.timeout) }
 
     override func conclude(_ outcome: AskOutcome, isAwaited: Bool) {
-        switch outcome {
-        case .value(let node): value = node
-        case .failure(let error): self.error = error
-        }
+        self.outcome = outcome
         // A task that is not suspended yet withdraws its request itself.
         guard isAwaited, let continuation else { return noteConclusion() }
-        request?.withdraw()
+        withdrawRequest()
         // `resume` also makes the outcome visible to the task, but the thread sanitizer cannot see that ordering.
         noteConclusion()
         continuation.resume()
@@ -53,10 +46,10 @@ final class AwaitedAsk: AskPromise, @unchecked Sendable {
     /// - Parameters:
     ///   - isSent: the request was sent during a loan.
     ///   - send: sends the request, unless the ask is already settled. Unless the task spins, the cancellation
-    ///     handler, the timer and `request` are in place by then.
+    ///     handler, the timer and `allowWaiting` are in place by then.
     @usableFromInline @inline(never)
     nonisolated(nonsending) func wait(isSent: Bool, _ send: (AwaitedAsk) -> Void) async {
-        let start = asked.owningSystem._withUnsafeGuaranteedRef { $0.timers.now }
+        let start = asked.now
         let spins = !isSent && !isFromActor && maySpin(at: start)
         if spins {
             send(self)
@@ -69,7 +62,7 @@ final class AwaitedAsk: AskPromise, @unchecked Sendable {
                 if beginAwaiting() { return spins ? () : send(self) }
                 var pause = Pause()
                 while !isConcluded { pause.wait() }
-                request?.withdraw()
+                withdrawRequest()
                 continuation.resume()
             }
         } onCancel: {
@@ -81,15 +74,10 @@ final class AwaitedAsk: AskPromise, @unchecked Sendable {
 
     private func prepareSuspension(since start: UInt64, hasSpun: Bool) {
         ThreadState.endLoanSeries()
-        request = asked.makeWaitingRequest()
+        allowWaiting()
         let isRunning = startTimer(timeoutBeforeTimer, since: start)
         // A shutdown ends the asks that were sent before it, but this one had no timer then.
         if hasSpun, !isRunning { fire() }
-    }
-
-    @usableFromInline
-    func send(_ node: NodePointer) {
-        if let request { request.send(node) } else { asked.send(node) }
     }
 
     /// Returns the outcome. Called once, after the ask is settled.
@@ -102,8 +90,7 @@ final class AwaitedAsk: AskPromise, @unchecked Sendable {
     func takeValue() throws -> NodePointer {
         precondition(isConcluded, "the outcome of an ask was read before it was settled")
         if isFromActor { handlerWait.take()?.end() }
-        if let value { return value }
-        guard let error else { preconditionFailure("an ask was settled without an outcome") }
-        throw error
+        guard let outcome else { preconditionFailure("an ask was settled without an outcome") }
+        return try outcome.get()
     }
 }

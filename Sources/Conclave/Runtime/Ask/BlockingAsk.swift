@@ -15,39 +15,28 @@ extension ActorRef {
         }
         precondition(cell.system.onOutsider == nil, "askBlocking would block the simulation. Use ask.")
         let ask = BlockingAsk(asking: cell)
-        ask.begin(timeout) { makeNode(request(Reply(ask)), for: ask.open) }
+        ask.allowWaiting()
+        ask.startTimer(timeout)
+        let node = makeNode(request(Reply(ask)), for: ask.open)
+        ask.send(node)
         return Transferred(NodePool.take(Value.self, try ask.wait())).value
     }
 }
 
 private final class BlockingAsk: AskPromise, @unchecked Sendable {
     // SAFETY: the thread that settles the ask writes `outcome` before it signals, and the asker reads it after that.
-    // `request` is set before the request is sent.
-    private var outcome: Result<NodePointer, any Error>?
-    /// The request, if it may have to wait for room in a bounded mailbox.
-    private var request: WaitingRequest?
+    private var outcome: AskOutcome?
     private let isOver = DispatchSemaphore(value: 0)
 
-    func begin(_ timeout: Duration, _ makeNode: () -> NodePointer) {
-        request = asked.makeWaitingRequest()
-        startTimer(timeout)
-        let node = makeNode()
-        if let request { request.send(node) } else { asked.send(node) }
-    }
-
     override func conclude(_ outcome: AskOutcome, isAwaited: Bool) {
-        self.outcome =
-            switch outcome {
-            case .value(let node): .success(node)
-            case .failure(let error): .failure(error)
-            }
+        self.outcome = outcome
         isOver.signal()
     }
 
     func wait() throws -> NodePointer {
         isOver.wait()
         cancelTimer()
-        request?.withdraw()
+        withdrawRequest()
         guard let outcome else { preconditionFailure("an ask was settled without an outcome") }
         return try outcome.get()
     }

@@ -156,8 +156,7 @@ extension UnsafeMutablePointer where Pointee == NodeHeader {
     /// frees the node and returns true.
     func dropIfInCycle(at cell: ActorCell) -> Bool {
         guard pointee.hasEnvelope, envelope.pointee.wait?.failIfInCycle(at: cell) == true else { return false }
-        cell.header.pointee.runtime.discardMessage(payload)
-        NodePool.free(self, ThreadState.current)
+        cell.destroy(self)
         return true
     }
 }

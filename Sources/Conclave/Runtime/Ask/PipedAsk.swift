@@ -7,8 +7,7 @@ protocol WithdrawableAsk {
 
 /// An ask by an actor. The reply becomes a message to that actor.
 final class PipedAsk<Value, Message>: AskPromise, WithdrawableAsk, @unchecked Sendable {
-    // SAFETY: `request` is set before another thread can settle the ask. `isWithdrawn` and `makeMessage` are only used
-    // by the asking actor, except that `deinit` clears `makeMessage`. The rest is constant.
+    // SAFETY: `isWithdrawn` and `makeMessage` are only used by the asking actor, and by `deinit`. The rest is constant.
     private let asker: ActorCell
     /// Nil if the asking incarnation was already over. The ask then has no effect on the actor.
     private let incarnation: UInt32?
@@ -16,8 +15,6 @@ final class PipedAsk<Value, Message>: AskPromise, WithdrawableAsk, @unchecked Se
     private var isWithdrawn = false
     /// The asker's, for the handler of the reply.
     fileprivate let baggage: Baggage?
-    /// The request, if it may have to wait for room in a bounded mailbox.
-    private(set) var request: WaitingRequest?
 
     init(
         asker: ActorCell,
@@ -36,18 +33,9 @@ final class PipedAsk<Value, Message>: AskPromise, WithdrawableAsk, @unchecked Se
     /// Avoids recursive release, because the closure may own the token of another ask.
     deinit { ThreadState.current.release(makeMessage as Any) { makeMessage = nil } }
 
-    func begin(timeout: Duration) {
-        request = asked.makeWaitingRequest()
-        startTimer(timeout)
-    }
-
     override func conclude(_ outcome: AskOutcome, isAwaited: Bool) {
         clear()
-        let result: Result<Value, any Error> =
-            switch outcome {
-            case .value(let node): .success(NodePool.take(Value.self, node))
-            case .failure(let error): .failure(error)
-            }
+        let result = outcome.map { NodePool.take(Value.self, $0) }
         if incarnation != nil { asker.deliver(AskResultSignal(promise: self, result: result)) }
     }
 
@@ -60,7 +48,7 @@ final class PipedAsk<Value, Message>: AskPromise, WithdrawableAsk, @unchecked Se
 
     private func clear() {
         cancelTimer()
-        request?.withdraw()
+        withdrawRequest()
     }
 
     /// Nil if the ask was withdrawn or an earlier incarnation made it.

@@ -135,13 +135,13 @@ extension ActorCell {
             child.header.post(.restart(notBefore: notBefore, isAnswered: true))
         case .endChild(let number):
             guard let failed = find(number, child) else { break }
-            system.counters.restartLimitsExceeded.add(1, ordering: .relaxed)
+            system.counters.withLock { $0.restartLimitsExceeded += 1 }
             system.publishAndPrint(.restartsUsedUp(path: path, child: failed.path))
             failed.orderEnd(isFinal: true)
         case .giveUp(let number):
             var reason = ExitReason.shutdown
             if let failed = find(number, child) {
-                system.counters.restartLimitsExceeded.add(1, ordering: .relaxed)
+                system.counters.withLock { $0.restartLimitsExceeded += 1 }
                 system.publishAndPrint(.restartIntensityExceeded(path: path, child: failed.path))
                 // The root has no supervisor, so the reason goes to callers that await the system's termination.
                 if parent == nil {

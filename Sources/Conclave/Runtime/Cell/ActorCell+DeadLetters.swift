@@ -111,14 +111,13 @@ extension ActorCell {
         switch node.pointee.kind {
         case .hollow, .doorbell: return  // the message behind the doorbell has been taken
         case .signal:
-            let signal = node.payload.assumingMemoryBound(to: Unmanaged<Signal>.self).move().takeRetainedValue()
+            let signal = node.takeSignal()
             if signal.isCode { publishDeadLetter(sender: sender, reason) }
         case .message:
             node.pointee.kind = .hollow  // first, so that it is not destroyed again if its destruction traps
             header.pointee.runtime.discardMessage(node.payload)
             publishDeadLetter(sender: sender, reason)
         }
-        node.pointee.kind = .hollow
     }
 }
 
@@ -145,7 +144,7 @@ extension ActorCell {
     }
 
     func publishOverflow() {
-        system.counters.overflows.add(1, ordering: .relaxed)
+        system.counters.withLock { $0.overflows += 1 }
         system.publish(
             .mailboxOverflowed(path: path, bounded.overflow, overflows: bounded.counts.overflows)
         )

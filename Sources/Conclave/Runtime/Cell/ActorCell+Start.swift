@@ -152,7 +152,7 @@ extension ActorCell {
             lane?.keeper?.startReturned(in: self)  // the first start may have trapped
             let relations = require()
             relations.restartCount += 1
-            system.counters.restarts.add(1, ordering: .relaxed)
+            system.counters.withLock { $0.restarts += 1 }
             publish(.actorRestarted(path: path, restarts: relations.restartCount))
             if isStartAnswered { parent?.header.post(.childStarted(self)) }
         } catch is AbandonedStart {

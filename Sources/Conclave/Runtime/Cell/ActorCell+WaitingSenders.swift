@@ -20,7 +20,7 @@ extension ActorCell {
 
     private func sendWhenRoomHere(_ message: RoomNode) async throws {
         if ThreadState.current.isDiscarding { return send(message.node) }
-        guard let lane else {
+        guard lane != nil else {
             if sendBeforeEndOfMail(message.node) { return }
             refuse(message.node, .ended(.shutdown))
             throw SendError.ended(.shutdown)
@@ -29,54 +29,44 @@ extension ActorCell {
         try await withTaskCancellationHandler {
             try await withUnsafeThrowingContinuation { continuation in
                 waiter.continuation = continuation
-                if let verdict = addOrWait(waiter, lane) { waiter.resume(throwing: verdict.error) }
+                addOrWait(waiter)
             }
         } onCancel: {
-            withdraw(waiter, lane) { waiter.resume(throwing: CancellationError()) }
+            if withdraw(waiter) { waiter.resume(throwing: CancellationError()) }
         }
     }
 
-    struct RoomAnswer {
-        /// Nil if the message is in the mailbox.
-        var error: (any Error)?
-    }
-
-    /// Returns nil if the sender has to wait.
-    func addOrWait(_ waiter: RoomWaiter, _ lane: BoundedLane) -> RoomAnswer? {
+    /// Adds the waiter's message to the bounded mailbox, at once or when there is room, and then resumes the waiter.
+    func addOrWait(_ waiter: RoomWaiter) {
         if let message = waiter.message, sendAheadIfStarting(message) {
             waiter.message = nil
-            return RoomAnswer()
+            return waiter.resume()
         }
         waiter.isSenderRunning = waiter.continuation == nil && ThreadState.current.pointee.current != nil
-        switch lane.addOrWait(waiter, for: self) {
-        case .waits:
-            publishOverflow()
-            return nil
+        switch bounded.addOrWait(waiter, for: self) {
+        case .waits: publishOverflow()
         case .withdrawn:
-            takeBack(waiter)
-            return RoomAnswer(error: CancellationError())
+            if let message = waiter.message.take() { destroy(message) }
+            waiter.resume(throwing: CancellationError())
         case .decided(.ended(let reason)):
             if let message = waiter.message.take() { refuse(message, .ended(reason)) }
-            return RoomAnswer(error: SendError.ended(reason))
-        case .decided(.displaced(let oldest)):
-            refuse(oldest, sender: nil, .mailboxFull(.dropOldest))
-            return RoomAnswer()
-        case .decided: return RoomAnswer()
+            waiter.resume(throwing: SendError.ended(reason))
+        case .decided(let verdict):
+            if case .displaced(let oldest) = verdict { refuse(oldest, sender: nil, .mailboxFull(.dropOldest)) }
+            waiter.resume()
         }
     }
 
-    /// Withdraws a sender that waits or is about to wait. Calls `then` if it was waiting.
-    func withdraw(_ waiter: RoomWaiter, _ lane: BoundedLane, then: () -> Void = {}) {
-        guard let message = lane.withdraw(waiter) else { return }
+    /// Withdraws a sender that waits or is about to wait. Returns true if it was waiting.
+    @discardableResult
+    func withdraw(_ waiter: RoomWaiter) -> Bool {
+        guard let message = bounded.withdraw(waiter) else { return false }
         destroy(message)
-        then()
+        return true
     }
 
-    private func takeBack(_ waiter: RoomWaiter) {
-        if let message = waiter.message.take() { destroy(message) }
-    }
-
-    private func destroy(_ message: NodePointer) {
+    /// Frees a message that is in no mailbox, without a dead letter.
+    func destroy(_ message: NodePointer) {
         header.pointee.runtime.discardMessage(message.payload)
         message.pointee.kind = .hollow
         NodePool.free(message, ThreadState.current)

@@ -83,7 +83,7 @@ final class ActorCell: @unchecked Sendable {
         self.factory = factory
         let isInTree = parent?._withUnsafeGuaranteedRef { $0.header.pointee.standby == .tree } == true
         let standby = isInTree ? .tree : options.standby
-        lane = BoundedLane.make(options.mailbox)
+        lane = BoundedLane(options.mailbox)
         let isInstrumented = system._withUnsafeGuaranteedRef { $0.instrument != nil }
         restart = options.restart
         life = Lifecycle(restart: parent == nil ? .temporary : options.restart)
@@ -154,6 +154,9 @@ final class ActorCell: @unchecked Sendable {
     var parent: ActorCell? { parentReference?.takeUnretainedValue() }
 
     var system: ActorSystem { owningSystem.takeUnretainedValue() }
+
+    /// The time of this actor's system, in nanoseconds.
+    @usableFromInline var now: UInt64 { owningSystem._withUnsafeGuaranteedRef { $0.timers.now } }
 
     /// Unique among the parent's children. Nil if not given.
     var name: String? { particulars?.name ?? lane?.keeper?.name }

@@ -16,16 +16,16 @@ extension AsyncBehavior {
 
     /// Starts a task for the waiting messages, unless one is running.
     @inlinable
-    public static func runBatch(_ runnable: RunnableCell) -> BatchEnd { runBatch(runnable, NoProbe()) }
+    public static func runBatch(_ runnable: RunnableCell) -> BatchEnd { runBatch(runnable, BatchProbe(isOn: false)) }
 
     /// Like `runBatch`, in a system with an instrument.
     @inlinable
     public static func runInstrumentedBatch(_ runnable: RunnableCell) -> BatchEnd {
-        runBatch(runnable, InstrumentProbe())
+        runBatch(runnable, BatchProbe(isOn: true))
     }
 
     @inlinable
-    static func runBatch<Probe: BatchProbe>(_ runnable: RunnableCell, _ probe: Probe) -> BatchEnd {
+    static func runBatch(_ runnable: RunnableCell, _ probe: BatchProbe) -> BatchEnd {
         let (incarnation, header) = (runnable.incarnation, runnable.header)
         guard header.pointee.isReceiving, !incarnation.pointee.needsAttention, !incarnation.pointee.isAwaiting else {
             return .needsAttention
@@ -64,7 +64,7 @@ extension AsyncBehavior {
 
     /// The task's body. It holds the scheduling right between two suspensions.
     @inlinable
-    static func serve<Probe: BatchProbe>(_ runnable: RunnableCell, _ probe: Probe) async {
+    static func serve(_ runnable: RunnableCell, _ probe: BatchProbe) async {
         let (incarnation, header) = (runnable.incarnation, runnable.header)
         let behavior = incarnation.behavior(Self.self)
         var received = 0
@@ -87,7 +87,7 @@ extension AsyncBehavior {
                 case .finish: break loop
                 }
             } catch {
-                probe.didFail(header, error)
+                probe.didReceive(header, error: error)
                 incarnation.noteFailure(error)
             }
         }
@@ -96,12 +96,12 @@ extension AsyncBehavior {
 
     /// Never inlined: the task may resume on another thread, and the compiler must not reuse the old thread's state.
     @inlinable @inline(never)
-    static func nextStep<Probe: BatchProbe>(
+    static func nextStep(
         _ incarnation: IncarnationPointer,
         _ received: Int,
         _ nextClockCheck: inout Int,
         _ baggage: inout Baggage?,
-        _ probe: Probe
+        _ probe: BatchProbe
     ) -> AsyncStep<Message> {
         let thread = ThreadState.current
         thread.leaveCode()
@@ -155,12 +155,12 @@ extension AsyncBehavior {
 
     /// Takes the message of a node and leaves the node hollow. Nil if there is no message to receive.
     @inlinable
-    static func takeMessage<Probe: BatchProbe>(
+    static func takeMessage(
         _ node: NodePointer,
         _ header: CellPointer,
         _ thread: ThreadPointer,
         _ baggage: inout Baggage?,
-        _ probe: Probe
+        _ probe: BatchProbe
     ) -> Message? {
         switch node.pointee.kind {
         case .hollow: return nil
@@ -178,13 +178,12 @@ extension AsyncBehavior {
             defer { NodePool.free(waiting, thread) }
             return takeMessage(waiting, header, thread, &baggage, probe)
         case .signal:
-            let signal = node.payload.assumingMemoryBound(to: Unmanaged<Signal>.self).move().takeRetainedValue()
-            node.pointee.kind = .hollow
+            let signal = node.takeSignal()
             let slot = UnsafeMutablePointer<Message>.allocate(capacity: 1)
             defer { slot.deallocate() }
             guard signal.makeMessage(at: UnsafeMutableRawPointer(slot)) else { return nil }
-            probe.willReceive(header, mark: InstrumentProbe.noMark)
-            baggage = probe.baggage(of: signal)
+            probe.willReceive(header)
+            baggage = signal.baggage
             return slot.move()
         }
     }

@@ -18,7 +18,7 @@ extension Context {
         _ work: @escaping @Sendable () async throws -> Value,
         then message: @escaping (Result<Value, any Error>) -> Message
     ) -> BackgroundWork {
-        let job = MessageWork(target: cell, messageWriter { message($0.map { $0 as! Value }) })
+        let job = MessageWork(target: cell, messageWriter { message($0 as! Result<Value, any Error>) })
         call { _ in job.start(work) }
         return BackgroundWork(job: job)
     }
@@ -35,7 +35,8 @@ public struct BackgroundWork: @unchecked Sendable {
 
 final class MessageWork: @unchecked Sendable {
     // SAFETY: only the owning actor uses the variables, and `deinit`.
-    typealias Outcome = Result<any Sendable, any Error>
+    /// A `Result` with the value of the work.
+    typealias Outcome = any Sendable
 
     fileprivate let target: ActorCell
     /// Nil once the work is cancelled.
@@ -51,16 +52,16 @@ final class MessageWork: @unchecked Sendable {
     /// Avoids recursive release, because the closure may own other work.
     deinit { ThreadState.current.release(write as Any) { write = nil } }
 
-    fileprivate func start(_ work: @escaping @Sendable () async throws -> some Sendable) {
+    fileprivate func start<Value: Sendable>(_ work: @escaping @Sendable () async throws -> Value) {
         ThreadState.current.noteSend()
         place = target.require().work.join(self)
         let baggage = target.packBaggage()
         // Detached, so that it inherits nothing from a task that has lent this thread.
         task = Task.detached(executorPreference: target.system.executorOfWork) { [self] in
             do {
-                try await baggage.bindAwaiting { finish(.success(try await work()), baggage) }
+                try await baggage.bindAwaiting { finish(Result<Value, any Error>.success(try await work()), baggage) }
             } catch {
-                finish(.failure(error), baggage)
+                finish(Result<Value, any Error>.failure(error), baggage)
             }
         }
     }

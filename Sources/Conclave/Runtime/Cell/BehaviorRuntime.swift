@@ -110,16 +110,16 @@ struct Batch {
 extension Behavior {
     /// The mailbox loop.
     @inlinable
-    public static func runBatch(_ runnable: RunnableCell) -> BatchEnd { runBatch(runnable, NoProbe()) }
+    public static func runBatch(_ runnable: RunnableCell) -> BatchEnd { runBatch(runnable, BatchProbe(isOn: false)) }
 
     /// The mailbox loop of a system with an instrument.
     @inlinable
     public static func runInstrumentedBatch(_ runnable: RunnableCell) -> BatchEnd {
-        runBatch(runnable, InstrumentProbe())
+        runBatch(runnable, BatchProbe(isOn: true))
     }
 
     @inlinable @inline(__always)
-    static func runBatch<Probe: BatchProbe>(_ runnable: RunnableCell, _ probe: Probe) -> BatchEnd {
+    static func runBatch(_ runnable: RunnableCell, _ probe: BatchProbe) -> BatchEnd {
         let (incarnation, header) = (runnable.incarnation, runnable.header)
         guard header.pointee.isReceiving, !incarnation.pointee.needsAttention else { return .needsAttention }
         let thread = ThreadState.current
@@ -152,7 +152,7 @@ extension Behavior {
                     if try receiveOther(batch.node, behavior, context, probe) { batch.messages += 1 }
                 }
             } catch {
-                probe.didFail(header, error)
+                probe.didReceive(header, error: error)
                 incarnation.noteFailure(error)
             }
             // `head` is already up to date. Do not write it here: see `Incarnation`.
@@ -171,14 +171,14 @@ extension Behavior {
 
     /// Takes the message out of the first node and receives it.
     @inlinable @inline(__always)
-    static func receiveMessage<Probe: BatchProbe>(
+    static func receiveMessage(
         _ batch: inout Batch,
         _ header: CellPointer,
         _ next: UInt,
         _ behavior: UnsafeMutablePointer<Self>,
         _ context: borrowing Context<Message>,
         _ thread: ThreadPointer,
-        _ probe: Probe
+        _ probe: BatchProbe
     ) throws {
         let mark = probe.mark(of: batch.node, MessageLayout<Message>.markOffset)
         let baggage = probe.baggage(of: batch.node)
@@ -246,63 +246,47 @@ extension Behavior {
 
     /// Receives a signal, or the next message or signal that waits behind a doorbell. Returns true if it was a message.
     @inlinable @inline(never)
-    static func receiveOther<Probe: BatchProbe>(
+    static func receiveOther(
         _ node: NodePointer,
         _ behavior: UnsafeMutablePointer<Self>,
         _ context: borrowing Context<Message>,
-        _ probe: Probe
+        _ probe: BatchProbe
     ) throws -> Bool {
-        guard node.pointee.kind == .doorbell else {
-            try receiveSignal(node, behavior, context, probe)
+        let (header, thread) = (context.header, ThreadState.current)
+        let isBehindDoorbell = node.pointee.kind == .doorbell
+        guard let node = isBehindDoorbell ? header.takeWaiting(behind: node) : node else { return false }
+        guard node.pointee.kind == .message else {
+            let signal = node.takeSignal()
+            if isBehindDoorbell { NodePool.free(node, thread) }
+            try receiveSignal(signal, behavior, context, probe)
             return false
         }
-        guard let waiting = context.header.takeWaiting(behind: node) else { return false }
-        if waiting.pointee.kind == .message {
-            let mark = probe.mark(of: waiting, MessageLayout<Message>.markOffset)
-            let baggage = probe.baggage(of: waiting)
-            let message = waiting.payload.assumingMemoryBound(to: Message.self).move()
-            waiting.pointee.kind = .hollow
-            NodePool.free(waiting, ThreadState.current)
-            probe.willReceive(context.header, mark: mark)
-            ThreadState.current.enterCode()
-            try behavior.pointee.receive(message, context, with: baggage)
-            ThreadState.current.leaveCode()
-            ThreadState.current.noteHandlerEnd()
-            probe.didReceive(context.header)
-            return true
+        let (mark, baggage) = (probe.mark(of: node, MessageLayout<Message>.markOffset), probe.baggage(of: node))
+        var message: Message? = node.payload.assumingMemoryBound(to: Message.self).move()
+        node.pointee.kind = .hollow
+        NodePool.free(node, thread)
+        try probe.handle(header, mark: mark) {
+            try behavior.pointee.receive(message.take().unsafelyUnwrapped, context, with: baggage)
         }
-        defer { NodePool.free(waiting, ThreadState.current) }
-        try receiveSignal(waiting, behavior, context, probe)
-        return false
+        return true
     }
 
     @inlinable @inline(never)
-    static func receiveSignal<Probe: BatchProbe>(
-        _ node: NodePointer,
+    static func receiveSignal(
+        _ signal: Signal,
         _ behavior: UnsafeMutablePointer<Self>,
         _ context: borrowing Context<Message>,
-        _ probe: Probe
+        _ probe: BatchProbe
     ) throws {
-        let signal = node.payload.assumingMemoryBound(to: Unmanaged<Signal>.self).move().takeRetainedValue()
-        node.pointee.kind = .hollow
         if signal.isCode {
-            probe.willReceive(context.header, mark: InstrumentProbe.noMark)
-            ThreadState.current.enterCode()
-            try signal.run(on: UnsafeMutableRawPointer(behavior), context.incarnation)
-            ThreadState.current.leaveCode()
-            ThreadState.current.noteHandlerEnd()
-            probe.didReceive(context.header)
-            return
+            return try probe.handle(context.header) { try signal.run(on: behavior, context.incarnation) }
         }
         let slot = UnsafeMutablePointer<Message>.allocate(capacity: 1)
         defer { slot.deallocate() }
         if signal.makeMessage(at: UnsafeMutableRawPointer(slot)) {
-            probe.willReceive(context.header, mark: InstrumentProbe.noMark)
-            ThreadState.current.enterCode()
-            try behavior.pointee.receive(slot.move(), context, with: probe.baggage(of: signal))
-            ThreadState.current.leaveCode()
-            ThreadState.current.noteHandlerEnd()
-            probe.didReceive(context.header)
+            try probe.handle(context.header) {
+                try behavior.pointee.receive(slot.move(), context, with: signal.baggage)
+            }
         } else if context.header.takeLastBatchEnd() {
             endBatch(behavior, context, ThreadState.current)
         }

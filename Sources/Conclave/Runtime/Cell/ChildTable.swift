@@ -29,17 +29,7 @@ final class ChildTable: @unchecked Sendable {
     var last: ActorCell? { lock.withLock { newest?.takeUnretainedValue() } }
 
     /// The children, oldest first.
-    var all: [ActorCell] {
-        lock.withLock {
-            var cells: [ActorCell] = []
-            var next = first
-            while let child = next?.takeUnretainedValue() {
-                cells.append(child)
-                next = child.nextSibling
-            }
-            return cells
-        }
-    }
+    var all: [ActorCell] { oldest(.max) }
 
     func oldest(_ limit: Int) -> [ActorCell] {
         lock.withLock {
@@ -227,11 +217,8 @@ private struct GroupIndex {
     mutating func takeEnded(_ name: String) -> EndedChild? { endedNames[name].flatMap { takeEnded($0) } }
 
     mutating func takeAllEnded() -> [ChildNumber: EndedChild] {
-        defer {
-            ended = [:]
-            endedNames = [:]
-        }
-        return ended
+        endedNames = [:]
+        return exchange(&ended, with: [:])
     }
 
     /// Called when the child is no longer live, or is about to get another number.

@@ -34,7 +34,7 @@ struct CodeDeadline: Hashable {
 
 extension ActorCell {
     /// Ends the actor without its `stopping` hook. The parent decides what follows.
-    func kill() { order(.kill(at: owningSystem._withUnsafeGuaranteedRef { $0.timers.now })) }
+    func kill() { order(.kill(at: now)) }
 
     /// Posts mail that may have an `endTime`, and schedules the check for code that overruns it.
     func order(_ mail: SystemMail) {

@@ -75,16 +75,19 @@ extension CellHeader {
     /// The address of the newest message in a system lane, or 0 if there is no message.
     static func firstMessage(_ lane: UInt) -> UInt { lane & ~(parked | hasDeadline) }
 
-    /// The mail taken out of a system lane, oldest first.
-    static func read(_ lane: UInt) -> [SystemMail] {
+    /// The mail in a system lane, newest first. The caller has the scheduling right.
+    ///
+    /// - Parameter isTaken: the caller has emptied the lane, and the messages are released.
+    static func read(_ lane: UInt, isTaken: Bool) -> [SystemMail] {
         var mail: [SystemMail] = []
         var address = firstMessage(lane)
         while let opaque = UnsafeRawPointer(bitPattern: address) {
-            let message = Unmanaged<SystemMessage>.fromOpaque(opaque).takeRetainedValue()
+            // SAFETY: the lane retains its messages, and only the holder of the scheduling right removes them.
+            let reference = Unmanaged<SystemMessage>.fromOpaque(opaque)
+            let message = isTaken ? reference.takeRetainedValue() : reference.takeUnretainedValue()
             mail.append(message.mail)
             address = message.next
         }
-        mail.reverse()
         return mail
     }
 }
@@ -137,16 +140,8 @@ extension UnsafeMutablePointer where Pointee == CellHeader {
 
     /// The mail in the system lane, newest first, without removing it. The caller has the scheduling right.
     func peekSystemMail() -> [SystemMail] {
-        var mail: [SystemMail] = []
         // Sequentially consistent: see `DispatchScheduler.expectEnd`.
-        var address = CellHeader.firstMessage(pointee.systemLane.load(ordering: .sequentiallyConsistent))
-        while let opaque = UnsafeRawPointer(bitPattern: address) {
-            // SAFETY: the lane retains its messages, and only the holder of the scheduling right removes them.
-            let message = Unmanaged<SystemMessage>.fromOpaque(opaque).takeUnretainedValue()
-            mail.append(message.mail)
-            address = message.next
-        }
-        return mail
+        CellHeader.read(pointee.systemLane.load(ordering: .sequentiallyConsistent), isTaken: false)
     }
 
     /// Takes the mail if it is one job, as it usually is for an asynchronous actor. This needs no array.
@@ -154,7 +149,7 @@ extension UnsafeMutablePointer where Pointee == CellHeader {
         // Acquiring: see `post`.
         let lane = pointee.systemLane.load(ordering: .acquiring)
         guard let opaque = UnsafeRawPointer(bitPattern: CellHeader.firstMessage(lane)) else { return nil }
-        // SAFETY: as in `peekSystemMail`.
+        // SAFETY: as in `CellHeader.read`.
         let message = Unmanaged<SystemMessage>.fromOpaque(opaque)
         guard let job = message._withUnsafeGuaranteedRef({ $0.onlyJob }) else { return nil }
         // Relaxed: the load has acquired the message.
@@ -168,6 +163,7 @@ extension UnsafeMutablePointer where Pointee == CellHeader {
     /// Everything in the system lane, oldest first.
     func takeSystemMail() -> [SystemMail] {
         // Acquiring: see `post`.
-        hasSystemMail ? CellHeader.read(pointee.systemLane.exchange(0, ordering: .acquiring)) : []
+        hasSystemMail
+            ? CellHeader.read(pointee.systemLane.exchange(0, ordering: .acquiring), isTaken: true).reversed() : []
     }
 }

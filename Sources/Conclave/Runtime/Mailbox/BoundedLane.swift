@@ -27,48 +27,27 @@ final class BoundedLane: @unchecked Sendable {
         set { lock.withLock { storedKeeper = newValue } }
     }
 
-    init(capacity: Int, overflow: Mailbox.Overflow) {
+    /// Nil for an unbounded mailbox.
+    init?(_ mailbox: Mailbox) {
+        guard case .bounded(let capacity, let overflow) = mailbox else { return nil }
         self.capacity = capacity
         self.overflow = overflow
         queue = BoundedQueue(capacity: capacity, overflow: overflow)
     }
 
-    static func make(_ mailbox: Mailbox) -> BoundedLane? {
-        switch mailbox {
-        case .unbounded: nil
-        case .bounded(let capacity, let overflow): BoundedLane(capacity: capacity, overflow: overflow)
-        }
-    }
-
     // MARK: Senders
 
     func add(_ message: NodePointer, for cell: ActorCell) -> BoundedQueue.Verdict {
-        // If the stack overflowed before the doorbell rings, no other thread would ring it. The same holds below.
-        conclave_enter_section()
-        defer { conclave_leave_section() }
-        lock.lock()
-        let verdict = queue.add(message)
-        let rings = queue.takeRing()
-        lock.unlock()
-        if rings { ring(cell) }
-        return verdict
+        change(for: cell) { queue.add(message) }
     }
 
     /// Returns `withdrawn` if the waiter had already given up. The caller then keeps the message.
     func addOrWait(_ waiter: RoomWaiter, for cell: ActorCell) -> WaitVerdict {
-        conclave_enter_section()
-        defer { conclave_leave_section() }
-        lock.lock()
-        if waiter.isWithdrawn {
-            lock.unlock()
-            return .withdrawn
+        change(for: cell) {
+            if waiter.isWithdrawn { return .withdrawn }
+            if waiter.isSendWhenRoom, queue.end == nil, cell.isMailEnding { return .decided(.ended(.shutdown)) }
+            return queue.addOrWait(waiter).map(WaitVerdict.decided) ?? .waits
         }
-        let isTooLate = waiter.isSendWhenRoom && queue.end == nil && cell.isMailEnding
-        let verdict = isTooLate ? .ended(.shutdown) : queue.addOrWait(waiter)
-        let rings = queue.takeRing()
-        lock.unlock()
-        if rings { ring(cell) }
-        return verdict.map(WaitVerdict.decided) ?? .waits
     }
 
     enum WaitVerdict {
@@ -83,43 +62,39 @@ final class BoundedLane: @unchecked Sendable {
         defer { lock.unlock() }
         waiter.isWithdrawn = true
         guard queue.remove(waiter) else { return nil }
-        defer { waiter.message = nil }
-        return waiter.message
+        return waiter.message.take()
     }
 
     /// Returns false if the actor has ended. The caller then keeps the signal.
     ///
     /// - Parameter isLast: the signal follows all senders that wait.
     func addSignal(_ signal: NodePointer, for cell: ActorCell, isLast: Bool) -> Bool {
-        conclave_enter_section()
-        defer { conclave_leave_section() }
-        lock.lock()
-        let isAdded = queue.addSignal(signal, followsAllSenders: isLast)
-        let rings = queue.takeRing()
-        lock.unlock()
-        if rings { ring(cell) }
-        return isAdded
+        change(for: cell) { queue.addSignal(signal, followsAllSenders: isLast) }
     }
 
     /// See `ActorHandle.setPaused`.
     func setPaused(_ pauses: Bool, for cell: ActorCell) {
-        conclave_enter_section()
-        defer { conclave_leave_section() }
-        lock.lock()
-        isPaused = pauses
-        let rings = !pauses && queue.takeRing()
-        lock.unlock()
-        if rings { ring(cell) }
+        if pauses { lock.withLock { isPaused = true } } else { change(for: cell) { isPaused = false } }
     }
 
     /// See `ActorHandle.setCapacity`. The doorbell has rung already, because senders wait only behind messages.
     func setCapacity(_ new: Int) -> [RoomWaiter] { lock.withLock { queue.setCapacity(new) } }
 
-    private func ring(_ cell: ActorCell) {
+    /// Runs `body` under the lock, and then rings the doorbell if necessary.
+    @inline(__always)
+    private func change<Result>(for cell: ActorCell, _ body: () -> Result) -> Result {
+        // If the stack overflowed before the doorbell rings, no other thread would ring it.
+        conclave_enter_section()
+        defer { conclave_leave_section() }
+        lock.lock()
+        let (result, rings) = (body(), queue.takeRing())
+        lock.unlock()
+        guard rings else { return result }
         let thread = ThreadState.current
         let doorbell = NodePool.allocate(0, thread)
         doorbell.pointee.kind = .doorbell
         cell.enqueue(doorbell, thread)
+        return result
     }
 
     // MARK: The receiver
@@ -159,18 +134,11 @@ final class BoundedLane: @unchecked Sendable {
 
     /// Refuses everything from now on. Senders that wait fail, and their messages join the queue's end as dead letters.
     func close(_ reason: ExitReason) {
-        lock.lock()
-        let left = queue.close(reason)
-        lock.unlock()
-        for waiter in left { waiter.resume(throwing: SendError.ended(reason)) }
+        for waiter in lock.withLock({ queue.close(reason) }) { waiter.resume(throwing: SendError.ended(reason)) }
     }
 
     /// Records that the receiver has handled an overflow, so that the next overflow is reported too.
-    func noteFailure() {
-        lock.lock()
-        queue.noteFailure()
-        lock.unlock()
-    }
+    func noteFailure() { lock.withLock { queue.noteFailure() } }
 
     // MARK: For observers
 
@@ -184,11 +152,7 @@ final class BoundedLane: @unchecked Sendable {
     var isQuiet: Bool { counts.waiting == 0 && pendingAsks.load(ordering: .relaxed) == 0 }
 
     /// The number of queued messages and signals, and of overflows so far.
-    var counts: (waiting: Int, overflows: Int) {
-        lock.lock()
-        defer { lock.unlock() }
-        return (queue.count, queue.overflowCount)
-    }
+    var counts: (waiting: Int, overflows: Int) { lock.withLock { (queue.count, queue.overflowCount) } }
 }
 
 extension CellPointer {

@@ -134,9 +134,7 @@ struct BoundedQueue {
             taken.append(removeOldestMessage())
             messageCount -= 1
         }
-        var served: [RoomWaiter] = []
-        while let waiter = serveWaiter() { served.append(waiter) }
-        return (taken.first, served)
+        return (taken.first, setCapacity(capacity))
     }
 
     /// Refuses everything from now on. Returns the waiting senders, whose messages join the queue's end.

@@ -32,6 +32,13 @@ enum NodeKind: UInt32 {
 extension UnsafeMutablePointer where Pointee == NodeHeader {
     @inlinable var payload: UnsafeMutableRawPointer { UnsafeMutableRawPointer(self) + NodeHeader.payloadOffset }
     @inlinable var address: UInt { UInt(bitPattern: self) }
+    /// Moves the signal out, and leaves the node hollow.
+    @inlinable
+    func takeSignal() -> Signal {
+        pointee.kind = .hollow
+        return payload.assumingMemoryBound(to: Unmanaged<Signal>.self).move().takeRetainedValue()
+    }
+
     @inlinable static func at(_ address: UInt) -> NodePointer { NodePointer(bitPattern: address).unsafelyUnwrapped }
 }
 

@@ -71,12 +71,7 @@ final class NodeDepot: @unchecked Sendable {
     /// The index of the last slab that begins at or before `address`. Neighbours in a list mostly share their slab.
     private static func slab(of address: UInt, in sorted: [UInt], guess: Int) -> Int {
         if sorted[guess] <= address, guess + 1 == sorted.count || address < sorted[guess + 1] { return guess }
-        var (low, high) = (0, sorted.count)
-        while high - low > 1 {
-            let middle = (low + high) / 2
-            if sorted[middle] <= address { low = middle } else { high = middle }
-        }
-        return low
+        return partitionPoint(below: sorted.count) { sorted[$0] > address } - 1
     }
 }
 

@@ -17,7 +17,7 @@ extension Context {
             let envelope = Envelope(baggage: cell.packBaggage(), cause: thread.pointee.cause)
             let node =
                 cell.header.pointee.isInstrumented || !envelope.isEmpty
-                ? ActorRef<Message>.makeNode(message, thread, mark: InstrumentProbe.noMark, envelope)
+                ? ActorRef<Message>.makeNode(message, thread, mark: BatchProbe.noMark, envelope)
                 : ActorRef<Message>.makeNode(message, thread)
             let relations = cell.require()
             relations.stash = (relations.stash ?? NodeChain()).appending(node)

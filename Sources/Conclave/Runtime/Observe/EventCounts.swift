@@ -1,45 +1,22 @@
-internal import Synchronization
-
 /// Counts the failures and lost messages of a system since its start, even without subscribers to its events.
 public struct EventCounts: Hashable, Sendable {
     /// Messages that no actor received.
-    public var deadLetters: Int
+    public var deadLetters = 0
     /// Handlers and starts that threw.
-    public var failures: Int
+    public var failures = 0
     /// Actors that were restarted.
-    public var restarts: Int
+    public var restarts = 0
     /// Messages that found a bounded mailbox full.
-    public var overflows: Int
+    public var overflows = 0
     /// Replies that came too late: their ask had been answered, had timed out or was cancelled.
-    public var lateReplies: Int
+    public var lateReplies = 0
     /// Children that exceeded their restart intensity.
-    public var restartLimitsExceeded: Int
-}
-
-/// The counters behind `EventCounts`. Relaxed: no other data depends on them.
-final class EventCounters: Sendable {
-    let deadLetters = Atomic<Int>(0)
-    let failures = Atomic<Int>(0)
-    let restarts = Atomic<Int>(0)
-    let overflows = Atomic<Int>(0)
-    let lateReplies = Atomic<Int>(0)
-    let restartLimitsExceeded = Atomic<Int>(0)
-
-    var counts: EventCounts {
-        EventCounts(
-            deadLetters: deadLetters.load(ordering: .relaxed),
-            failures: failures.load(ordering: .relaxed),
-            restarts: restarts.load(ordering: .relaxed),
-            overflows: overflows.load(ordering: .relaxed),
-            lateReplies: lateReplies.load(ordering: .relaxed),
-            restartLimitsExceeded: restartLimitsExceeded.load(ordering: .relaxed)
-        )
-    }
+    public var restartLimitsExceeded = 0
 }
 
 extension ActorSystem {
     /// The number of failures and lost messages since the system's start.
-    public var counts: EventCounts { counters.counts }
+    public var counts: EventCounts { counters.withLock { $0 } }
 
     /// The number of messages since the system's start that no actor received.
     public var deadLetterCount: Int { counts.deadLetters }
@@ -47,7 +24,7 @@ extension ActorSystem {
     /// The total number of replies that arrived after their ask was answered, timed out or was cancelled.
     public var lateReplyCount: Int { counts.lateReplies }
 
-    func noteLateReply() { counters.lateReplies.add(1, ordering: .relaxed) }
+    func noteLateReply() { counters.withLock { $0.lateReplies += 1 } }
 
     /// Calls `handler` for each future event, on the thread where the event occurs. The handler must be short and must
     /// not block.
@@ -70,14 +47,14 @@ extension ActorSystem {
     }
 
     func publishDeadLetter(_ letter: @autoclosure () -> DeadLetter, isRoutine: @autoclosure () -> Bool = false) {
-        counters.deadLetters.add(1, ordering: .relaxed)
+        counters.withLock { $0.deadLetters += 1 }
         if endReport.isShuttingDown, !isRoutine() { endReport.noteDropped(for: letter().recipient) }
         publish(.deadLetter(letter()))
     }
 
     /// - Parameter isThrown: whether the error is also thrown to a caller. A thrown error is not printed.
     func publishFailure(path: @autoclosure () -> String, _ error: any Error, isThrown: Bool = false) {
-        counters.failures.add(1, ordering: .relaxed)
+        counters.withLock { $0.failures += 1 }
         if isThrown {
             publish(.actorFailed(path: path(), error: error))
         } else {

@@ -15,7 +15,7 @@ extension ActorSystem {
         let (cells, parents, isTruncated) = findActors(maximumActors)
         let inspection = Inspection(count: cells.count, startedAt: timers.now)
         for (index, cell) in cells.enumerated() { inquiries.ask(cell, for: inspection, index) }
-        await inspection.complete(within: patience, timers)
+        await inspection.complete(within: patience, clock)
         let running = inspection.isComplete ? [] : Set(scheduler.runningCells())
         let now = timers.now
         // Children come after their parents. In reverse order each actor is complete before it joins its parent.
@@ -57,12 +57,8 @@ extension ActorSystem {
         var parents: [Int?] = [nil]
         var next = 0
         while next < cells.count {
-            guard let table = cells[next].childTable?.takeUnretainedValue() else {
-                next += 1
-                continue
-            }
             let room = max(limit, cells.count) - cells.count
-            let found = table.oldest(room + 1)
+            let found = cells[next].childTable?.takeUnretainedValue().oldest(room + 1) ?? []
             cells += found.prefix(room)
             parents += Array(repeating: next, count: min(found.count, room))
             if found.count > room { return (cells, parents, true) }
@@ -82,10 +78,9 @@ final class Inspection: Sendable {
         /// When each actor was asked. Earlier than this snapshot if an older inquiry was still open.
         var askedAt: [UInt64]
         var missing: Int
-        var continuation: CheckedContinuation<Void, Never>?
-        var isOver = false
     }
     private let state: Guarded<State>
+    private let sleeper = Sleeper()
 
     init(count: Int, startedAt: UInt64) {
         state = Guarded(
@@ -100,45 +95,24 @@ final class Inspection: Sendable {
     func answer(_ index: Int) -> Answer? { state.withLock { $0.answers[index] } }
     func askedAt(_ index: Int) -> UInt64 { state.withLock { $0.askedAt[index] } }
     /// The snapshot does not wait for answers any more.
-    var isOver: Bool { state.withLock { $0.isOver } }
+    var isOver: Bool { sleeper.hasFired }
     var isComplete: Bool { state.withLock { $0.missing == 0 } }
 
     func note(_ index: Int, _ answer: Answer) {
-        let continuation: CheckedContinuation<Void, Never>? = state.withLock { state in
-            guard state.answers[index] == nil else { return nil }
+        let isLast = state.withLock { state in
+            guard state.answers[index] == nil else { return false }
             state.answers[index] = answer
             state.missing -= 1
-            return state.missing == 0 ? state.continuation.take() : nil
+            return state.missing == 0
         }
-        continuation?.resume()
+        if isLast { sleeper.fire() }
     }
 
     func note(_ index: Int, askedAt: UInt64) { state.withLock { $0.askedAt[index] = askedAt } }
 
-    func complete(within patience: Duration, _ timers: TimerService) async {
-        let entry = TimerCallback { [self] _ in end()?.resume() }
-        timers.add(entry, deadline: timers.deadline(after: patience))
-        await withTaskCancellationHandler {
-            await withCheckedContinuation { continuation in
-                let waits = state.withLock { state in
-                    let waits = state.missing > 0 && !state.isOver
-                    if waits { state.continuation = continuation }
-                    return waits
-                }
-                if !waits { continuation.resume() }
-            }
-        } onCancel: {
-            end()?.resume()
-        }
-        timers.cancel(entry)
-        _ = end()
-    }
-
-    private func end() -> CheckedContinuation<Void, Never>? {
-        state.withLock { state in
-            state.isOver = true
-            return state.continuation.take()
-        }
+    func complete(within patience: Duration, _ clock: ActorClock) async {
+        if !isComplete { try? await clock.sleep(sleeper, until: clock.now.advanced(by: max(patience, .zero))) }
+        sleeper.fire()
     }
 }
 
@@ -149,15 +123,12 @@ final class Inquiries: Sendable {
     func ask(_ cell: ActorCell, for inspection: Inspection, _ index: Int) {
         let now = cell.system.timers.now
         let asked: Inquiry? = open.withLock { open in
-            if let inquiry = open[ObjectIdentifier(cell)] {
-                inquiry.serve(inspection, index)
-                inspection.note(index, askedAt: inquiry.askedAt)
-                return nil
-            }
-            let inquiry = Inquiry(cell, askedAt: now)
+            let known = open[ObjectIdentifier(cell)]
+            let inquiry = known ?? Inquiry(cell, askedAt: now)
             inquiry.serve(inspection, index)
+            if let known { inspection.note(index, askedAt: known.askedAt) }
             open[ObjectIdentifier(cell)] = inquiry
-            return inquiry
+            return known == nil ? inquiry : nil
         }
         if let asked { cell.header.post(.inspect(asked)) }
     }

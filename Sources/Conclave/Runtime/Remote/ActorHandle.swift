@@ -132,7 +132,6 @@ package struct LinkHandle: Hashable, Sendable {
 /// A message from another server that waits in line if it finds a bounded mailbox full.
 package struct WaitingMessage: Sendable {
     private let cell: ActorCell
-    private let lane: BoundedLane
     private let waiter = RoomWaiter(nil)
 
     /// Nil unless the mailbox is bounded.
@@ -140,9 +139,8 @@ package struct WaitingMessage: Sendable {
     ///   - actor: receives the message.
     ///   - done: called when the message is in the mailbox or is a dead letter, but not if it was withdrawn.
     package init?(for actor: ActorHandle, done: (@Sendable () -> Void)?) {
-        guard let lane = actor.cell.lane else { return nil }
+        if actor.cell.lane == nil { return nil }
         cell = actor.cell
-        self.lane = lane
         waiter.onResume = done
     }
 
@@ -150,9 +148,9 @@ package struct WaitingMessage: Sendable {
     package func send<Message>(_ message: consuming sending Message, to actor: ActorRef<Message>) {
         precondition(actor.cell === cell, "a waiting message was sent to another actor")
         waiter.message = actor.makeNode(message)
-        if cell.addOrWait(waiter, lane) != nil { waiter.resume() }
+        cell.addOrWait(waiter)
     }
 
     /// Destroys the message if it has not entered the mailbox.
-    package func withdraw() { cell.withdraw(waiter, lane) }
+    package func withdraw() { cell.withdraw(waiter) }
 }

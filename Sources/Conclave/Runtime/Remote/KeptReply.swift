@@ -24,11 +24,10 @@ package struct KeptReply: Sendable {
         // A handler may have passed the reply to another thread.
         var pause = Pause()
         while !promise.isConcluded { pause.wait() }
-        switch promise.outcome.take() {
-        case .value(let node): return NodePool.take(type, node)
-        case .failure(let error): throw error
-        case nil: preconditionFailure("a reply was settled without an outcome")
+        guard let outcome = promise.outcome.take() else {
+            preconditionFailure("a reply was settled without an outcome")
         }
+        return NodePool.take(type, try outcome.get())
     }
 }
 

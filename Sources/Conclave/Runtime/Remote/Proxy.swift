@@ -145,7 +145,7 @@ extension ActorHandle {
     /// Counts a message that found no room behind this proxy.
     package func noteProxyOverflow() {
         guard let count = cell.proxy?.overflows.add(1, ordering: .relaxed).newValue else { return }
-        cell.system.counters.overflows.add(1, ordering: .relaxed)
+        cell.system.counters.withLock { $0.overflows += 1 }
         cell.publish(.mailboxOverflowed(path: path, .rejectNewest, overflows: count))
     }
 }

@@ -28,7 +28,7 @@ private final class RelayedAsk<Value>: AskPromise, @unchecked Sendable {
         conclave_leave_section()
         defer { conclave_enter_section() }
         switch outcome {
-        case .value(let node): relay(.value(NodePool.take(Value.self, node)))
+        case .success(let node): relay(.value(NodePool.take(Value.self, node)))
         case .failure(let error): relay(.thrown(error))
         }
     }

@@ -39,7 +39,7 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
     let spinSlot = SpinSlot()
 
     private let sharedLock = SpinLock()
-    @exclusivity(unchecked) private var shared = WorkRing()
+    @exclusivity(unchecked) private var shared = Ring<WorkItem>()
     /// A hint that lets a worker skip the lock if the queue is empty.
     private let sharedCount = Atomic<Int>(0)
 

@@ -12,12 +12,8 @@ final class HeldSends {
 
     @usableFromInline
     func release() {
-        let ready = sends
-        sends = []
-        for send in ready { send() }
+        for send in exchange(&sends, with: []) { send() }
     }
-
-    func drop() { sends = [] }
 
     /// Runs an action. If it throws, `state` is unchanged and nothing is sent.
     func attempt<State>(_ action: (inout State) throws -> Void, on state: inout State) throws {
@@ -27,7 +23,7 @@ final class HeldSends {
         thread.pointee.heldSends = .passUnretained(self)
         defer { thread.pointee.heldSends = before }
         do { try action(&attempted) } catch {
-            drop()
+            sends = []
             throw error
         }
         thread.pointee.heldSends = before

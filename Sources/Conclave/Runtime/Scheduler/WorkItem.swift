@@ -29,35 +29,3 @@ struct WorkItem {
     private static let jobBit: UInt = 1
     private static let ticketBit: UInt = 2
 }
-
-/// A first-in, first-out ring that grows as needed. Its owner guards it.
-struct WorkRing {
-    private var slots: [UInt] = Array(repeating: 0, count: 64)
-    private var first = 0
-    private(set) var count = 0
-
-    mutating func append(_ item: WorkItem) {
-        if count == slots.count { grow() }
-        slots[(first + count) & (slots.count - 1)] = item.bits
-        count += 1
-    }
-
-    mutating func popFirst() -> WorkItem? {
-        if count == 0 { return nil }
-        defer {
-            first = (first + 1) & (slots.count - 1)
-            count -= 1
-        }
-        return WorkItem(bits: slots[first])
-    }
-
-    private mutating func grow() {
-        var larger: [UInt] = []
-        larger.reserveCapacity(2 * slots.count)
-        larger += slots[first...]
-        larger += slots[..<first]
-        larger += Array(repeating: 0, count: slots.count)
-        slots = larger
-        first = 0
-    }
-}

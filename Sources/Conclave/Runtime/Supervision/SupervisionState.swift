@@ -55,14 +55,10 @@ struct SupervisionState {
         /// The earliest time for the first start.
         var notBefore: UInt64 = 0
 
-        /// Whether this child must still be stopped. A binary search.
+        /// Whether this child must still be stopped.
         func isToStop(_ child: ChildNumber) -> Bool {
-            var (low, high) = (0, stops.count)
-            while low < high {
-                let middle = (low + high) / 2
-                if stops[middle] < child { low = middle + 1 } else { high = middle }
-            }
-            return low < stops.count && stops[low] == child && !ended.contains(child)
+            let index = partitionPoint(below: stops.count) { stops[$0] >= child }
+            return index < stops.count && stops[index] == child && !ended.contains(child)
         }
 
         mutating func nextToStop() -> ChildNumber? {
