@@ -104,6 +104,7 @@ struct OpenAsks: ~Copyable, Sendable {
     }
 
     func loosen(_ ask: OpenAsk) {
+        guard ask.phase.load(ordering: .relaxed) == .addressed else { return }
         state.withLock { state in
             guard ask.phase.compareExchange(expected: .addressed, desired: .loose, ordering: .relaxed).exchanged else {
                 return
@@ -117,30 +118,37 @@ struct OpenAsks: ~Copyable, Sendable {
 
 /// The asks that are addressed to one key. Its owner guards it.
 struct AddressedAsks {
-    private(set) var all: [OpenAsk] = []
-    /// The asks before this position are loose or closed.
+    /// Most keys have one ask at a time, and so need no array.
+    private var newest: OpenAsk?
+    private var older: [OpenAsk] = []
+    /// The older asks before this position are loose or closed.
     private var loosened = 0
 
-    /// Adds an ask in the place of those that have ended. Takes constant time on average.
+    var all: [OpenAsk] { older + [newest].compactMap(\.self) }
+
+    /// Takes constant time on average.
     mutating func add(_ ask: OpenAsk) {
-        _ = hasOpen()
-        if all.count == all.capacity {
-            all.removeAll { !$0.isOpen }
-            all.reserveCapacity(2 * all.count)
+        guard let previous = exchange(&newest, with: ask), previous.isOpen else { return }
+        if older.count == older.capacity {
+            older.removeAll { !$0.isOpen }
+            older.reserveCapacity(2 * older.count)
             loosened = 0
         }
-        all.append(ask)
+        older.append(previous)
     }
 
-    mutating func hasOpen() -> Bool {
-        while all.last?.isOpen == false { all.removeLast() }
-        loosened = min(loosened, all.count)
-        return !all.isEmpty
+    /// Removes closed asks from the end. Returns true if an open one is left.
+    mutating func trim() -> Bool {
+        if newest?.isOpen == false { newest = nil }
+        while older.last?.isOpen == false { older.removeLast() }
+        loosened = min(loosened, older.count)
+        return newest != nil || !older.isEmpty
     }
 
     mutating func loosen(in asks: borrowing OpenAsks) {
-        for ask in all[loosened...] where ask.isOpen { asks.loosen(ask) }
-        loosened = all.count
+        if let newest { asks.loosen(newest) }
+        for index in loosened..<older.count { asks.loosen(older[index]) }
+        loosened = older.count
     }
 }
 

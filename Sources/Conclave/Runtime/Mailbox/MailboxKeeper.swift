@@ -25,7 +25,7 @@ class MailboxKeeper: TimerEntry, @unchecked Sendable {
     init(in system: ActorSystem) { self.system = system }
 
     /// Whether an ask that is addressed to this actor is open.
-    final var isAsked: Bool { lock.withLock { asks.hasOpen() } }
+    final var isAsked: Bool { lock.withLock { asks.trim() } }
 
     @usableFromInline final func add(_ ask: OpenAsk) { lock.withLock { asks.add(ask) } }
 
@@ -34,7 +34,11 @@ class MailboxKeeper: TimerEntry, @unchecked Sendable {
 
     final func loosenAsks() { lock.withLock { asks.loosen(in: system.openAsks) } }
 
-    final func noteHandlerEnd() { lastAsk.store(system.openAsks.newest, ordering: .relaxed) }
+    final func noteHandlerEnd() {
+        lastAsk.store(system.openAsks.newest, ordering: .relaxed)
+        // Frees an answered ask while it is in this processor's cache.
+        lock.withLock { _ = asks.trim() }
+    }
 
     /// The actor's name. Called on any thread.
     var name: String { fatalError("MailboxKeeper.name is abstract") }
