@@ -143,7 +143,7 @@ import Testing
         struct Long: Error, CustomStringConvertible {
             var description: String { "first\nsecond\r\n" + String(repeating: "x", count: 5000) }
         }
-        let line = try #require(SystemEvent.actorFailed(path: "/a", error: Long()).failureLine(in: "bank"))
+        let line = SystemEvent.actorFailed(path: "/a", error: Long()).failureLine(in: "bank")
         #expect(line.hasPrefix("conclave: bank: /a failed: first second xxx"))
         #expect(line.utf8.count < 1100 && !line.contains("\n"))
     }

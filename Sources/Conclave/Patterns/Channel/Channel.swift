@@ -42,9 +42,7 @@ public final class Channel<Element: Sendable>: @unchecked Sendable {
     /// Closes the channel, failing waiting senders with `ChannelError.closed` but keeping buffered values.
     public func close() {
         if ThreadState.current.isDiscarding { return }
-        lock.lock()
-        let waiting = state.close()
-        lock.unlock()
+        let waiting = lock.withLock { state.close() }
         for (_, sender) in waiting.senders { sender.resume(throwing: ChannelError.closed) }
         for receiver in waiting.receivers { receiver.resume(returning: nil) }
     }
@@ -201,7 +199,7 @@ extension Channel {
         return try await withTaskCancellationHandler {
             try await withUnsafeThrowingContinuation { wait($0, waiter) }
         } onCancel: {
-            cancel(waiter)
+            leave(waiter)?.resume(throwing: CancellationError())
         }
     }
 
@@ -229,34 +227,39 @@ extension Channel {
 
     @inlinable
     func wait(_ continuation: UnsafeContinuation<Element?, any Error>, _ waiter: ChannelWaiter<Element?>) {
+        waiter.continuation = continuation
+        join(waiter)
+    }
+
+    /// Serves `receiver` if there is a value, or else queues it.
+    @inlinable
+    func join(_ receiver: ChannelWaiter<Element?>) {
         lockBoth()
-        if waiter.isCancelled {
+        if receiver.isCancelled {
             unlockBoth()
-            continuation.resume(throwing: CancellationError())
-            return
+            return receiver.resume(throwing: CancellationError())
         }
-        let action = state.receive(through: &front)
-        if case .empty = action {
-            waiter.continuation = continuation
-            waiter.ticket = state.wait(waiter)
-        }
+        let hasValue = !front.isEmpty || !state.buffer.isEmpty || !state.senders.isEmpty
+        // If another channel has served the receiver, the value stays.
+        let action = !hasValue || receiver.claim() ? state.receive(through: &front) : nil
+        if case .empty = action { receiver.ticket = state.wait(receiver) }
         unlockBoth()
         switch action {
-        case .empty: break
-        case .finished: continuation.resume(returning: nil)
+        case .empty, nil: break
+        case .finished: receiver.resume(returning: nil)
         case .take(let value, let sender):
             sender?.resume(returning: ())
-            continuation.resume(returning: value)
+            receiver.resume(returning: value)
         }
     }
 
+    /// Ends a receiver's wait. Returns it if it was waiting.
     @usableFromInline
-    func cancel(_ receiver: ChannelWaiter<Element?>) {
-        lock.lock()
-        receiver.isCancelled = true
-        let left = receiver.ticket.flatMap { state.cancelReceive($0) }
-        lock.unlock()
-        left?.resume(throwing: CancellationError())
+    func leave(_ receiver: ChannelWaiter<Element?>) -> ChannelWaiter<Element?>? {
+        lock.withLock {
+            receiver.isCancelled = true
+            return receiver.ticket.flatMap { state.cancelReceive($0) }
+        }
     }
 }
 
@@ -273,30 +276,6 @@ extension Channel {
         lock.unlock()
     }
 
-    /// Serves `receiver` if there is a value, or else queues it.
-    func join(_ receiver: ChannelWaiter<Element?>) {
-        lockBoth()
-        let hasValue = !front.isEmpty || !state.buffer.isEmpty || !state.senders.isEmpty
-        // If another channel has served the receiver, the value stays.
-        let action = !hasValue || receiver.claim() ? state.receive(through: &front) : nil
-        if case .empty = action { receiver.ticket = state.wait(receiver) }
-        unlockBoth()
-        switch action {
-        case .empty, nil: break
-        case .finished: receiver.resume(returning: nil)
-        case .take(let value, let sender):
-            sender?.resume(returning: ())
-            receiver.resume(returning: value)
-        }
-    }
-
-    /// Does nothing if the receiver does not wait here.
-    func leave(_ receiver: ChannelWaiter<Element?>) {
-        lock.lock()
-        let left = receiver.ticket.flatMap { state.cancelReceive($0) }
-        lock.unlock()
-        _ = left  // releases it outside the lock
-    }
 }
 
 extension Channel: AsyncSequence {
@@ -322,8 +301,8 @@ extension Channel: AsyncSequence {
 /// A task waiting on a channel.
 @usableFromInline
 class ChannelWaiter<Value: Sendable>: @unchecked Sendable {
-    // SAFETY: all properties are written under the channel's lock. `continuation` does not change after that, and only
-    // the thread that removes the waiter from its line uses it.
+    // SAFETY: `continuation` is set before the waiter joins a line, and the rest under the channel's lock. Only
+    // the thread that removes the waiter from its line resumes it.
     @usableFromInline final var continuation: UnsafeContinuation<Value, any Error>?
     @usableFromInline final var ticket: UInt64?
     /// Cancelled before it joined the line.
@@ -337,5 +316,6 @@ class ChannelWaiter<Value: Sendable>: @unchecked Sendable {
     func claim() -> Bool { true }
     @usableFromInline
     func resume(returning value: Value) { continuation.unsafelyUnwrapped.resume(returning: value) }
+    @usableFromInline
     final func resume(throwing error: any Error) { continuation.unsafelyUnwrapped.resume(throwing: error) }
 }

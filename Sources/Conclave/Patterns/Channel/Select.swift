@@ -43,12 +43,9 @@ func selectAtOnce<Output: Sendable>(_ cases: [SelectCase<Output>], turn: UInt64?
 
 /// A channel that `select` receives from, or a limit for its wait.
 public struct SelectCase<Output: Sendable>: Sendable {
-    fileprivate enum Source {
-        case channel(SelectedChannel<Output>)
-        case timeout(SelectTimeout<Output>)
-    }
-
-    fileprivate let source: Source
+    /// Exactly one of these two is set.
+    fileprivate var channel: SelectedChannel<Output>?
+    fileprivate var timeout: SelectTimeout<Output>?
     /// Takes a waiting value of the channel, which then notes `turn`. The turn is nil unless the `select` is fair.
     @usableFromInline let receiveAtOnce: @Sendable (_ turn: UInt64?) -> Output?
     /// See `ChannelState.favorsRetry`.
@@ -86,9 +83,9 @@ public struct SelectCase<Output: Sendable>: Sendable {
                 return transform(value)
             }
             channel.join(receiver)
-            return { channel.leave(receiver) }
+            return { _ = channel.leave(receiver) }
         }
-        return SelectCase(source: .channel(selected), receiveAtOnce: atOnce, favorsRetry: favorsRetry)
+        return SelectCase(channel: selected, receiveAtOnce: atOnce, favorsRetry: favorsRetry)
     }
 
     /// Makes `select` return `output()` if no channel has had a value for `duration`. Then no value is taken.
@@ -111,18 +108,9 @@ public struct SelectCase<Output: Sendable>: Sendable {
             let deadline = clock.now.advanced(by: duration)
             return { try await sleep(until: deadline, on: clock) }
         }
-        return SelectCase(
-            source: .timeout(timeout),
-            receiveAtOnce: { _ in nil },
-            favorsRetry: { false },
-            isDue: timeout.isDue
-        )
+        return SelectCase(timeout: timeout, receiveAtOnce: { _ in nil }, favorsRetry: { false }, isDue: timeout.isDue)
     }
 
-    fileprivate var channel: SelectedChannel<Output>? {
-        if case .channel(let channel) = source { channel } else { nil }
-    }
-    fileprivate var timeout: SelectTimeout<Output>? { if case .timeout(let timeout) = source { timeout } else { nil } }
 }
 
 /// Timers for the standard clocks, whose own `sleep` keeps its memory until the deadline even if it is cancelled.
@@ -242,10 +230,7 @@ private final class Selection<Output: Sendable>: @unchecked Sendable {
 
     /// Returns true for the first claim only. That caller must resume the task.
     func claim() -> Bool {
-        lock.withLock {
-            defer { isClaimed = true }
-            return !isClaimed
-        }
+        lock.withLock { !exchange(&isClaimed, with: true) }
     }
 
     func resume(_ makeOutput: MakeOutput?) { continuation.unsafelyUnwrapped.resume(returning: makeOutput) }
@@ -264,11 +249,7 @@ private final class Selection<Output: Sendable>: @unchecked Sendable {
     }
 
     private func cancel() {
-        lock.lock()
-        let waiting = isClaimed ? nil : continuation
-        isClaimed = true
-        lock.unlock()
-        waiting?.resume(throwing: CancellationError())
+        lock.withLock { exchange(&isClaimed, with: true) ? nil : continuation }?.resume(throwing: CancellationError())
     }
 }
 

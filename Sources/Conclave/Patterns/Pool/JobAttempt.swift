@@ -20,10 +20,7 @@ enum AttemptPhase {
     mutating func expire() -> Bool { move(to: .overdue, if: self == .running || self == .cancelled) }
 
     /// Returns the phase in which the attempt ended.
-    mutating func end() -> AttemptPhase {
-        defer { self = .over }
-        return self
-    }
+    mutating func end() -> AttemptPhase { exchange(&self, with: .over) }
 
     private mutating func move(to next: AttemptPhase, if isAllowed: Bool) -> Bool {
         if isAllowed { self = next }
@@ -109,8 +106,7 @@ final class JobAttempt: Sendable {
     @discardableResult
     func end() -> (isInterrupted: Bool, error: JobTimeLimitExceeded?) {
         let (phase, entries, _) = state.withLock { state in
-            defer { state.timers = [] }
-            return (state.phase.end(), state.timers, state.task.take())
+            (state.phase.end(), exchange(&state.timers, with: []), state.task.take())
         }
         for entry in entries { timers.cancel(entry) }
         let error = phase == .overdue ? options.jobTimeLimit.map(JobTimeLimitExceeded.init) : nil

@@ -19,17 +19,9 @@ public enum FailureOutput: Sendable {
 }
 
 extension SystemEvent {
-    private var isFailure: Bool {
-        switch self {
-        case .actorFailed, .restartsNearlyUsedUp, .restartsUsedUp, .restartIntensityExceeded, .handlerOverdue: true
-        case .deadLetter, .actorRestarted, .restartDelayed, .actorStopped, .mailboxOverflowed, .workerBlocked: false
-        }
-    }
-
-    /// The line to print; nil if this event is not a failure.
-    func failureLine(in system: String) -> String? {
-        guard isFailure else { return nil }
-        return "conclave: \(system): "
+    /// The line to print for a failure.
+    func failureLine(in system: String) -> String {
+        "conclave: \(system): "
             + "\(self)".prefix(1000).split(whereSeparator: \.isNewline).joined(separator: " ")
     }
 }
@@ -69,10 +61,7 @@ struct LineLimit {
 
     mutating func notePrinted() { waiting -= 1 }
 
-    mutating func takeUnprinted() -> Int {
-        defer { unprinted = 0 }
-        return unprinted
-    }
+    mutating func takeUnprinted() -> Int { exchange(&unprinted, with: 0) }
 }
 
 /// Prints lines on standard error for all systems of the process.
@@ -89,11 +78,11 @@ final class FailureLog: Sendable {
         return FailureLog()
     }()
 
-    func print(_ makeLine: @escaping @Sendable () -> String?) {
+    func print(_ makeLine: @escaping @Sendable () -> String) {
         switch limit.withLock({ $0.note(at: MonotonicClock.now) }) {
         case .print:
             queue.async { [self] in
-                if let line = makeLine() { Self.write(line) }
+                Self.write(makeLine())
                 limit.withLock { $0.notePrinted() }
             }
         case .count(let delay?):

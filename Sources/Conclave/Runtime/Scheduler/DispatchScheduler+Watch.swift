@@ -115,7 +115,8 @@ extension DispatchScheduler {
                 guard watch.detector.isStuck(seat.index, batches: batches, othersAreStuck: othersAreStuck) else {
                     continue
                 }
-                observe(thread) { actor in
+                // Under the lock, so that the thread cannot give its seat back in the meantime.
+                thread.observe { actor in
                     // The worker may have started another batch in the meantime.
                     guard seat.worker.pointee.batches.load(ordering: .relaxed) == batches else { return }
                     found.append((actor, replace(seat) { $0.replace(seat.index, reserve: ThreadBudget.take) }))
@@ -159,23 +160,4 @@ extension DispatchScheduler {
         return true
     }
 
-    /// Calls `body` unless the thread has finished what it ran.
-    ///
-    /// `body` receives the actor that the thread runs, or nil if it runs a task or the kernel offers no safe way to
-    /// find out. The thread does not release the actor until `body` returns, and then sees what `body` wrote.
-    ///
-    /// The caller holds the lock, so that the thread cannot give its seat back in the meantime.
-    private func observe(_ thread: ThreadPointer, _ body: (ActorCell?) -> Void) {
-        guard Self.canObserveThreads else { return body(nil) }
-        // See `leave`: the thread does not release its actor until `isObserved` is cleared.
-        thread.pointee.isObserved.store(true, ordering: .sequentiallyConsistent)
-        conclave_heavy_fence()
-        let address = thread.pointee.running.load(ordering: .acquiring)
-        if address != 0 {
-            let incarnation = address == ThreadState.job ? nil : IncarnationPointer(bitPattern: address)
-            body(incarnation?.pointee.cell)
-        }
-        // Releasing: the thread continues only after `body` has retained the actor, and sees what `body` wrote.
-        thread.pointee.isObserved.store(false, ordering: .releasing)
-    }
 }

@@ -44,10 +44,7 @@ struct Seating: Hashable {
     var isVacant: Bool { threadCount == abandonedCount }
 
     /// The number of reservations that the caller must give back.
-    mutating func takeFreedReservations() -> Int {
-        defer { freedReservations = 0 }
-        return freedReservations
-    }
+    mutating func takeFreedReservations() -> Int { exchange(&freedReservations, with: 0) }
 
     // MARK: Waking and parking
 

@@ -30,25 +30,18 @@ extension ThreadState {
 
     /// A scheduler's actors that run on threads of tasks. Only one thread at a time may call this.
     static func loans(of schedulerID: UInt) -> [Loan] {
-        // Without the heavy fence, the thread might release an actor while we read it.
-        guard DispatchScheduler.canObserveThreads else { return [] }
-        return all.withLock { states in
+        all.withLock { states in
             var found: [Loan] = []
             for address in states {
                 let state = ThreadPointer(bitPattern: address).unsafelyUnwrapped
                 let start = state.pointee.loanStart.load(ordering: .relaxed)
                 guard start != 0 else { continue }
-                // See `leave`: the thread does not release its actor until `isObserved` is cleared.
-                state.pointee.isObserved.store(true, ordering: .sequentiallyConsistent)
-                conclave_heavy_fence()
-                let running = IncarnationPointer(bitPattern: state.pointee.running.load(ordering: .acquiring))
-                if let header = running?.pointee.header,
-                    header.pointee.workersID.load(ordering: .relaxed) == schedulerID
-                {
-                    found.append(Loan(actor: header.pointee.cell, thread: address, start: start))
+                state.observe { actor in
+                    guard let actor, actor.header.pointee.workersID.load(ordering: .relaxed) == schedulerID else {
+                        return
+                    }
+                    found.append(Loan(actor: actor, thread: address, start: start))
                 }
-                // Releasing: the thread continues only after the actor has been retained.
-                state.pointee.isObserved.store(false, ordering: .releasing)
             }
             return found
         }
@@ -65,5 +58,24 @@ extension ThreadState {
             state.pointee.isHeld.store(true, ordering: .sequentiallyConsistent)
             return true
         }
+    }
+}
+
+extension UnsafeMutablePointer where Pointee == ThreadState {
+    /// Calls `body` unless the thread has finished what it ran. The caller keeps the thread from ending.
+    ///
+    /// `body` receives the actor that the thread runs, or nil if it runs a task or the kernel offers no safe way to
+    /// find out. The thread does not release the actor until `body` returns, and then sees what `body` wrote.
+    func observe(_ body: (ActorCell?) -> Void) {
+        guard DispatchScheduler.canObserveThreads else { return body(nil) }
+        // See `leave`: the thread does not release its actor until `isObserved` is cleared.
+        pointee.isObserved.store(true, ordering: .sequentiallyConsistent)
+        conclave_heavy_fence()
+        let address = pointee.running.load(ordering: .acquiring)
+        if address != 0 {
+            body(address == ThreadState.job ? nil : IncarnationPointer(bitPattern: address)?.pointee.cell)
+        }
+        // Releasing: the thread continues only after `body` has retained the actor, and sees what `body` wrote.
+        pointee.isObserved.store(false, ordering: .releasing)
     }
 }

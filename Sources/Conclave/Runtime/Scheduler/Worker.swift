@@ -112,7 +112,7 @@ extension UnsafeMutablePointer where Pointee == WorkerState {
     /// Empties the next-slot. Called by the worker's own thread between two batches.
     ///
     /// Avoids an exchange, which costs as much as sending a message. Other threads call `rescueNext` only while this
-    /// thread is stuck in a batch, as seen by `DispatchScheduler.observe`. This thread cannot leave that batch without
+    /// thread is stuck in a batch, as seen by `ThreadPointer.observe`. This thread cannot leave that batch without
     /// seeing `needsCheckIn`. Checking in takes the scheduler's lock, so any rescue has finished before the thread
     /// calls this method.
     func takeNext() -> WorkItem? {
