@@ -41,7 +41,6 @@ public struct ActorRef<Message>: Sendable {
         guard header.pointee.isInstrumented || isForwarded || ask != nil || wait != nil || thread.isWatched else {
             return Self.makeNode(message, thread)
         }
-        if isForwarded { SendWitness.noteSendToKey() }
         thread.noteSend()
         let envelope = Envelope(
             baggage: cell.packBaggage(),

@@ -18,14 +18,14 @@ extension ActorRef {
         let promise = try AwaitedAsk.begin(asking: cell)
         promise.timeoutBeforeTimer = timeout
         if cell.canBorrowThread {
-            cell.sendLendingThread(makeNode(request(Reply(promise)), for: promise.open))
+            cell.sendLendingThread(makeRequest(promise, request))
             if !promise.isConcluded { await promise.wait(isSent: true) { _ in } }
         } else {
             await promise.wait(isSent: false) {
                 if $0.isFromActor {
                     sendFromHandler($0, request)
                 } else {
-                    $0.send(makeNode(request(Reply($0)), for: $0.open))
+                    $0.send(makeRequest($0, request))
                 }
             }
         }
@@ -60,7 +60,7 @@ extension Context {
         }
         promise.allowWaiting()
         promise.startTimer(timeout)
-        let node = target.makeNode(request(Reply(promise)), for: promise.open)
+        let node = target.makeRequest(promise, request)
         promise.send(node)
         return PendingAsk(promise: promise)
     }

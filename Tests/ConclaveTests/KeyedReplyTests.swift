@@ -1,4 +1,5 @@
 import Conclave
+import Dispatch
 import Testing
 
 /// The ways in which a `Reply` reaches a keyed actor, and what long asks cost the other keys.
@@ -121,6 +122,66 @@ import Testing
         gate.open()
         for task in tasks.entries { await task.value }
         await expectKept(0, 1)
+    }
+
+    @Test("a Reply keeps its key running if the task that passed it on has already ended")
+    func endedTask() async throws {
+        let (keyed, middle) = (try spawn(), try world.system.spawn { Puppet() })
+        try ask(keyed) { reply in
+            let act: Puppet.Act = { _ in
+                let ended = EndSignal()
+                let semaphore = ended.semaphore
+                Task { [ended = consume ended] in
+                    middle.act { _ in keyed.send(.keep(reply), to: 1) }
+                    withExtendedLifetime(ended) {}
+                }
+                semaphore.wait()
+            }
+            return .to(0, .act(act))
+        }
+        await expectKept(0, 1)
+    }
+
+    private final class EndSignal: Sendable {
+        let semaphore = DispatchSemaphore(value: 0)
+
+        deinit { semaphore.signal() }
+    }
+
+    @Test("a Reply that the closure of an ask gives to another key keeps that key running")
+    func fromClosure() async throws {
+        let keyed = try spawn()
+        try ask(keyed) { reply in
+            keyed.send(.keep(reply), to: 1)
+            return .to(0, .act { _ in })
+        }
+        await expectKept(0, 1)
+    }
+
+    @Test("at the limit, a key can pass its Reply to a new key")
+    func delegatedAtLimit() async throws {
+        let keyed = try spawn(limit: 1)
+        try ask(keyed) { reply in .to(0, .act { _ in keyed.send(.act { _ in reply(7) }, to: 1) }) }
+        pass(seconds: 1)
+        #expect(!journal.entries.filter { $0.contains("7") }.isEmpty)
+        await world.shutdown()
+    }
+
+    @Test("at the limit, short asks that overlap do not keep a new key waiting")
+    func overlappingAsks() async throws {
+        let keyed = try spawn(limit: 2)
+        var open = try looseReply()
+        for round in 0..<100 {
+            let next = try looseReply()
+            for key in 0..<2 { keyed.send(.act { _ in }, to: key) }
+            if round == 1 { keyed.send(.note("new"), to: 2) }
+            world.settle()
+            open(0)
+            open = next
+            world.advance(by: .milliseconds(10))
+        }
+        #expect(journal.entries.contains("new"))
+        await world.shutdown()
     }
 
     @Test("while one key has a long ask, other keys stop as usual and the limit holds")

@@ -214,8 +214,10 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
     mutating func reconsider(at now: UInt64, _ context: borrowing Context<Message>) {
         guard let before = atTimer.take() else { return }
         let oldest = context.system.openAsks.oldestLoose
-        schedule.mayExceedLimit = schedule.hasSpared && oldest <= before.newestAsk
-        if before.placements == schedule.placements, !schedule.breakStall(), schedule.isStuck, !schedule.hasSpared {
+        let isStalled = before.placements == schedule.placements
+        // Short asks that overlap can keep busy keys running as long as one long ask does.
+        schedule.mayExceedLimit = schedule.hasSpared && (oldest <= before.newestAsk || isStalled && schedule.isStuck)
+        if isStalled, !schedule.breakStall(), schedule.isStuck, !schedule.hasSpared {
             warn("wait: the limit of actors is reached, and all of them have timers or other work", at: now, context)
         }
         schedule.reconsiderDeclined()
@@ -262,7 +264,7 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
             case .catchUp(let entry): entry.question(stops: false)
             case .stop(let entry): entry.question(stops: true)
             case .warnOfExcess:
-                warn("start beyond the limit: the other actors may hold the Reply of a long ask", at: now, context)
+                warn("start beyond the limit: the other actors may hold the Reply of an open ask", at: now, context)
             }
         }
         if atTimer == nil, schedule.hasDeclined || schedule.hasSpared || schedule.isStuck || schedule.hasDemand {

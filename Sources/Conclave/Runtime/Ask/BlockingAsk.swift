@@ -17,7 +17,7 @@ extension ActorRef {
         let ask = BlockingAsk(asking: cell)
         ask.allowWaiting()
         ask.startTimer(timeout)
-        let node = makeNode(request(Reply(ask)), for: ask.open)
+        let node = makeRequest(ask, request)
         ask.send(node)
         return Transferred(NodePool.take(Value.self, try ask.wait())).value
     }

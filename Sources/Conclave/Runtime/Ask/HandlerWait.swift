@@ -130,7 +130,8 @@ extension ActorRef {
     /// Makes and sends the request of an ask by an actor's code, unless the ask closes a cycle.
     @inlinable @inline(never)
     func sendFromHandler<Value>(_ promise: AwaitedAsk, _ request: (Reply<Value>) -> sending Message) {
-        let (node, wait) = makeRequest(promise, request)
+        let wait = HandlerWait.begin(promise)
+        let node = makeRequest(promise, awaitedBy: wait, request)
         if let wait { wait.send(node) } else { promise.send(node) }
     }
 
@@ -138,17 +139,17 @@ extension ActorRef {
     /// copy of the token: that copy decides with which error an unanswered ask fails.
     @inlinable
     func makeRequest<Value>(
-        _ promise: AwaitedAsk,
+        _ promise: AskPromise,
+        awaitedBy wait: HandlerWait? = nil,
         _ request: (Reply<Value>) -> sending Message
-    ) -> (NodePointer, HandlerWait?) {
-        guard let wait = HandlerWait.begin(promise) else {
-            return (makeNode(request(Reply(promise)), for: promise.open), nil)
+    ) -> NodePointer {
+        guard wait != nil || promise.open?.isAddressed == true else {
+            return makeNode(request(Reply(promise)), for: promise.open)
         }
         var message: Transferred<Message>?
-        if SendWitness.watch(nil, { message = Transferred(request(Reply(promise))) }) { wait.noteTokenOut() }
-        return (makeNode(message.take().unsafelyUnwrapped.value, for: promise.open, awaitedBy: wait), wait)
+        if SendWitness.watch(ask: promise, { message = Transferred(request(Reply(promise))) }) { wait?.noteTokenOut() }
+        return makeNode(message.take().unsafelyUnwrapped.value, for: promise.open, awaitedBy: wait)
     }
-
 }
 
 extension UnsafeMutablePointer where Pointee == NodeHeader {

@@ -37,6 +37,7 @@ final class OpenAsk: TimerEntry, @unchecked Sendable {
     }
 
     var isOpen: Bool { phase.load(ordering: .relaxed) != .closed }
+    @usableFromInline var isAddressed: Bool { phase.load(ordering: .relaxed) == .addressed }
 
     func close(asking asked: ActorCell) {
         guard phase.exchange(.closed, ordering: .relaxed) == .loose else { return }
@@ -75,6 +76,7 @@ struct OpenAsks: ~Copyable, Sendable {
     }
 
     func follow(_ timers: TimerService) {
+        SendWitness.areKeysInUse.store(true, ordering: .relaxed)
         if areFollowed.exchange(true, ordering: .relaxed) { return }
         for case let ask as AskPromise in timers.all where ask.open == nil { noteTimer(ofUnfollowed: ask) }
     }
@@ -104,7 +106,7 @@ struct OpenAsks: ~Copyable, Sendable {
     }
 
     func loosen(_ ask: OpenAsk) {
-        guard ask.phase.load(ordering: .relaxed) == .addressed else { return }
+        guard ask.isAddressed else { return }
         state.withLock { state in
             guard ask.phase.compareExchange(expected: .addressed, desired: .loose, ordering: .relaxed).exchanged else {
                 return
@@ -121,34 +123,29 @@ struct AddressedAsks {
     /// Most keys have one ask at a time, and so need no array.
     private var newest: OpenAsk?
     private var older: [OpenAsk] = []
-    /// The older asks before this position are loose or closed.
-    private var loosened = 0
 
     var all: [OpenAsk] { older + [newest].compactMap(\.self) }
 
     /// Takes constant time on average.
     mutating func add(_ ask: OpenAsk) {
-        guard let previous = exchange(&newest, with: ask), previous.isOpen else { return }
+        guard let previous = exchange(&newest, with: ask), previous.isAddressed else { return }
         if older.count == older.capacity {
-            older.removeAll { !$0.isOpen }
+            older.removeAll { !$0.isAddressed }
             older.reserveCapacity(2 * older.count)
-            loosened = 0
         }
         older.append(previous)
     }
 
-    /// Removes closed asks from the end. Returns true if an open one is left.
+    /// Removes closed and loose asks from the end. Returns true if an ask is left.
     mutating func trim() -> Bool {
-        if newest?.isOpen == false { newest = nil }
-        while older.last?.isOpen == false { older.removeLast() }
-        loosened = min(loosened, older.count)
+        if newest?.isAddressed == false { newest = nil }
+        while older.last?.isAddressed == false { older.removeLast() }
         return newest != nil || !older.isEmpty
     }
 
     mutating func loosen(in asks: borrowing OpenAsks) {
         if let newest { asks.loosen(newest) }
-        for index in loosened..<older.count { asks.loosen(older[index]) }
-        loosened = older.count
+        while let ask = older.popLast() { asks.loosen(ask) }
     }
 }
 
@@ -187,7 +184,7 @@ extension UnsafeMutablePointer where Pointee == ThreadState {
 
     /// Called after a handler has returned or thrown.
     @inlinable @inline(__always)
-    func noteHandlerEnd() { if isWatched { endWatchedHandler() } }
+    func noteHandlerEnd() { if pointee.witness != nil || pointee.cause != nil { endWatchedHandler() } }
 
     @usableFromInline @inline(never)
     func endWatchedHandler() {

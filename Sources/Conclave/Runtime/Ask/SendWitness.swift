@@ -1,4 +1,4 @@
-internal import Synchronization
+public import Synchronization
 
 /// Notices if some code may pass a reply token on: it sends, replies, spawns, or starts background work or a task.
 ///
@@ -8,27 +8,33 @@ final class SendWitness: Sendable {
     /// A new task inherits this value, and so retains the witness.
     private static let inherited = TaskLocal<SendWitness?>(wrappedValue: nil)
 
+    /// Whether a task may have inherited a key's witness. Relaxed: it is set before such a task starts.
+    @usableFromInline static let areKeysInUse = Atomic(false)
+
     /// Set if the code is a keyed actor's.
     let key: MailboxKeeper?
+    /// Set if the code makes the request of this ask.
+    private let ask: AskPromise?
     /// Relaxed: it only matters on the thread that sets it.
     private let hasSeenSend = Atomic(false)
 
-    private init(_ key: MailboxKeeper?) { self.key = key }
+    private init(_ key: MailboxKeeper?, _ ask: AskPromise? = nil) { (self.key, self.ask) = (key, ask) }
 
     @usableFromInline
     func noteSend() {
         hasSeenSend.store(true, ordering: .relaxed)
         key?.loosenAsks()
+        if let ask, let open = ask.open { ask.asked.system.openAsks.loosen(open) }
     }
 
-    /// Called by a task that sends to a key. The code that started the task may still be running.
+    /// The task may end before the code that started it, which then could not tell that there was a task.
     @usableFromInline
-    static func noteSendToKey() { inherited.get()?.noteSend() }
+    static func noteSendOfTask() { inherited.get()?.noteSend() }
 
     /// Returns true if `body` may have passed a token on.
     @usableFromInline @discardableResult
-    static func watch(_ key: MailboxKeeper?, _ body: () -> Void) -> Bool {
-        var witness = SendWitness(key)
+    static func watch(key: MailboxKeeper? = nil, ask: AskPromise? = nil, _ body: () -> Void) -> Bool {
+        var witness = SendWitness(key, ask)
         let thread = ThreadState.current
         let outer = thread.pointee.witness
         thread.pointee.witness = .passUnretained(witness)
@@ -48,9 +54,16 @@ final class SendWitness: Sendable {
 
 extension UnsafeMutablePointer where Pointee == ThreadState {
     /// Whether a send must leave the fast path.
-    @inlinable @inline(__always) var isWatched: Bool { pointee.witness != nil || pointee.cause != nil }
+    @inlinable @inline(__always)
+    var isWatched: Bool { pointee.witness != nil || pointee.cause != nil || mayRunTaskOfKey }
+
+    @inlinable @inline(__always)
+    var mayRunTaskOfKey: Bool { pointee.current == nil && SendWitness.areKeysInUse.load(ordering: .relaxed) }
 
     /// Called before the running code hands a value to other code.
     @inlinable @inline(__always)
-    func noteSend() { pointee.witness?._withUnsafeGuaranteedRef { $0.noteSend() } }
+    func noteSend() {
+        pointee.witness?._withUnsafeGuaranteedRef { $0.noteSend() }
+        if mayRunTaskOfKey { SendWitness.noteSendOfTask() }
+    }
 }

@@ -197,7 +197,7 @@ extension RunnableCell {
     package func runBatch() -> Bool {
         guard header.pointee.keyedRole == .key else { return runUnwatched() }
         var goesOn = false
-        SendWitness.watch(header.pointee.cell.lane?.keeper) { goesOn = runUnwatched() }
+        SendWitness.watch(key: header.pointee.cell.lane?.keeper) { goesOn = runUnwatched() }
         return goesOn
     }
 

@@ -24,7 +24,7 @@ class MailboxKeeper: TimerEntry, @unchecked Sendable {
 
     init(in system: ActorSystem) { self.system = system }
 
-    /// Whether an ask that is addressed to this actor is open.
+    /// Whether an ask is open whose token only this actor can have.
     final var isAsked: Bool { lock.withLock { asks.trim() } }
 
     @usableFromInline final func add(_ ask: OpenAsk) { lock.withLock { asks.add(ask) } }
