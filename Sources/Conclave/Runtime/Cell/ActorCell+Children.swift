@@ -16,14 +16,7 @@ extension ActorCell {
 
     func add(_ child: ActorCell) -> SpawnError? {
         let table = childTable ?? Unmanaged.passUnretained(children)
-        return table._withUnsafeGuaranteedRef { table in
-            do throws(SpawnError) {
-                try table.insert(child)
-                return nil
-            } catch {
-                return error
-            }
-        }
+        return table._withUnsafeGuaranteedRef { $0.insert(child) }
     }
 
     /// Rejects options that could never have an effect.

@@ -20,10 +20,8 @@ extension ActorCell {
     func stopChildren() {
         if parentReference == nil { system.endReport.beginShutdown() }
         if onStop == .cancelHandler { relations?.handler?.cancel() }
-        if let children = relations?.children {
-            children.close()
-            stopNextChildren()
-        }
+        relations?.children?.close()
+        stopNextChildren()
     }
 
     /// Stops the children one by one, youngest first, or all at once if `stopTogether` is set.

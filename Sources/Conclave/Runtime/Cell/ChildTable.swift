@@ -43,7 +43,8 @@ final class ChildTable: @unchecked Sendable {
         }
     }
 
-    func insert(_ child: ActorCell) throws(SpawnError) {
+    /// Returns the reason if the child is rejected.
+    func insert(_ child: ActorCell) -> SpawnError? {
         lock.lock()
         let freed = gone.take()
         var unwanted: AnyObject?
@@ -53,9 +54,9 @@ final class ChildTable: @unchecked Sendable {
             // Released outside the lock, because releasing a factory may run any `deinit`.
             withExtendedLifetime(unwanted) {}
         }
-        if isClosed { throw .parentStopping }
+        if isClosed { return .parentStopping }
         if let name = child.name {
-            guard names.insert(name).inserted else { throw .nameTaken(name) }
+            guard names.insert(name).inserted else { return .nameTaken(name) }
             child.ownsName = true
             // A new child with the same name replaces the ended one.
             unwanted = group?.takeEnded(name)?.factory
@@ -68,6 +69,7 @@ final class ChildTable: @unchecked Sendable {
         newest = entry
         if first == nil { first = entry }
         group?.live[child.number] = entry
+        return nil
     }
 
     /// The live child with that number. Only for a parent that restarts its children in groups.
@@ -151,8 +153,16 @@ final class ChildTable: @unchecked Sendable {
     /// Enables group restarts. The parent is then notified of every exit.
     func becomeGroup() { lock.withLock { group = GroupIndex() } }
 
-    /// Ended children that a group restart starts again, oldest first.
-    var ended: [EndedChild] { lock.withLock { group?.ended ?? [:] }.values.sorted { $0.number < $1.number } }
+    /// All children as the supervision sees them, including ended ones that a group restart starts again.
+    var supervised: [SupervisionState.Child] {
+        var children = all.map {
+            SupervisionState.Child(number: $0.number, restart: $0.restart, isSignificant: $0.isSignificant)
+        }
+        let ended = lock.withLock { group?.ended ?? [:] }
+        guard !ended.isEmpty else { return children }
+        children += ended.keys.map { SupervisionState.Child(number: $0, restart: .transient, hasEnded: true) }
+        return children.sorted { $0.number < $1.number }
+    }
 
     /// Removes and returns an ended child, to start it again. Nil if another child has taken its name.
     func takeEnded(_ number: ChildNumber) -> EndedChild? { lock.withLock { group?.takeEnded(number) } }
@@ -163,13 +173,12 @@ final class ChildTable: @unchecked Sendable {
     var isClosing: Bool { lock.withLock { isClosed } }
 
     func close() {
-        var freed = GoneChildren()
         lock.lock()
         isClosed = true
         let unwanted = group?.takeAllEnded()
-        swap(&freed, &gone)
+        var freed = exchange(&gone, with: GoneChildren())
         lock.unlock()
-        freed.release()
+        while let child = freed.take() { child.release() }
         withExtendedLifetime(unwanted) {}
     }
 
@@ -231,7 +240,7 @@ private struct GroupIndex {
 /// The table's references to children that are gone, linked by `previousSibling`. Guarded by its owner.
 ///
 /// Each spawn releases one. If one thread allocates memory and another frees it, the two contend for the
-/// allocator's lock, which costs more than an actor's whole life.
+/// allocator's lock, which costs more than an actor's whole life. Release them only outside the table's lock.
 private struct GoneChildren {
     private var first: Unmanaged<ActorCell>?
     private var count = 0
@@ -256,28 +265,6 @@ private struct GoneChildren {
         first = taken._withUnsafeGuaranteedRef { $0.previousSibling }
         count -= 1
         return taken
-    }
-
-    /// Releases the children. The caller must not hold the lock.
-    consuming func release() {
-        var next = first
-        while let child = next {
-            next = child._withUnsafeGuaranteedRef { $0.previousSibling }
-            child.release()
-        }
-    }
-}
-
-extension ChildTable {
-    /// All children as the supervision sees them, including ended ones that a group restart starts again.
-    var supervised: [SupervisionState.Child] {
-        var children = all.map {
-            SupervisionState.Child(number: $0.number, restart: $0.restart, isSignificant: $0.isSignificant)
-        }
-        let ended = ended
-        guard !ended.isEmpty else { return children }
-        children += ended.map { SupervisionState.Child(number: $0.number, restart: .transient, hasEnded: true) }
-        return children.sorted { $0.number < $1.number }
     }
 }
 
