@@ -108,7 +108,7 @@ extension ActorCell {
         guard life.phase == .running, let children = relations?.children else { return }
         var action = event(&children.supervision, system.timers.now) { children.supervised }
         while let current = action { action = perform(current, child) }
-        if let warning = children.supervision.takeWarning(), let endangered = find(warning.child, child) {
+        if let warning = children.supervision.warning.take(), let endangered = find(warning.child, child) {
             let left = warning.restartsLeft
             system.publishAndPrint(.restartsNearlyUsedUp(path: path, child: endangered.path, left: left))
         }

@@ -22,7 +22,7 @@ final class CellRelations {
     /// Other watches that are notified when this actor ends.
     var watches = WaitingLine<Watch>()
     /// This actor's watches on other actors.
-    var monitoring = WaitingLine<Watch>()
+    var monitoring = WaitingLine<ActorWatch>()
     /// Timers of the current incarnation that will still fire.
     var timers = WaitingLine<MessageTimer>()
     /// Names reserved in `started`. They become visible when it returns.
@@ -82,7 +82,7 @@ final class CellRelations {
         _ = watch.comesFirst ? listings.leave(watch.placeAtTarget) : watches.leave(watch.placeAtTarget)
     }
 
-    func endMonitor(_ watch: Watch) { _ = monitoring.leave(watch.placeAtWatcher) }
+    func endMonitor(_ watch: ActorWatch) { _ = monitoring.leave(watch.placeAtWatcher) }
 
     func deliverDowns(_ reason: ExitReason) {
         while let watch = listings.popFirst() { watch.deliverDown(reason) }

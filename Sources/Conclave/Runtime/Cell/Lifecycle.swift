@@ -44,8 +44,6 @@ struct Lifecycle {
     /// No incarnation follows: the parent has ordered the end of the actor, or its first start failed.
     private(set) var isFinal = false
 
-    init(restart: RestartType) { self.restart = restart }
-
     /// Whether an exit was requested but has not begun.
     var mustEnd: Bool { phase == .running && endReason != nil }
 
@@ -114,13 +112,8 @@ struct Lifecycle {
         switch phase {
         case .starting where finishesMail, .running where finishesMail:
             return wasOrdered ? .nothing : .finishMail
-        case .starting, .running:
-            beginEnding(order.reason)
-            return .beginEnding
-        case .ending:
-            guard order.kills else { return .limitTime }
-            endReason = .killed
-            return .killChildren
+        case .starting, .running: return receiveExit(order.reason)
+        case .ending: return order.kills ? receiveExit(.killed) : .limitTime
         case .suspended: return order.isFinal ? .terminate(endReason ?? order.reason) : .confirm
         case .terminated: return .nothing
         }

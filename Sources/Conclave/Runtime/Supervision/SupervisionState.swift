@@ -45,9 +45,8 @@ struct SupervisionState {
     private struct Group {
         /// Children to stop, in start order. The last one stops first.
         var stops: [ChildNumber] = []
-        /// Children to start, in order. Those before `nextStart` have been started.
-        var starts: [ChildNumber] = []
-        var nextStart = 0
+        /// Children that are still to start, in order.
+        var starts: ArraySlice<ChildNumber> = []
         /// Children in `stops` that ended before their turn.
         var ended: Set<ChildNumber> = []
         /// Children in `starts` that have ended and cannot be restarted.
@@ -67,10 +66,7 @@ struct SupervisionState {
         }
 
         mutating func nextToStart() -> ChildNumber? {
-            while nextStart < starts.count {
-                defer { nextStart += 1 }
-                if !gone.contains(starts[nextStart]) { return starts[nextStart] }
-            }
+            while let child = starts.popFirst() { if !gone.contains(child) { return child } }
             return nil
         }
     }
@@ -83,8 +79,9 @@ struct SupervisionState {
     }
 
     var rules: SupervisionRules
+    /// The last event's warning. The caller takes it.
+    var warning: Warning?
     private var budget = RestartBudget()
-    private var warning: Warning?
     private var progress = Progress.none
     private var group = Group()
     /// Unhandled failures, oldest first. Invariant: empty between events, except during a group restart.
@@ -164,9 +161,6 @@ struct SupervisionState {
         return shutsDown(after: child, byItself, children) ? .shutDown : nil
     }
 
-    /// Returns and clears the last event's warning.
-    mutating func takeWarning() -> Warning? { warning.take() }
-
     // MARK: Decisions
 
     private mutating func shutsDown(after child: Child, _ byItself: Bool, _ children: () -> [Child]) -> Bool {
@@ -202,7 +196,7 @@ struct SupervisionState {
         }
         group = Group(
             stops: affected.filter { !$0.hasEnded && $0.number != failure.child }.map(\.number),
-            starts: affected.filter { $0.restart != .temporary }.map(\.number),
+            starts: affected.filter { $0.restart != .temporary }.map(\.number)[...],
             notBefore: failure.notBefore
         )
         return advance(now, children)

@@ -2,15 +2,13 @@ internal import Synchronization
 
 /// Waits for the end of an actor. The watching and the watched actor both store it and remove it.
 class Watch: @unchecked Sendable {
-    // SAFETY: `target` is constant, `active` is atomic, and each `place…` property is used by only one actor.
+    // SAFETY: `target` is constant, `active` is atomic, and only the target uses `placeAtTarget`.
     let target: ActorCell
     /// Whether this watch is notified before monitors, so that they see up-to-date lists of actors.
     let comesFirst: Bool
     private let active = Atomic<Bool>(true)
     /// The place among the target's watches. Belongs to the holder of the target's scheduling right.
     var placeAtTarget: WaitingLine<Watch>.Ticket = 0
-    /// The place among the watcher's monitors. Belongs to the watcher.
-    var placeAtWatcher: WaitingLine<Watch>.Ticket = 0
 
     init(target: ActorCell, comesFirst: Bool = false) {
         self.target = target
@@ -19,8 +17,6 @@ class Watch: @unchecked Sendable {
 
     /// Relaxed: a stale value only costs the target a needless DOWN. The watcher always sees its own cancellation.
     var isActive: Bool { active.load(ordering: .relaxed) }
-
-    var watcher: ActorCell? { nil }
 
     /// Registers with the target. A target that has ended answers at once.
     func begin() { target.header.post(.watch(self)) }
@@ -37,12 +33,14 @@ class Watch: @unchecked Sendable {
 
 /// An actor's monitor of another. The DOWN arrives after all messages that the other sent.
 final class ActorWatch: Watch, @unchecked Sendable {
-    // SAFETY: `write` is only called by the watching actor, and changes only in `deinit`.
-    private let watchingCell: ActorCell
+    // SAFETY: only the watcher uses `placeAtWatcher` and calls `write`, which changes only in `deinit`.
+    let watcher: ActorCell
+    /// The place among the watcher's monitors.
+    var placeAtWatcher: WaitingLine<ActorWatch>.Ticket = 0
     private var write: MessageWriter<ExitReason>?
 
     init(watcher: ActorCell, target: ActorCell, _ write: @escaping MessageWriter<ExitReason>) {
-        watchingCell = watcher
+        self.watcher = watcher
         self.write = write
         super.init(target: target)
     }
@@ -50,13 +48,11 @@ final class ActorWatch: Watch, @unchecked Sendable {
     /// Avoids recursive release, because the closure may own another monitor.
     deinit { ThreadState.current.release(write as Any) { write = nil } }
 
-    override var watcher: ActorCell? { watchingCell }
-
     override func deliverDown(_ reason: ExitReason) {
         guard isActive else { return }
-        watchingCell.deliver { [self] destination in
+        watcher.deliver { [self] destination in
             guard isActive, let write else { return false }
-            watchingCell.relations?.endMonitor(self)
+            watcher.relations?.endMonitor(self)
             write(reason, destination)
             return true
         }
@@ -80,10 +76,37 @@ extension ActorCell {
     /// Relaxed: the flag is set before any watcher is notified, and the notification makes it visible. Other threads
     /// may miss an end that is in progress. The watch of a registry, group or topic then removes the actor again.
     var isKnownToHaveEnded: Bool { header.pointee.isTerminated.load(ordering: .relaxed) }
+
+    /// Waits until this actor has ended or the task is cancelled.
+    func waitForEnd() async throws(CancellationError) -> ExitReason {
+        if Task.isCancelled { throw CancellationError() }
+        let sleeper = Sleeper()
+        let ending = Guarded<ExitReason?>(nil)
+        let watch = CallbackWatch(target: self) { reason in
+            ending.withLock { $0 = reason }
+            sleeper.fire()
+        }
+        watch.begin()
+        await sleeper.wait()
+        if let reason = ending.withLock({ $0 }) { return reason }
+        watch.cancel()
+        throw CancellationError()
+    }
+
+    /// Waits until this actor has ended, even if the calling task is cancelled.
+    func waitForEndRegardless() async -> ExitReason {
+        await withCheckedContinuation { continuation in
+            CallbackWatch(target: self) { continuation.resume(returning: $0) }.begin()
+        }
+    }
+}
+
+extension ActorRef {
+    package func terminatedRegardless() async -> ExitReason { await cell.waitForEndRegardless() }
 }
 
 /// A monitor that `Context.monitor` made, for `Context.demonitor`.
 public struct Monitor: @unchecked Sendable {
     // SAFETY: a watch may be used from any thread.
-    let watch: Watch
+    let watch: ActorWatch
 }
