@@ -32,11 +32,9 @@ extension ActorCell {
     }
 
     func publishAbandonment(isAbandoned: Bool) {
-        system.publishAndPrint(
-            .handlerOverdue(
-                OverdueHandler(actor: path, messageType: header.pointee.runtime.messageType, isAbandoned: isAbandoned)
-            )
-        )
+        let type = header.pointee.runtime.messageType
+        let handler = OverdueHandler(actor: path, messageType: type, isAbandoned: isAbandoned)
+        system.publishAndPrint(.handlerOverdue(handler))
     }
 
     /// Ends the incarnation after the thread that ran it was lost. Releases the scheduling right.
@@ -106,8 +104,7 @@ final class AbandonedCode: @unchecked Sendable {
     func enqueue(_ job: HandlerJob) {
         let wasTaken = turn.withLock { turn in
             turn.waiting.append(job)
-            defer { turn.isTaken = true }
-            return turn.isTaken
+            return exchange(&turn.isTaken, with: true)
         }
         if wasTaken { return }
         cell.system.scheduler.schedule(mayBlock: cell.header.pointee.runsOnOwnThread) {
@@ -122,8 +119,7 @@ final class AbandonedCode: @unchecked Sendable {
         let thread = ThreadState.current
         thread.leave()
         thread.cutOff()
-        let before = thread.pointee.current
-        thread.pointee.current = nil
+        let before = exchange(&thread.pointee.current, with: nil)
         defer { thread.pointee.current = before }
         while incarnation.pointee.isAwaiting {
             let job = turn.withLock { turn in

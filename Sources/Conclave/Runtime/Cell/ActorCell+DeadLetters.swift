@@ -69,41 +69,37 @@ extension ActorCell {
     func drainTerminated(sender: IncarnationPointer?, atMost limit: Int = .max, isFirst: Bool = false) -> Bool {
         let thread = ThreadState.current
         return thread.withAskFailure(exitReason.map { .afterEnd($0) } ?? .noProcess) {
-            drain(sender, limit, isFirst, thread)
-        }
-    }
-
-    private func drain(_ sender: IncarnationPointer?, _ limit: Int, _ isFirst: Bool, _ thread: ThreadPointer) -> Bool {
-        var left = limit
-        while let waiting = lane?.take().node {
-            if isFirst, waiting.pointee.kind == .message { noteLeftBehind() }
-            discard(waiting, nil, .ended(exitReason ?? .noProcess))
-            NodePool.free(waiting, thread)
-            left -= 1
-            if left == 0 { return false }
-        }
-        var sender = sender
-        var pause = Pause()
-        var node = header.pointee.head.unsafelyUnwrapped
-        while true {
-            for mail in header.takeSystemMail() { handle(mail) }
-            if isFirst, node.pointee.kind == .message { noteLeftBehind() }
-            discard(node, sender, .ended(exitReason ?? .noProcess))
-            sender = nil  // the other messages may have other senders
-            let next = node.pointee.next.load(ordering: .acquiring)
-            if next != 0 {
-                NodePool.free(node, thread)
-                node = NodePointer.at(next)
-                header.pointee.head = node
+            var left = limit
+            while let waiting = lane?.take().node {
+                if isFirst, waiting.pointee.kind == .message { noteLeftBehind() }
+                discard(waiting, nil, .ended(exitReason ?? .noProcess))
+                NodePool.free(waiting, thread)
                 left -= 1
-                if left <= 0 { return false }
-                continue
+                if left == 0 { return false }
             }
-            if header.becomeIdle(after: node) {
-                NodePool.free(node, thread)
-                return true
+            var sender = sender
+            var pause = Pause()
+            var node = header.pointee.head.unsafelyUnwrapped
+            while true {
+                for mail in header.takeSystemMail() { handle(mail) }
+                if isFirst, node.pointee.kind == .message { noteLeftBehind() }
+                discard(node, sender, .ended(exitReason ?? .noProcess))
+                sender = nil  // the other messages may have other senders
+                let next = node.pointee.next.load(ordering: .acquiring)
+                if next != 0 {
+                    NodePool.free(node, thread)
+                    node = NodePointer.at(next)
+                    header.pointee.head = node
+                    left -= 1
+                    if left <= 0 { return false }
+                    continue
+                }
+                if header.becomeIdle(after: node) {
+                    NodePool.free(node, thread)
+                    return true
+                }
+                pause.wait()
             }
-            pause.wait()
         }
     }
 
@@ -119,17 +115,15 @@ extension ActorCell {
             publishDeadLetter(sender: sender, reason)
         }
     }
-}
 
-// MARK: - Refused messages
-
-extension ActorCell {
-    func refuse(_ message: NodePointer, _ reason: DeadLetter.Reason) {
-        refuse(message, sender: ThreadState.current.pointee.current, reason)
-    }
+    // MARK: Refused messages
 
     /// Turns a message, or a signal that carries a closure, into a dead letter. The node must not be in the mailbox.
-    func refuse(_ message: NodePointer, sender: IncarnationPointer?, _ reason: DeadLetter.Reason) {
+    func refuse(
+        _ message: NodePointer,
+        sender: IncarnationPointer? = ThreadState.current.pointee.current,
+        _ reason: DeadLetter.Reason
+    ) {
         let failure: AskError
         switch reason {
         case .mailboxFull:
@@ -145,9 +139,7 @@ extension ActorCell {
 
     func publishOverflow() {
         system.counters.withLock { $0.overflows += 1 }
-        system.publish(
-            .mailboxOverflowed(path: path, bounded.overflow, overflows: bounded.counts.overflows)
-        )
+        system.publish(.mailboxOverflowed(path: path, bounded.overflow, overflows: bounded.counts.overflows))
     }
 
     func publishDeadLetter(sender: IncarnationPointer?, _ reason: DeadLetter.Reason) {

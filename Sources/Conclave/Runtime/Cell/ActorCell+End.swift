@@ -5,10 +5,9 @@ internal import Synchronization
 extension ActorCell {
     /// A message found the mailbox full, and the overflow policy is `fail`.
     func failOverOverflow() {
-        guard let lane else { preconditionFailure("\(path) has no bounded mailbox") }
-        lane.noteFailure()
+        bounded.noteFailure()
         guard life.phase == .running else { return }  // it ends anyway
-        beginEnding(.failed(MailboxOverflow(capacity: lane.capacity)))
+        beginEnding(.failed(MailboxOverflow(capacity: bounded.capacity)))
     }
 
     /// Ends the incarnation, for `reason` or for the reason that a handler gave.
@@ -27,8 +26,7 @@ extension ActorCell {
     /// Stops the children one by one, youngest first, or all at once if `stopTogether` is set.
     private func stopNextChildren() {
         guard let children = relations?.children, let last = children.last else { return }
-        var isKilled = false
-        if case .killed = life.endReason { isKilled = true }
+        let isKilled = if case .killed = life.endReason { true } else { false }
         // A handler that is allowed to finish may still need the children. `isLastChildGone` stops them later.
         if onStop == .finishHandler, incarnation.pointee.isAwaiting, !isKilled { return }
         children.stoppingChild = last

@@ -56,8 +56,10 @@ final class MessageWork: @unchecked Sendable {
         ThreadState.current.noteSend()
         place = target.require().work.join(self)
         let baggage = target.packBaggage()
+        // A simulation must run all tasks itself. In production, work must not occupy the actors' worker threads.
+        let executor: (any TaskExecutor)? = target.system.onOutsider == nil ? nil : target.system.scheduler
         // Detached, so that it inherits nothing from a task that has lent this thread.
-        task = Task.detached(executorPreference: target.system.executorOfWork) { [self] in
+        task = Task.detached(executorPreference: executor) { [self] in
             do {
                 try await baggage.bindAwaiting { finish(Result<Value, any Error>.success(try await work()), baggage) }
             } catch {
@@ -86,9 +88,4 @@ final class MessageWork: @unchecked Sendable {
             return true
         }
     }
-}
-
-extension ActorSystem {
-    /// A simulation must run all tasks itself. In production, work must not occupy the actors' worker threads.
-    fileprivate var executorOfWork: (any TaskExecutor)? { onOutsider == nil ? nil : scheduler }
 }

@@ -58,8 +58,7 @@ extension UnsafeMutablePointer where Pointee == CellHeader {
     /// flushes what its last messages have buffered.
     @usableFromInline
     func takeLastBatchEnd() -> Bool {
-        guard let relations = pointee.cell.relations, relations.owesLastBatchEnd else { return false }
-        relations.owesLastBatchEnd = false
-        return true
+        guard let relations = pointee.cell.relations else { return false }
+        return exchange(&relations.owesLastBatchEnd, with: false)
     }
 }

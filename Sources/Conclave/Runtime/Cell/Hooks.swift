@@ -48,8 +48,7 @@ extension AsyncBehavior {
     public static func startBehavior(_ runnable: RunnableCell) throws {
         runnable.incarnation.pointee.defaultHook = nil
         try makeAndStart(runnable.incarnation)
-        guard runnable.incarnation.pointee.defaultHook == .started else { return }
-        beginStarted(runnable)
+        if runnable.incarnation.pointee.defaultHook == .started { beginStarted(runnable) }
     }
 
     /// Calls `stopping`, unless `reason` is `killed`, and destroys the behaviour unless the hook is suspended.
@@ -102,9 +101,8 @@ extension UnsafeMutablePointer where Pointee == Incarnation {
         }
         if begun == nil { return false }
         // The spawner may be a task that can lend this thread. The hook's task must not use that permission.
-        let (current, lendings) = (thread.pointee.current, thread.pointee.lendingsLeft)
-        thread.pointee.current = self
-        thread.pointee.lendingsLeft = 0
+        let lendings = exchange(&thread.pointee.lendingsLeft, with: 0)
+        let current = exchange(&thread.pointee.current, with: self)
         executor.runFirstJob()
         thread.pointee.current = current
         thread.pointee.lendingsLeft = lendings

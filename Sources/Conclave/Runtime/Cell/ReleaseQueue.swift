@@ -43,11 +43,7 @@ extension UnsafeMutablePointer where Pointee == ThreadState {
         }
     }
 
-    private func beginReleasing() -> Bool {
-        if pointee.releases.pointee.isReleasing { return false }
-        pointee.releases.pointee.isReleasing = true
-        return true
-    }
+    private func beginReleasing() -> Bool { !exchange(&pointee.releases.pointee.isReleasing, with: true) }
 
     private func endReleasing() {
         if !pointee.releases.pointee.items.isEmpty { releaseRest() }

@@ -204,8 +204,7 @@ extension RunnableCell {
     @inline(__always)
     private func runUnwatched() -> Bool {
         let thread = ThreadState.current
-        let before = thread.pointee.current
-        thread.pointee.current = incarnation
+        let before = exchange(&thread.pointee.current, with: incarnation)
         defer { thread.pointee.current = before }
         thread.enter(incarnation)
         let runtime = header.pointee.runtime
