@@ -58,6 +58,22 @@
             await #expect(processExitsWith: .signal(trapSignal)) { try await trap(times: 4, limit: 3) }
         }
 
+        @Test("a trapped thread counts once in the thread budget, with or without a standby")
+        func budget() async {
+            await #expect(processExitsWith: .success) {
+                let system = ActorSystem("budget", trapIsolation: .upTo(4))
+                let ends = Journal<String>()
+                system.onEvent { if case .actorStopped(let path, _) = $0 { ends.note(path) } }
+                let own = SpawnOptions(runsOn: .ownThread)
+                for options in [SpawnOptions(), own, own.with(standby: .actor)] {
+                    try system.spawn(options: options) { Puppet() }.act { _ in trap("overflow") }
+                }
+                try #require(await ends.first(3).count == 3)
+                await system.shutdown()
+                #expect(ThreadBudget.inUse == 3)
+            }
+        }
+
         @Test("a task survives the trap of the actor that it asks")
         func asker() async {
             await #expect(processExitsWith: .success) {

@@ -224,10 +224,13 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
         lock.withLock { updateSeating { $0.beginOwnThread() } }
         let start: @Sendable () -> Void = { [self] in
             queue.async { [self] in
+                let thread = ThreadState.current
+                thread.pointee.isInBudget = isCounted
                 traps.isolate(code)
+                thread.pointee.isInBudget = false
                 if isCounted { ThreadBudget.giveBack() }
-                let thread = UInt(bitPattern: ThreadState.current)
-                lock.withLock { updateSeating { $0.endOwnThread(thread) } }
+                let address = UInt(bitPattern: thread)
+                lock.withLock { updateSeating { $0.endOwnThread(address) } }
                 reportIfStopped()
             }
         }

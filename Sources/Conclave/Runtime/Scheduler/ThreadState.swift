@@ -34,6 +34,8 @@ struct ThreadState: ~Copyable {
     @usableFromInline var worker: WorkerPointer?
     /// Whether this thread stands in for busy workers. See `Standby`.
     var isStandby = false
+    /// Whether this thread runs code for which `runOnOwnThread` has reserved it in `ThreadBudget`.
+    var isInBudget = false
     /// The incarnation whose handler runs on this thread, if any.
     @usableFromInline var current: IncarnationPointer?
     /// The `FirstStart` of the actor that is being spawned, until its behaviour is made.

@@ -91,9 +91,9 @@ extension DispatchScheduler {
     func handleTrap(_ thread: ThreadPointer, _ incarnation: IncarnationPointer, _ signal: TrapSignal) {
         lock.lock()
         visitors += 1
+        // The thread is lost forever. If it has a reservation, it keeps that one.
+        if !thread.pointee.isInBudget { ThreadBudget.takeBeyondLimit() }
         if let seat = seats.first(where: { $0.thread == thread }) {
-            // Count the worker's thread as lost forever. An actor's own thread (the other branch) is already counted.
-            ThreadBudget.takeBeyondLimit()
             updateSeating { $0.lose(seat.index) }
             handOnPolling()
             seat.thread = nil
