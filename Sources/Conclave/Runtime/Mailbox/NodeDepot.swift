@@ -74,11 +74,3 @@ final class NodeDepot: @unchecked Sendable {
         return partitionPoint(below: sorted.count) { sorted[$0] > address } - 1
     }
 }
-
-extension FreeList {
-    fileprivate mutating func push(_ node: NodePointer) {
-        node.pointee.next.store(first, ordering: .relaxed)
-        first = node.address
-        count += 1
-    }
-}

@@ -26,6 +26,12 @@ struct FreeList {
     /// The first free node's address, or 0.
     @usableFromInline var first: UInt = 0
     @usableFromInline var count: Int = 0
+
+    mutating func push(_ node: NodePointer) {
+        node.pointee.next.store(first, ordering: .relaxed)
+        first = node.address
+        count += 1
+    }
 }
 
 /// Allocates mailbox nodes from a free list for each thread and size. A shared depot balances the lists.
@@ -102,11 +108,8 @@ enum NodePool {
         _ thread: ThreadPointer
     ) {
         let sizeClass = classOfMemory(byteCount, alignment)
-        if sizeClass == SizeClass.unpooled {
-            memory.deallocate()
-        } else {
-            free(initializeNode(memory, sizeClass), thread)
-        }
+        guard sizeClass != SizeClass.unpooled else { return memory.deallocate() }
+        free(initializeNode(memory, sizeClass), thread)
     }
 
     @inline(__always)
@@ -134,13 +137,9 @@ enum NodePool {
         let size = SizeClass.nodeSizeBytes(sizeClass)
         let slab = UnsafeMutableRawPointer.allocate(byteCount: size * magazineSize, alignment: 64)
         depot(sizeClass).addSlab(slab)
-        var first: UInt = 0
-        for position in (0..<magazineSize).reversed() {
-            let node = initializeNode(slab + position * size, sizeClass)
-            node.pointee.next.store(first, ordering: .relaxed)
-            first = node.address
-        }
-        list.pointee = FreeList(first: first, count: magazineSize)
+        var fresh = FreeList()
+        for position in (0..<magazineSize).reversed() { fresh.push(initializeNode(slab + position * size, sizeClass)) }
+        list.pointee = fresh
     }
 
     /// Moves whole magazines to the depot until fewer than `keeping` + `magazineSize` nodes are left.
@@ -181,7 +180,11 @@ enum NodePool {
 
     /// Nodes in use, including the memory of actors. Call this only while no thread sends or runs actors.
     static var inUse: Int {
-        trimming.withLock { _ in depots.reduce(unpooled.sum - ThreadState.freeNodes) { $0 + $1.lentCount } }
+        trimming.withLock { _ in
+            var count = depots.reduce(unpooled.sum) { $0 + $1.lentCount }
+            ThreadState.forEach { for size in 0..<SizeClass.count { count -= $0.pointee.freeLists[size].count } }
+            return count
+        }
     }
 
     private static func depot(_ sizeClass: UInt32) -> NodeDepot { depots[Int(sizeClass)] }

@@ -1,10 +1,7 @@
-// Keeps a system responsive while long batches occupy all processors.
-
-internal import Synchronization
-
 /// Decides when a worker in a long batch offers its processor to other threads. A plain value.
 ///
 /// The kernel lets a woken thread wait for milliseconds behind a running one, and an ask of a task wakes two threads.
+/// The offers keep a system responsive while long batches occupy all processors.
 struct Breather {
     /// Nanoseconds.
     static var interval: UInt64 { 50_000 }
@@ -30,22 +27,5 @@ struct Breather {
         let lost = min(now - last, Self.period / Self.parts)
         if lost >= BatchLimit.nanoseconds { evenAt = max(evenAt, now) + lost * Self.parts }
         last = now
-    }
-}
-
-extension UnsafeMutablePointer where Pointee == ThreadState {
-    /// Called during a long batch. Returns true if the batch must end, because work from other threads waits.
-    func breathe(at now: UInt64) -> Bool {
-        pointee.worker?.pointee.withScheduler { scheduler in
-            // Relaxed: a hint.
-            guard scheduler.awake.load(ordering: .relaxed) >= ActorSystem.processorCount else { return false }
-            var breather = pointee.breather
-            if breather.isDue(at: now) {
-                Pause.offerProcessor()
-                breather.note(returnAt: MonotonicClock.now)
-            }
-            pointee.breather = breather
-            return scheduler.hasSharedWork
-        } ?? false
     }
 }

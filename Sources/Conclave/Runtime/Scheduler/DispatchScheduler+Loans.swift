@@ -51,14 +51,11 @@ extension DispatchScheduler {
     private func scheduleLoanCheck(after wait: UInt64) {
         if loans.isOn.exchange(true, ordering: .relaxed) { return }
         Self.watchQueue.asyncAfter(deadline: .now() + .nanoseconds(Int(clamping: wait))) { [weak self] in
-            self?.checkLoans()
+            guard let self else { return }
+            lock.withLock { visitors += 1 }
+            reportLoans()
+            visitorLeft()
         }
-    }
-
-    private func checkLoans() {
-        lock.withLock { visitors += 1 }
-        reportLoans()
-        visitorLeft()
     }
 
     private func reportLoans() {
@@ -71,8 +68,7 @@ extension DispatchScheduler {
         if let next { scheduleLoanCheck(after: next) }
         let onBlocked = lock.withLock { watch.onBlocked }
         for loan in open where long.contains(loan.thread) {
-            let type = loan.actor.header.pointee.runtime.messageType
-            onBlocked(BlockedWorker(actor: loan.actor.path, messageType: type, isReplaced: false))
+            onBlocked(BlockedWorker(running: loan.actor, isReplaced: false))
         }
     }
 }

@@ -24,22 +24,11 @@ extension DispatchScheduler {
     package func expectEnd(by deadline: UInt64) {
         // Sequentially consistent, like the preceding post of the order. A check resets this value before it reads the
         // system lanes. So either the check sees our deadline, or we see the reset and schedule another check.
-        var next = nextOverdueCheck.load(ordering: .sequentiallyConsistent)
-        while deadline < next {
-            let (done, now) = nextOverdueCheck.compareExchange(
-                expected: next,
-                desired: deadline,
-                ordering: .sequentiallyConsistent
-            )
-            if done {
-                let now = MonotonicClock.now
-                return checkForOverdueCode(after: deadline > now ? deadline - now : 0)
-            }
-            next = now
-        }
-    }
-
-    private func checkForOverdueCode(after wait: UInt64) {
+        guard deadline < nextOverdueCheck.load(ordering: .sequentiallyConsistent),
+            deadline < nextOverdueCheck.min(deadline, ordering: .sequentiallyConsistent).oldValue
+        else { return }
+        let now = MonotonicClock.now
+        let wait = deadline > now ? deadline - now : 0
         Self.watchQueue.asyncAfter(deadline: .now() + .nanoseconds(Int(clamping: wait))) { [weak self] in
             guard let self else { return }
             nextOverdueCheck.store(.max, ordering: .sequentiallyConsistent)

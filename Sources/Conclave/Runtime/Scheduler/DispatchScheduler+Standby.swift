@@ -42,9 +42,8 @@ final class StandbySlot: Sendable {
         guard state.load(ordering: .relaxed) > Self.ticketBit, wasSeen.exchange(true, ordering: .relaxed) else {
             return nil
         }
-        return CellPointer(
-            bitPattern: state.bitwiseAnd(Self.ticketBit, ordering: .acquiring).oldValue & ~Self.ticketBit
-        )
+        let before = state.bitwiseAnd(Self.ticketBit, ordering: .acquiring).oldValue
+        return CellPointer(bitPattern: before & ~Self.ticketBit)
     }
 }
 

@@ -16,6 +16,12 @@ public struct BlockedWorker: Sendable {
     public let isReplaced: Bool
 }
 
+extension BlockedWorker {
+    init(running actor: ActorCell?, isReplaced: Bool) {
+        self.init(actor: actor?.path, messageType: actor?.header.pointee.runtime.messageType, isReplaced: isReplaced)
+    }
+}
+
 extension DispatchScheduler {
     /// The watchdog's state. Guarded by the scheduler's lock.
     struct Watch {
@@ -104,13 +110,9 @@ extension DispatchScheduler {
         lock.lock()
         let othersAreStuck = seating.seats.contains(.stuck)
         for seat in seats {
-            switch seating[seat.index] {
-            case .running:
-                // Relaxed: only tells whether the thread runs anything.
-                guard let thread = seat.thread, thread.pointee.running.load(ordering: .relaxed) != 0 else {
-                    watch.detector.forget(seat.index)
-                    continue
-                }
+            let occupancy = seating[seat.index]
+            // Relaxed: only tells whether the thread runs anything.
+            if occupancy == .running, let thread = seat.thread, thread.pointee.running.load(ordering: .relaxed) != 0 {
                 let batches = seat.worker.pointee.batches.load(ordering: .relaxed)
                 guard watch.detector.isStuck(seat.index, batches: batches, othersAreStuck: othersAreStuck) else {
                     continue
@@ -121,10 +123,8 @@ extension DispatchScheduler {
                     guard seat.worker.pointee.batches.load(ordering: .relaxed) == batches else { return }
                     found.append((actor, replace(seat) { $0.replace(seat.index, reserve: ThreadBudget.take) }))
                 }
-            case .stuck: break
-            default:
+            } else if occupancy != .stuck {
                 watch.detector.forget(seat.index)
-                continue
             }
             // This cannot race with `takeNext`: the stuck thread must first check in under the lock.
             if seating[seat.index] == .stuck, shareItems(of: seat.worker) { rescued = true }
@@ -133,23 +133,14 @@ extension DispatchScheduler {
         let goesOn = isWave || seating.awake > 0
         if goesOn { requirePollingIfUnused() } else { watch.end() }
         let onBlocked = watch.onBlocked
-        let isVisitor = !found.isEmpty
-        if isVisitor { visitors += 1 }
+        if !found.isEmpty { visitors += 1 }
         lock.unlock()
         // End the batch at once: the watchdog would not detect another blocking message in it.
         for (actor, isReplaced) in found where isReplaced { actor?.header.post(.endBatch) }
         if goesOn { scheduleCheck(isWave: isWave) }
         if rescued || !found.isEmpty || isPollingDue.load(ordering: .relaxed) { notifyOfWork() }
-        for (actor, isReplaced) in found {
-            onBlocked(
-                BlockedWorker(
-                    actor: actor?.path,
-                    messageType: actor?.header.pointee.runtime.messageType,
-                    isReplaced: isReplaced
-                )
-            )
-        }
-        return isVisitor
+        for (actor, isReplaced) in found { onBlocked(BlockedWorker(running: actor, isReplaced: isReplaced)) }
+        return !found.isEmpty
     }
 
     /// Lets another worker take this one's place, unless `change` refuses. The caller holds the lock.
@@ -159,5 +150,4 @@ extension DispatchScheduler {
         seat.worker.pointee.needsCheckIn.store(true, ordering: .relaxed)
         return true
     }
-
 }

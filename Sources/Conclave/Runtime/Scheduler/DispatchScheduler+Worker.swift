@@ -141,7 +141,7 @@ extension DispatchScheduler {
         // Acquiring: all workers below this number are initialised.
         let count = seatCount.load(ordering: .acquiring)
         for offset in 1..<max(count, 1) {
-            let victim = worker((thief.pointee.index + offset) % count)
+            let victim = workers[(thief.pointee.index + offset) % count]
             if let item = thief.pointee.runQueue.steal(from: victim.pointee.runQueue) { return item }
         }
         return nil

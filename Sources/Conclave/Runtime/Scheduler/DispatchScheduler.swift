@@ -44,7 +44,7 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
     private let sharedCount = Atomic<Int>(0)
 
     /// The workers of `seats`, readable without the lock.
-    private let workers: UnsafeMutablePointer<WorkerPointer>
+    let workers: UnsafeMutablePointer<WorkerPointer>
     let seatCount = Atomic<Int>(0)
     private let seatLimit: Int
     /// The maximum number of threads that run actors at a time. Exceeded briefly when a blocked handler resumes.
@@ -99,8 +99,6 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
         for _ in 0..<seating.takeFreedReservations() { ThreadBudget.giveBack() }
         return result
     }
-
-    func worker(_ index: Int) -> WorkerPointer { workers[index] }
 
     /// False with trap isolation: a trap would lose the task along with its thread.
     package var allowsTaskThreads: Bool { !traps.areSurvived }
@@ -200,11 +198,8 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
     var isWorkQueued: Bool {
         // Sequentially consistent (see `notifyOfWork`): a thread that queues work later sees the caller's decrement.
         atomicMemoryFence(ordering: .sequentiallyConsistent)
-        if sharedCount.load(ordering: .relaxed) > 0 || isPollingDue.load(ordering: .relaxed) { return true }
-        for index in 0..<seatCount.load(ordering: .acquiring) where !workers[index].pointee.runQueue.isEmpty {
-            return true
-        }
-        return false
+        if hasSharedWork || isPollingDue.load(ordering: .relaxed) { return true }
+        return (0..<seatCount.load(ordering: .acquiring)).contains { !workers[$0].pointee.runQueue.isEmpty }
     }
 
     // MARK: Actors with a thread of their own
@@ -265,12 +260,9 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
 
     func reportIfStopped() {
         lock.lock()
-        var waiters: [CheckedContinuation<Void, Never>] = []
-        var poller: (any ReadinessPoller)?
-        if isStopping, seating.isVacant, visitors == 0 {
-            swap(&waiters, &stopWaiters)
-            swap(&poller, &polling.poller)
-        }
+        let hasStopped = isStopping && seating.isVacant && visitors == 0
+        let waiters = hasStopped ? exchange(&stopWaiters, with: []) : []
+        let poller = hasStopped ? polling.poller.take() : nil
         lock.unlock()
         if poller != nil { ThreadBudget.giveBack() }
         for waiter in waiters { waiter.resume() }
@@ -278,11 +270,4 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
 
     /// Whether a caller waits in `shutdown`. Read under the lock.
     var isAwaited: Bool { !stopWaiters.isEmpty }
-
-    /// The number of threads in use, for tests and snapshots.
-    package var threadCount: Int {
-        lock.withLock { seating.threadCount }
-    }
-    /// The number of workers that count as awake. 0 if there are no threads. For tests.
-    package var awakeCount: Int { awake.load(ordering: .relaxed) }
 }

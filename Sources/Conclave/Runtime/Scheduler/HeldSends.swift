@@ -5,8 +5,6 @@ final class HeldSends {
     /// Skips exclusivity checks, because the flag is read after every action and only one thread uses it.
     @exclusivity(unchecked) @usableFromInline private(set) var isEmpty = true
 
-    init() {}
-
     @usableFromInline
     func hold(_ send: @escaping () -> Void) { sends.append(send) }
 

@@ -34,8 +34,5 @@ final class Seat: @unchecked Sendable {
         DispatchQueue(label: "conclave.worker").async { owner.takeRetainedValue().run(self) }
     }
 
-    deinit {
-        worker.deinitialize(count: 1)
-        worker.deallocate()
-    }
+    deinit { worker.deinitialize(count: 1).deallocate() }
 }

@@ -3,33 +3,22 @@
 /// If the count is the same at five consecutive checks, one handler has held the worker for four to five periods. If
 /// other workers are stuck already, two checks are enough, and checks come twice as often. Otherwise a wave of blocking
 /// handlers would delay all actors by the full time for each set of workers that it blocks.
-package struct StallDetector {
+struct StallDetector {
     /// The number of checks within the time that a handler may hold its worker.
-    package static let checksPerPatience: UInt64 = 5
+    static let checksPerPatience: UInt64 = 5
     private static let checksInAWave: UInt64 = 2
 
-    private struct Sighting {
-        var batches: UInt32
-        /// How many checks found this count since the worker was last reported stuck, including the first.
-        var checks: UInt64
-    }
-    private var sightings: [Int: Sighting] = [:]
-
-    package init() {}
+    /// By worker. `checks` is how many found this count since the worker was last reported stuck, including the first.
+    private var sightings: [Int: (batches: UInt32, checks: UInt64)] = [:]
 
     /// Checks a worker that is running something. Returns true if it is stuck. Reports it again after the same number
     /// of checks, in case the caller could not replace it.
-    package mutating func isStuck(_ worker: Int, batches: UInt32, othersAreStuck: Bool) -> Bool {
-        guard var sighting = sightings[worker], sighting.batches == batches else {
-            sightings[worker] = Sighting(batches: batches, checks: 1)
-            return false
-        }
-        sighting.checks += 1
-        let isStuck = sighting.checks >= (othersAreStuck ? Self.checksInAWave : Self.checksPerPatience)
-        if isStuck { sighting.checks = 1 }
-        sightings[worker] = sighting
+    mutating func isStuck(_ worker: Int, batches: UInt32, othersAreStuck: Bool) -> Bool {
+        let checks = sightings[worker].map { $0.batches == batches ? $0.checks + 1 : 1 } ?? 1
+        let isStuck = checks >= (othersAreStuck ? Self.checksInAWave : Self.checksPerPatience)
+        sightings[worker] = (batches, isStuck ? 1 : checks)
         return isStuck
     }
 
-    package mutating func forget(_ worker: Int) { sightings[worker] = nil }
+    mutating func forget(_ worker: Int) { sightings[worker] = nil }
 }

@@ -4,47 +4,35 @@ internal import ConclavePlatform
 internal import Synchronization
 
 extension ThreadState {
-    /// The number of nodes in all free lists. See `NodePool.inUse` for when it may be read.
-    static var freeNodes: Int {
-        all.withLock { states in
-            states.reduce(0) { sum, address in
-                let lists = ThreadPointer(bitPattern: address).unsafelyUnwrapped.pointee.freeLists
-                return (0..<SizeClass.count).reduce(sum) { $0 + lists[$1].count }
-            }
-        }
+    /// Calls `body` under a lock that keeps the threads from ending.
+    static func forEach(_ body: (ThreadPointer) -> Void) {
+        all.withLock { for address in $0 { body(ThreadPointer(bitPattern: address).unsafelyUnwrapped) } }
     }
 
     /// The `running` value of each thread that is in actor code or a batch, keyed by the address of its state.
     static var runningActors: [UInt: UInt] {
-        all.withLock { states in
-            var found: [UInt: UInt] = [:]
-            for address in states {
-                let state = ThreadPointer(bitPattern: address).unsafelyUnwrapped
-                let running = state.pointee.running.load(ordering: .relaxed)
-                // A thread that runs no actor may still start one, which counts as code.
-                if running > job || state.pointee.runsCode.load(ordering: .relaxed) { found[address] = running }
-            }
-            return found
+        var found: [UInt: UInt] = [:]
+        forEach { state in
+            let running = state.pointee.running.load(ordering: .relaxed)
+            // A thread that runs no actor may still start one, which counts as code.
+            guard running > job || state.pointee.runsCode.load(ordering: .relaxed) else { return }
+            found[UInt(bitPattern: state)] = running
         }
+        return found
     }
 
     /// A scheduler's actors that run on threads of tasks. Only one thread at a time may call this.
     static func loans(of schedulerID: UInt) -> [Loan] {
-        all.withLock { states in
-            var found: [Loan] = []
-            for address in states {
-                let state = ThreadPointer(bitPattern: address).unsafelyUnwrapped
-                let start = state.pointee.loanStart.load(ordering: .relaxed)
-                guard start != 0 else { continue }
-                state.observe { actor in
-                    guard let actor, actor.header.pointee.workersID.load(ordering: .relaxed) == schedulerID else {
-                        return
-                    }
-                    found.append(Loan(actor: actor, thread: address, start: start))
-                }
+        var found: [Loan] = []
+        forEach { state in
+            let start = state.pointee.loanStart.load(ordering: .relaxed)
+            guard start != 0 else { return }
+            state.observe { actor in
+                guard let actor, actor.header.pointee.workersID.load(ordering: .relaxed) == schedulerID else { return }
+                found.append(Loan(actor: actor, thread: UInt(bitPattern: state), start: start))
             }
-            return found
         }
+        return found
     }
 
     /// Holds a thread if it still runs the same actor. The thread then waits in its next `leaveCode` until `isHeld` is

@@ -129,8 +129,7 @@ struct ThreadState: ~Copyable {
         conclave_set_thread_state(nil)
         // Looked up again, because Darwin may have freed the slot that `senderSlot` points to.
         conclave_store_sender(conclave_own_sender_slot(), nil)
-        state.deinitialize(count: 1)
-        state.deallocate()
+        state.deinitialize(count: 1).deallocate()
     }
 }
 
@@ -181,6 +180,21 @@ extension UnsafeMutablePointer where Pointee == ThreadState {
     func mustYield(since start: UInt64, at now: UInt64) -> Bool {
         if pointee.yieldsAtCheck || pointee.worker?.hasWokenMany == true { return true }
         return now &- start > Breather.interval && breathe(at: now)
+    }
+
+    /// Called during a long batch. Returns true if the batch must end, because work from other threads waits.
+    private func breathe(at now: UInt64) -> Bool {
+        pointee.worker?.pointee.withScheduler { scheduler in
+            // Relaxed: a hint.
+            guard scheduler.awake.load(ordering: .relaxed) >= ActorSystem.processorCount else { return false }
+            var breather = pointee.breather
+            if breather.isDue(at: now) {
+                Pause.offerProcessor()
+                breather.note(returnAt: MonotonicClock.now)
+            }
+            pointee.breather = breather
+            return scheduler.hasSharedWork
+        } ?? false
     }
 
     /// Marks the start of running a job of a task. Releasing: see `enter`.

@@ -33,12 +33,8 @@ final class TrapWatch: @unchecked Sendable {
         private let queue = DispatchScheduler.watchQueue
 
         init(_ isolation: TrapIsolation) {
-            guard isolation.limit > 0 else {
-                domain = nil
-                return
-            }
-            domain = conclave_trap_domain_create(Int32(isolation.limit))
-            precondition(domain != nil, "no memory or descriptor for trap isolation")
+            domain = isolation.limit > 0 ? conclave_trap_domain_create(Int32(isolation.limit)) : nil
+            precondition(domain != nil || isolation.limit <= 0, "no memory or descriptor for trap isolation")
         }
 
         var areSurvived: Bool { domain != nil }
