@@ -11,10 +11,7 @@ package struct Guarded<Value: ~Copyable>: ~Copyable {
         self.value.initialize(to: value)
     }
 
-    deinit {
-        value.deinitialize(count: 1)
-        value.deallocate()
-    }
+    deinit { value.deinitialize(count: 1).deallocate() }
 
     @inlinable
     package borrowing func withLock<Result: ~Copyable, Failure: Error>(

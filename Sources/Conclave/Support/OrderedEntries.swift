@@ -26,9 +26,7 @@ struct OrderedEntries<Entry> {
     mutating func set(_ entry: Entry, for id: ObjectIdentifier) -> Entry? {
         if let number = numbers[id] {
             let (chunk, offset) = find(number)
-            let previous = chunks[chunk][offset].entry
-            chunks[chunk][offset].entry = entry
-            return previous
+            return exchange(&chunks[chunk][offset].entry, with: entry)
         }
         lastNumber += 1
         numbers[id] = lastNumber
@@ -49,7 +47,6 @@ struct OrderedEntries<Entry> {
         let chunk = partitionPoint(below: chunks.count) { chunks[$0][chunks[$0].count - 1].number >= number }
         return (chunk, partitionPoint(below: chunks[chunk].count) { chunks[chunk][$0].number >= number })
     }
-
 }
 
 extension OrderedEntries: Sendable where Entry: Sendable {}

@@ -40,10 +40,8 @@ package struct Ring<Element> {
 
     @inlinable @inline(never)
     mutating func grow() {
-        var larger: [Element?] = []
-        larger.reserveCapacity(max(4, 2 * slots.count))
-        for offset in 0..<count { larger.append(self[offset]) }
-        while larger.count < max(4, 2 * count) { larger.append(nil) }
+        var larger = [Element?](repeating: nil, count: max(4, 2 * count))
+        for offset in 0..<count { larger[offset] = self[offset] }
         slots = larger
         head = 0
     }

@@ -7,8 +7,6 @@ class TimerEntry: @unchecked Sendable {
     /// See `RecentTimers`.
     @exclusivity(unchecked) final var recentSlot: UInt8 = 0
 
-    init() {}
-
     /// Called at the deadline on the time source's thread. It must be short and must not block.
     func fire() { fatalError("TimerEntry.fire is abstract") }
 }
@@ -32,7 +30,6 @@ struct TimerHeap {
     mutating func insert(_ entry: TimerEntry, deadline: UInt64) {
         precondition(entry.position == nil, "a timer entry was inserted twice")
         entry.deadline = deadline
-        entry.position = entries.count
         entries.append(entry)
         siftUp(entries.count - 1)
     }

@@ -32,17 +32,15 @@ struct WaitingLine<Waiter> {
 
     /// Returns nil if the waiter is not queued.
     mutating func leave(_ ticket: Ticket) -> Waiter? {
-        guard let offset = find(ticket), let waiter = places[offset].waiter else { return nil }
+        let offset = partitionPoint(below: places.count) { places[$0].ticket >= ticket }
+        guard offset < places.count, places[offset].ticket == ticket, let waiter = places[offset].waiter else {
+            return nil
+        }
         places[offset].waiter = nil
         emptyPlaces += 1
         trim()
         if emptyPlaces > Self.emptyPlacesKept, emptyPlaces > places.count / 2 { removeEmptyPlaces() }
         return waiter
-    }
-
-    private func find(_ ticket: Ticket) -> Int? {
-        let offset = partitionPoint(below: places.count) { places[$0].ticket >= ticket }
-        return offset < places.count && places[offset].ticket == ticket ? offset : nil
     }
 
     @inlinable

@@ -61,8 +61,7 @@ final class BoundedLane: @unchecked Sendable {
         lock.lock()
         defer { lock.unlock() }
         waiter.isWithdrawn = true
-        guard queue.remove(waiter) else { return nil }
-        return waiter.message.take()
+        return queue.remove(waiter) ? waiter.message.take() : nil
     }
 
     /// Returns false if the actor has ended. The caller then keeps the signal.

@@ -24,6 +24,9 @@ class MailboxKeeper: TimerEntry, @unchecked Sendable {
 
     init(in system: ActorSystem) { self.system = system }
 
+    /// The keeper of the actor whose code runs on this thread.
+    static var current: MailboxKeeper? { ThreadState.current.pointee.current?.pointee.cell.lane?.keeper }
+
     /// Whether an ask is open whose token only this actor can have.
     final var isAsked: Bool { lock.withLock { asks.trim() } }
 
@@ -102,9 +105,4 @@ extension ActorCell {
         keeper.startReturned(in: self)
         return true
     }
-}
-
-extension MailboxKeeper {
-    /// The keeper of the actor whose code runs on this thread.
-    static var current: MailboxKeeper? { ThreadState.current.pointee.current?.pointee.cell.lane?.keeper }
 }

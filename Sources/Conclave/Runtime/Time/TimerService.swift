@@ -122,8 +122,7 @@ final class TimerService: Sendable {
         rearm()
         let waiters = state.withLock { state in
             state.firing -= 1
-            defer { if state.firing == 0 { state.waiters = [] } }
-            return state.firing == 0 ? state.waiters : []
+            return state.firing == 0 ? exchange(&state.waiters, with: []) : []
         }
         for waiter in waiters { waiter.resume() }
     }
