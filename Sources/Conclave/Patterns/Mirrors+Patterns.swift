@@ -2,8 +2,6 @@
 
 extension AgentShared: Unreflected {}
 extension BehaviorFactory: Unreflected {}
-extension PoolBoard: Unreflected {}
-extension RunningJobs: Unreflected {}
 extension KeyedActors.Table: Unreflected {}
 
 extension Channel: CustomReflectable {

@@ -33,7 +33,6 @@ struct PoolBehavior: Behavior {
     private static var grace: Duration { .seconds(1) }
 
     private let options: PoolOptions
-    private let running: RunningJobs
     private let board: PoolBoard
     private let ownership: PoolOwnership
     private let startWorker: WorkerStart
@@ -47,17 +46,10 @@ struct PoolBehavior: Behavior {
 
     private var interruptsJobs: Bool { options.jobTimeLimit != nil || options.cancelsJobWhenCallerGivesUp }
 
-    init(
-        workers: Int,
-        options: PoolOptions,
-        _ running: RunningJobs,
-        _ board: PoolBoard,
-        startWorker: @escaping WorkerStart
-    ) {
+    init(workers: Int, options: PoolOptions, _ board: PoolBoard, startWorker: @escaping WorkerStart) {
         self.options = options
-        self.running = running
         self.board = board
-        ownership = PoolOwnership(running, board)
+        ownership = PoolOwnership(board)
         self.startWorker = startWorker
         workerCount = workers
     }
@@ -170,7 +162,7 @@ struct PoolBehavior: Behavior {
             let made = JobAttempt(job, options, context.system.timers) { [pool = context.myself] in
                 pool.send(.overdue(worker: worker, assignment: assignment))
             }
-            running.start(made, on: worker)
+            board.start(made, on: worker)
             attempt = made
         }
         let message = PoolAssignment(job: job, number: assignment, isLast: job.retriesLeft == 0, attempt: attempt)
@@ -186,7 +178,7 @@ struct PoolBehavior: Behavior {
         guard let job = board.withLock({ $0.queue.finish(worker, assignment) }) else { return nil }
         stallIfReported = nil
         if interruptsJobs {
-            running.finish(worker)
+            board.endAttempt(of: worker)
             if let timer = graceTimers.removeValue(forKey: worker) { context.cancel(timer) }
         }
         return job
@@ -194,7 +186,7 @@ struct PoolBehavior: Behavior {
 
     private mutating func checkForStall(expiredTimeout: Duration? = nil, _ context: borrowing Context<Message>) {
         guard stallIfReported == nil else { return }
-        let (now, interruption) = (context.cell.now, running.all.map(\.interruptedAt).max())
+        let (now, interruption) = (context.cell.now, board.attempts.map(\.interruptedAt).max())
         let suspicion: (PoolStall, UInt64)? = board.withLock { state in
             guard state.stall.isReportable(at: now), let jobs = state.queue.jobsIfAllRun else { return nil }
             if let interruption { state.stall.noteProgress(at: interruption) }

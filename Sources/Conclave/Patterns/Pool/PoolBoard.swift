@@ -37,7 +37,7 @@ final class TypedJob<Job: Sendable, Output: Sendable>: PooledJob, @unchecked Sen
 ///
 /// The actor adds jobs and gives them to idle workers. A worker whose job has succeeded takes the next one itself, so a
 /// busy pool needs no message between the two. See `PoolSeat.pullNext`.
-final class PoolBoard: Sendable {
+final class PoolBoard: Sendable, Unreflected {
     struct State {
         var queue: PoolQueue<PooledJob>
         var stall = PoolStall()
@@ -55,28 +55,38 @@ final class PoolBoard: Sendable {
     }
 
     private let state: Guarded<State>
+    /// The attempt of each worker, if the pool interrupts jobs. The pool writes it, and callers that give up read it.
+    /// So a job is cancelled even while its pool stops and receives no messages.
+    private let running: Guarded<[JobAttempt?]>
 
-    init(workers: Int, limit: Int) { state = Guarded(State(queue: PoolQueue(workers: workers, limit: limit))) }
+    init(workers: Int, limit: Int) {
+        state = Guarded(State(queue: PoolQueue(workers: workers, limit: limit)))
+        running = Guarded(Array(repeating: nil, count: workers))
+    }
 
     func withLock<Result: Sendable>(_ body: (inout State) -> Result) -> Result { state.withLock { body(&$0) } }
 
     func assignment(of worker: Int) -> UInt64? { withLock { $0.queue.assignment(of: worker) } }
+
+    var attempts: [JobAttempt] { running.withLock { $0.compactMap(\.self) } }
+
+    func start(_ attempt: JobAttempt, on worker: Int) { running.withLock { $0[worker] = attempt } }
+
+    func endAttempt(of worker: Int) { running.withLock { $0[worker].take() }?.end() }
+
+    func endAttempts() { for worker in running.withLock({ $0.indices }) { endAttempt(of: worker) } }
 }
 
 /// Held by the pool's behaviour alone. Releases all jobs and attempts however the pool ends.
 ///
 /// That fails their asks. It also ends reference cycles, because an ask's closure may own the pool.
 final class PoolOwnership {
-    private let running: RunningJobs
     private let board: PoolBoard
 
-    init(_ running: RunningJobs, _ board: PoolBoard) {
-        self.running = running
-        self.board = board
-    }
+    init(_ board: PoolBoard) { self.board = board }
 
     deinit {
-        running.finishAll()
+        board.endAttempts()
         // Returns the jobs, so that they are released outside the lock.
         _ = board.withLock { state in
             defer { (state.queue, state.isStopping) = (PoolQueue(workers: 0, limit: 0), true) }

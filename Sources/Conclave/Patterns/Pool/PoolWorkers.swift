@@ -29,6 +29,19 @@ struct PoolSeat: Sendable {
     /// have put it into the mailbox behind the pool's question.
     var lastPassed: UInt64?
 
+    /// Returns the assignment that the worker must run, if any.
+    mutating func accept(_ message: consuming PoolWorkerMessage) -> PoolAssignment? {
+        switch consume message {
+        case .perform(let assignment): return assignment.number == lastPassed ? nil : assignment
+        case .report(let assignment):
+            // A job that this incarnation has taken was not lost, and may be behind this message.
+            guard assignment > lastPulled else { return nil }
+            lastPassed = assignment
+            pool.send(.passed(worker: number, assignment: assignment))
+            return nil
+        }
+    }
+
     /// Ends an attempt, and fails its ask if the job has failed for good.
     ///
     /// The worker replies directly, because a stopping pool receives no messages. It reports first, so that the
@@ -51,13 +64,6 @@ struct PoolSeat: Sendable {
         pool.send(.done(worker: number, assignment: assignment.number, retryAfter: assignment.isLast ? nil : error))
         if let error, assignment.isLast { assignment.job.fail(PoolError.workerFailed(error)) }
         return error == nil
-    }
-
-    /// Answers `PoolWorkerMessage.report`. A job that this incarnation has taken was not lost, and may be behind it.
-    mutating func report(_ assignment: UInt64) {
-        guard assignment > lastPulled else { return }
-        lastPassed = assignment
-        pool.send(.passed(worker: number, assignment: assignment))
     }
 
     /// Takes the next job, or becomes idle. Returns false if the pool must decide instead.
@@ -100,18 +106,14 @@ struct PoolWorkerBehavior<Worker: PoolWorker>: Behavior {
     mutating func started(_ context: borrowing Context<Message>) { seat.pool.send(.started(worker: seat.number)) }
 
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
-        switch consume message {
-        case .perform(let assignment):
-            guard assignment.number != seat.lastPassed else { return }
-            let job = unsafeDowncast(assignment.job, to: TypedJob<Worker.Job, Worker.Output>.self)
-            do {
-                try assignment.attempt?.begin(in: nil)
-                let output = try worker.perform(job.job)
-                if seat.finish(assignment, nil, context) { job.reply(output) }
-            } catch {
-                _ = seat.finish(assignment, error, context)
-            }
-        case .report(let assignment): seat.report(assignment)
+        guard let assignment = seat.accept(message) else { return }
+        let job = unsafeDowncast(assignment.job, to: TypedJob<Worker.Job, Worker.Output>.self)
+        do {
+            try assignment.attempt?.begin(in: nil)
+            let output = try worker.perform(job.job)
+            if seat.finish(assignment, nil, context) { job.reply(output) }
+        } catch {
+            _ = seat.finish(assignment, error, context)
         }
     }
 }
@@ -125,18 +127,14 @@ struct AsyncPoolWorkerBehavior<Worker: AsyncPoolWorker>: AsyncBehavior {
     mutating func started(_ context: borrowing Context<Message>) { seat.pool.send(.started(worker: seat.number)) }
 
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) async {
-        switch consume message {
-        case .perform(let assignment):
-            guard assignment.number != seat.lastPassed else { return }
-            let job = unsafeDowncast(assignment.job, to: TypedJob<Worker.Job, Worker.Output>.self)
-            do {
-                try assignment.attempt?.begin(in: context.handlerTask())
-                let output = try await worker.perform(job.job)
-                if seat.finish(assignment, nil, context) { job.reply(output) }
-            } catch {
-                _ = seat.finish(assignment, error, context)
-            }
-        case .report(let assignment): seat.report(assignment)
+        guard let assignment = seat.accept(message) else { return }
+        let job = unsafeDowncast(assignment.job, to: TypedJob<Worker.Job, Worker.Output>.self)
+        do {
+            try assignment.attempt?.begin(in: context.handlerTask())
+            let output = try await worker.perform(job.job)
+            if seat.finish(assignment, nil, context) { job.reply(output) }
+        } catch {
+            _ = seat.finish(assignment, error, context)
         }
     }
 }

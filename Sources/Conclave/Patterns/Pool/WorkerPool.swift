@@ -30,7 +30,6 @@ public protocol AsyncPoolWorker: SendableMetatype {
 /// workers and callers give up, `ActorSystem.onLog` receives a warning.
 public struct WorkerPool<Job: Sendable, Output: Sendable>: Sendable {
     @usableFromInline let ref: ActorRef<PoolMessage>
-    let running: RunningJobs
     private let board: PoolBoard
 
     /// Starts a pool whose workers are made by `make`.
@@ -74,11 +73,10 @@ public struct WorkerPool<Job: Sendable, Output: Sendable>: Sendable {
     ) throws {
         precondition(workers > 0, "a pool needs at least one worker")
         precondition(options.jobTimeLimit.map { $0 > .zero } ?? true, "the time limit of a job must be above zero")
-        let running = RunningJobs(workers: workers)
         let board = PoolBoard(workers: workers, limit: options.queueLimit)
-        (self.running, self.board) = (running, board)
+        self.board = board
         ref = try system.spawn(name, options: SpawnOptions(shutdown: .infinite, intensity: options.intensity)) {
-            PoolBehavior(workers: workers, options: options, running, board, startWorker: startWorker)
+            PoolBehavior(workers: workers, options: options, board, startWorker: startWorker)
         }
     }
 
@@ -123,6 +121,15 @@ public struct WorkerPool<Job: Sendable, Output: Sendable>: Sendable {
             askFailed(error, timeout: timeout)
             throw error
         }
+    }
+
+    /// Called after an ask of this pool has failed with `error`. Does nothing unless the caller has given up.
+    @usableFromInline
+    func askFailed(_ error: any Error, timeout: Duration) {
+        let hasTimedOut = if case AskError.timeout = error { true } else { false }
+        guard hasTimedOut || error is CancellationError else { return }
+        for attempt in board.attempts { attempt.cancelIfUnwanted() }
+        if hasTimedOut { ref.cell.deliver(MessageSignal(PoolMessage.callerTimedOut(after: timeout))) }
     }
 
     /// Accepts no more jobs, finishes those already accepted, then ends the pool and returns.

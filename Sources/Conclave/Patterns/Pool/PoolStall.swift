@@ -35,31 +35,3 @@ struct PoolStall {
         return length
     }
 }
-
-/// The attempt of each worker of a pool that interrupts jobs. The pool writes it, and callers that give up read it.
-///
-/// So a job is cancelled even while its pool stops and receives no messages. Other pools do not use it.
-final class RunningJobs: Sendable {
-    private let attempts: Guarded<[JobAttempt?]>
-
-    init(workers: Int) { attempts = Guarded(Array(repeating: nil, count: workers)) }
-
-    var all: [JobAttempt] { attempts.withLock { $0.compactMap(\.self) } }
-
-    func start(_ attempt: JobAttempt, on worker: Int) { attempts.withLock { $0[worker] = attempt } }
-
-    func finish(_ worker: Int) { attempts.withLock { $0[worker].take() }?.end() }
-
-    func finishAll() { for worker in attempts.withLock({ $0.indices }) { finish(worker) } }
-}
-
-extension WorkerPool {
-    /// Called after an ask of this pool has failed with `error`. Does nothing unless the caller has given up.
-    @usableFromInline
-    func askFailed(_ error: any Error, timeout: Duration) {
-        let hasTimedOut = if case AskError.timeout = error { true } else { false }
-        guard hasTimedOut || error is CancellationError else { return }
-        for attempt in running.all { attempt.cancelIfUnwanted() }
-        if hasTimedOut { ref.cell.deliver(MessageSignal(PoolMessage.callerTimedOut(after: timeout))) }
-    }
-}
