@@ -156,11 +156,9 @@ extension Agent {
     @discardableResult
     public func settled() async -> Bool {
         guard let ref else { return false }
-        let answer = try? await ref.ask(timeout: Self.forEver) { .settled($0) }
+        let answer = try? await ref.ask(timeout: .seconds(3_000_000_000)) { .settled($0) }  // a hundred years
         return answer ?? false
     }
-
-    private static var forEver: Duration { .seconds(3_000_000_000) }  // a hundred years
 
     /// The error of the last action, if the agent has failed and was not restarted.
     public var failure: (any Error)? { shared.failure.value }

@@ -13,14 +13,6 @@ enum AgentAction<State: Sendable>: Sendable {
     case runnerEnded(ExitReason)
     /// Run more of the held actions.
     case resume
-
-    /// Whether this message is held while the agent cannot run actions.
-    var isHeld: Bool {
-        switch self {
-        case .run, .apply, .attempt, .block, .get, .settled: true
-        case .restart, .returned, .runnerEnded, .resume: false
-        }
-    }
 }
 
 /// The bytes of a small value without references.

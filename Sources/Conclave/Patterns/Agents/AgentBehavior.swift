@@ -104,10 +104,6 @@ struct AgentBehavior<State: Sendable>: Behavior {
 
     @usableFromInline
     mutating func receiveOther(_ message: consuming Message, _ context: borrowing Context<Message>) throws {
-        if message.isHeld {
-            if isOpen { return try perform(message, context) }
-            return hold(message, context)
-        }
         switch consume message {
         case .restart(let state, let discardingHeld, let reply):
             guard case .failed = condition else { return reply(.failure(.notFailed)) }
@@ -135,8 +131,7 @@ struct AgentBehavior<State: Sendable>: Behavior {
             if case .blocked = condition { try resume(context) }
         case .resume:
             if case .ready = condition { try resume(context) }
-        case .run, .apply, .attempt, .block, .get, .settled:
-            preconditionFailure("an agent's action is neither held nor run")
+        case let action: if isOpen { try perform(action, context) } else { hold(action, context) }
         }
     }
 
@@ -170,11 +165,9 @@ struct AgentBehavior<State: Sendable>: Behavior {
 
     private mutating func resume(_ context: borrowing Context<Message>) throws {
         condition = .ready
-        var turns = 0
-        while case .ready = condition, let action = nextHeld(context) {
+        for _ in 0..<Self.resumedPerTurn {
+            guard case .ready = condition, let action = nextHeld(context) else { break }
             try perform(action, context)
-            turns += 1
-            if turns == Self.resumedPerTurn { break }
         }
         if case .ready = condition { openOrResumeLater(context) }
     }

@@ -10,8 +10,6 @@ struct BlockingRunner<State: Sendable>: Behavior {
     let agent: ActorRef<AgentAction<State>>
     private let nested = HeldSends()
 
-    init(agent: ActorRef<AgentAction<State>>) { self.agent = agent }
-
     mutating func receive(
         _ message: consuming BlockingAction<State>,
         _ context: borrowing Context<BlockingAction<State>>
