@@ -51,6 +51,11 @@ public struct Probe<Message>: Sendable {
     }
 }
 
+extension Probe: CustomReflectable {
+    /// Shows the reference.
+    public var customMirror: Mirror { Mirror(self, children: ["ref": ref]) }
+}
+
 /// A failed probe expectation.
 public enum ProbeError: Error, Hashable {
     /// No message arrived before the timeout.

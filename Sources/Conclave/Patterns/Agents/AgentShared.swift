@@ -1,6 +1,6 @@
 /// The parts of an agent that its incarnations share and that can be read from outside.
 @usableFromInline
-final class AgentShared<State: Sendable>: @unchecked Sendable {
+final class AgentShared<State: Sendable>: Unreflected, @unchecked Sendable {
     // SAFETY: the agent's scheduling right guards `held`, `isEndWatched` and `turn`: see `Context.call`. The others
     // have their own locks.
 

@@ -197,7 +197,10 @@ extension Channel {
     func receiveWaiting() async throws -> Element? {
         let waiter = ChannelWaiter<Element?>()
         return try await withTaskCancellationHandler {
-            try await withUnsafeThrowingContinuation { wait($0, waiter) }
+            try await withUnsafeThrowingContinuation { continuation in
+                waiter.continuation = continuation
+                join(waiter)
+            }
         } onCancel: {
             leave(waiter)?.resume(throwing: CancellationError())
         }
@@ -223,12 +226,6 @@ extension Channel {
         unlockBoth()
         if case .take(_, let sender) = action { sender?.resume(returning: ()) }
         return action
-    }
-
-    @inlinable
-    func wait(_ continuation: UnsafeContinuation<Element?, any Error>, _ waiter: ChannelWaiter<Element?>) {
-        waiter.continuation = continuation
-        join(waiter)
     }
 
     /// Serves `receiver` if there is a value, or else queues it.
@@ -261,21 +258,16 @@ extension Channel {
             return receiver.ticket.flatMap { state.cancelReceive($0) }
         }
     }
-}
 
-// MARK: - Receiving from several channels
-
-extension Channel {
     /// When a fair `select` last served this channel: see `SelectTurns`.
     var lastTurn: UInt64 { lock.withLock { state.lastTurn } }
 
     @inlinable
     func noteTurn(_ turn: UInt64) {
         lock.lock()
-        state.noteTurn(turn)
+        state.lastTurn = Swift.max(state.lastTurn, turn)
         lock.unlock()
     }
-
 }
 
 extension Channel: AsyncSequence {
@@ -296,6 +288,11 @@ extension Channel: AsyncSequence {
 
     /// An iterator that receives from this channel.
     public func makeAsyncIterator() -> AsyncIterator { AsyncIterator(channel: self) }
+}
+
+extension Channel: CustomReflectable {
+    /// Shows the number of buffered values, and whether the channel is closed.
+    public var customMirror: Mirror { Mirror(self, children: ["count": count, "isClosed": isClosed]) }
 }
 
 /// A task waiting on a channel.

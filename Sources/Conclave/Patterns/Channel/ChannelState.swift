@@ -90,9 +90,6 @@ struct ChannelState<Element, Sender, Receiver> {
     /// Removes a waiting receiver. Returns nil if it has received a value, or the channel has been closed.
     mutating func cancelReceive(_ ticket: Ticket) -> Receiver? { receivers.leave(ticket) }
 
-    @inlinable
-    mutating func noteTurn(_ turn: UInt64) { lastTurn = max(lastTurn, turn) }
-
     // MARK: Closing
 
     /// Refuses values from now on. Returns the tasks that wait, and the values that were not sent.

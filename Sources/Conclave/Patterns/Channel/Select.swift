@@ -110,7 +110,6 @@ public struct SelectCase<Output: Sendable>: Sendable {
         }
         return SelectCase(timeout: timeout, receiveAtOnce: { _ in nil }, favorsRetry: { false }, isDue: timeout.isDue)
     }
-
 }
 
 /// Timers for the standard clocks, whose own `sleep` keeps its memory until the deadline even if it is cancelled.
@@ -190,8 +189,8 @@ private final class Selection<Output: Sendable>: @unchecked Sendable {
     /// Makes the output in the waiting task.
     typealias MakeOutput = @Sendable () -> Output
 
-    // SAFETY: all properties are accessed under `lock`. `continuation` does not change after `start`, and only the
-    // thread that claims the selection uses it after that.
+    // SAFETY: all properties are accessed under `lock`. `continuation` is set only once, and only the thread that
+    // claims the selection uses it after that.
     private let lock = SpinLock()
     private var continuation: UnsafeContinuation<MakeOutput?, any Error>?
     private var isClaimed = false
@@ -209,23 +208,18 @@ private final class Selection<Output: Sendable>: @unchecked Sendable {
         defer { for leaveChannel in leave { leaveChannel() } }
         return try await withTaskCancellationHandler {
             try await withUnsafeThrowingContinuation { continuation in
-                guard start(continuation) else { return }
+                lock.lock()
+                self.continuation = continuation
+                let isCancelled = isClaimed
+                lock.unlock()
+                if isCancelled { return continuation.resume(throwing: CancellationError()) }
                 leave = channels.map { $0.join(self, turn) }
                 startTimeouts()
             }
         } onCancel: {
-            cancel()
+            let waiting = lock.withLock { exchange(&isClaimed, with: true) ? nil : continuation }
+            waiting?.resume(throwing: CancellationError())
         }
-    }
-
-    /// Returns false if the task was already cancelled.
-    private func start(_ continuation: UnsafeContinuation<MakeOutput?, any Error>) -> Bool {
-        lock.lock()
-        self.continuation = continuation
-        let isCancelled = isClaimed
-        lock.unlock()
-        if isCancelled { continuation.resume(throwing: CancellationError()) }
-        return !isCancelled
     }
 
     /// Returns true for the first claim only. That caller must resume the task.
@@ -246,10 +240,6 @@ private final class Selection<Output: Sendable>: @unchecked Sendable {
             return openChannels == 0
         }
         if isLast { end(.success(nil)) }
-    }
-
-    private func cancel() {
-        lock.withLock { exchange(&isClaimed, with: true) ? nil : continuation }?.resume(throwing: CancellationError())
     }
 }
 

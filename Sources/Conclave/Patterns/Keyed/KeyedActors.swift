@@ -27,7 +27,7 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
 
     /// The children by key. An object, so that their undelivered messages become dead letters even after a kill.
     @usableFromInline
-    final class Table {
+    final class Table: Unreflected {
         /// Only the parent can reach it, so it needs no exclusivity checks.
         @exclusivity(unchecked) @usableFromInline var entries: [Key: KeyedChild] = [:]
         /// The children that got the last successors. Nil until the parent ends.
@@ -72,7 +72,7 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
     /// The mailbox loop, specialised in the module that makes this value. See `AgentLoop`.
     private let loop: (RunnableCell) -> BatchEnd
     @usableFromInline var schedule: KeyedSchedule
-    private var isIdleTimerSet = false
+    @usableFromInline var isIdleTimerSet = false
     /// `schedule.placements` and the newest ask when the timer for `reconsider` was set. Nil if it is not set.
     private var atTimer: (placements: UInt64, newestAsk: UInt64)?
     private var nextWarning: UInt64 = 0
@@ -167,7 +167,9 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
             context.refuse(consume message, to: "\(key)", .failed(RequestIDUnsupported()))
         case .keys(let reply): reply(keys)
         case .news(let news, let key, let entry): note(news, of: entry, key, at: now, context)
-        case .checkIdle: checkIdle(at: now, context)
+        case .checkIdle:
+            isIdleTimerSet = false
+            performSteps(at: now, context)
         case .reconsider: reconsider(at: now, context)
         }
     }
@@ -201,12 +203,6 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
         guard table.entries[key] === entry else { return }
         schedule.note(news, of: entry, at: now)
         if news == .ended { replace(entry, key, at: now, context) }
-        performSteps(at: now, context)
-    }
-
-    @usableFromInline
-    mutating func checkIdle(at now: UInt64, _ context: borrowing Context<Message>) {
-        isIdleTimerSet = false
         performSteps(at: now, context)
     }
 

@@ -11,6 +11,7 @@ extension Unreflected {
 }
 
 extension ActorCell: Unreflected {}
+extension BehaviorFactory: Unreflected {}
 extension TimerEntry: Unreflected {}
 extension TimerService: Unreflected {}
 extension Watch: Unreflected {}
