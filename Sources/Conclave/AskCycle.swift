@@ -3,12 +3,10 @@
 /// If all requests of the cycle wait in mailboxes, the ask that closes it fails at once, and its request is not
 /// delivered. Any other ask in a cycle throws this error in place of `AskError.timeout`, and its outcome is unknown.
 /// An actor that asks its own reference gets `AskError.selfCall`. <doc:Blocking> has the rules.
-public struct AskCycle: Error, Hashable {
+public struct AskCycle: Error, Hashable, CustomStringConvertible {
     /// The paths of the actors, starting with the one whose ask failed. Each awaits the next, and the last the first.
     public let actors: [String]
-}
 
-extension AskCycle: CustomStringConvertible {
     /// A human-readable description.
     public var description: String {
         let awaited = (actors.dropFirst() + actors.prefix(1)).joined(separator: ", which awaits ")

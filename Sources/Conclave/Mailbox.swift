@@ -30,15 +30,13 @@ public enum Mailbox: Hashable, Sendable {
 }
 
 /// The error of an actor whose mailbox overflowed with the rule `fail`.
-public struct MailboxOverflow: Error, Hashable {
+public struct MailboxOverflow: Error, Hashable, CustomStringConvertible {
     /// The capacity of the mailbox, which was full.
     public let capacity: Int
 
     /// For tests of code that handles this error.
     public init(capacity: Int) { self.capacity = capacity }
-}
 
-extension MailboxOverflow: CustomStringConvertible {
     /// A human-readable description.
     public var description: String {
         "the mailbox already held \(capacity) messages, its maximum"
@@ -46,12 +44,10 @@ extension MailboxOverflow: CustomStringConvertible {
 }
 
 /// Why `ActorRef.sendWhenRoom` did not deliver a message.
-public enum SendError: Error {
+public enum SendError: Error, CustomStringConvertible {
     /// The actor ended before there was room, or is finishing its mail, so the message became a dead letter.
     case ended(ExitReason)
-}
 
-extension SendError: CustomStringConvertible {
     /// A human-readable description.
     public var description: String {
         switch self {

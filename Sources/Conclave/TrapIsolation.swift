@@ -49,22 +49,20 @@ extension ActorSystem {
 }
 
 /// The error in `ExitReason.failed` of an actor that trapped.
-public enum ActorTrap: Error, Hashable {
+public enum ActorTrap: Error, Hashable, CustomStringConvertible {
     /// The handler was stopped by this signal.
     case trapped(TrapSignal)
-}
 
-/// The signal of a trap.
-public struct TrapSignal: Hashable, Sendable {
-    /// The signal's number on this platform.
-    public let number: Int32
-}
-
-extension ActorTrap: CustomStringConvertible {
     /// A human-readable description.
     public var description: String {
         switch self {
         case .trapped(let signal): "trapped(\(signal))"
         }
     }
+}
+
+/// The signal of a trap.
+public struct TrapSignal: Hashable, Sendable {
+    /// The signal's number on this platform.
+    public let number: Int32
 }
