@@ -60,7 +60,8 @@ public struct ActorRef<Message>: Sendable {
         let bytes = offset + MemoryLayout<UInt64>.size
         let node =
             envelope.isEmpty
-            ? allocateNode(payloadBytes: bytes, thread) : NodePool.allocateUnpooled(payloadBytes: bytes, in: envelope)
+            ? NodePool.allocate(payloadBytes: bytes, thread)
+            : NodePool.allocateUnpooled(payloadBytes: bytes, in: envelope)
         node.pointee.kind = .message
         node.payload.bindMemory(to: Message.self, capacity: 1).initialize(to: message)
         (node.payload + offset).storeBytes(of: mark, as: UInt64.self)
@@ -69,19 +70,9 @@ public struct ActorRef<Message>: Sendable {
 
     @inlinable @inline(__always)
     static func makeNode(_ message: consuming Message, _ thread: ThreadPointer) -> NodePointer {
-        let node = allocateNode(payloadBytes: MemoryLayout<Message>.size, thread)
-        node.payload.bindMemory(to: Message.self, capacity: 1).initialize(to: message)
-        return node
-    }
-
-    @inlinable @inline(__always)
-    static func allocateNode(payloadBytes: Int, _ thread: ThreadPointer) -> NodePointer {
-        let sizeClass = SizeClass.of(payloadBytes: payloadBytes)
-        let node =
-            sizeClass == SizeClass.unpooled
-            ? NodePool.allocateUnpooled(payloadBytes: payloadBytes)
-            : NodePool.allocate(sizeClass, thread)
+        let node = NodePool.allocate(payloadBytes: MemoryLayout<Message>.size, thread)
         node.pointee.kind = .message
+        node.payload.bindMemory(to: Message.self, capacity: 1).initialize(to: message)
         return node
     }
 

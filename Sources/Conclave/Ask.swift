@@ -60,8 +60,7 @@ extension Context {
         }
         promise.allowWaiting()
         promise.startTimer(timeout)
-        let node = target.makeRequest(promise, request)
-        promise.send(node)
+        promise.send(target.makeRequest(promise, request))
         return PendingAsk(promise: promise)
     }
 

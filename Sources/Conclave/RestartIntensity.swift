@@ -41,46 +41,38 @@ public struct RestartIntensity: Hashable, Sendable {
 /// The rule is that of `add_restart` in OTP's supervisor.erl: drop the times older than the period, add the new one,
 /// and compare the count with the maximum.
 struct RestartHistory {
-    private var instants: Ring<UInt64> = Ring()
+    fileprivate var instants: Ring<UInt64> = Ring()
 
-    /// Notes an attempt at `now` in nanoseconds. Returns false if it is one too many.
-    mutating func allowsRestart(at now: UInt64, _ intensity: RestartIntensity) -> Bool {
+    /// Notes an attempt at `now` in nanoseconds. Returns how many more are allowed: negative if this one is not.
+    mutating func restartsLeft(at now: UInt64, _ intensity: RestartIntensity) -> Int {
         dropExpired(at: now, intensity)
         instants.append(now)
-        return instants.count <= intensity.maximum
+        return intensity.maximum - instants.count
     }
 
     fileprivate mutating func dropExpired(at now: UInt64, _ intensity: RestartIntensity) {
         let period = intensity.period.nanoseconds
         while let first = instants.first, now - first > period { _ = instants.popFirst() }
     }
-
-    var count: Int { instants.count }
 }
 
 /// A parent's recent restarts, counted together or for each child.
 struct RestartBudget {
     private var shared = RestartHistory()
-    private var histories: [ChildNumber: RestartHistory] = [:]
+    private(set) var histories: [ChildNumber: RestartHistory] = [:]
     /// When `histories` reaches this size, entries without a recent restart are removed. Their children may have ended.
     private var pruningCount = RestartBudget.leastPruningCount
     private static var leastPruningCount: Int { 64 }
 
-    var historyCount: Int { histories.count }
-
     /// Notes an attempt to restart `child`. Returns how many more are allowed, or a negative number if this one is not.
     mutating func restartsLeft(after child: ChildNumber, at now: UInt64, _ rules: SupervisionRules) -> Int {
         let intensity = rules.intensity
-        guard rules.countsEachChild else {
-            _ = shared.allowsRestart(at: now, intensity)
-            return intensity.maximum - shared.count
-        }
+        guard rules.countsEachChild else { return shared.restartsLeft(at: now, intensity) }
         if histories.count >= pruningCount {
             for child in histories.keys { histories[child]?.dropExpired(at: now, intensity) }
-            histories = histories.filter { $0.value.count > 0 }
+            histories = histories.filter { $0.value.instants.count > 0 }
             pruningCount = max(Self.leastPruningCount, 2 * histories.count)
         }
-        _ = histories[child, default: RestartHistory()].allowsRestart(at: now, intensity)
-        return intensity.maximum - (histories[child]?.count ?? 0)
+        return histories[child, default: RestartHistory()].restartsLeft(at: now, intensity)
     }
 }

@@ -8,7 +8,7 @@ import Testing
     /// Whether each restart at these times in nanoseconds is allowed, with a new history.
     private func allowed(_ intensity: RestartIntensity, at instants: [UInt64]) -> [Bool] {
         var history = RestartHistory()
-        return instants.map { history.allowsRestart(at: $0, intensity) }
+        return instants.map { history.restartsLeft(at: $0, intensity) >= 0 }
     }
 
     @Test("the maximum number of restarts is allowed within the period, and one more is not")

@@ -108,6 +108,6 @@ import Testing
             let left = budget.restartsLeft(after: ChildNumber(UInt64(number)), at: UInt64(number) * second, rules)
             #expect(left == rules.intensity.maximum - 1)
         }
-        #expect(budget.historyCount <= 64)
+        #expect(budget.histories.count <= 64)
     }
 }

@@ -166,16 +166,19 @@ class AskPromise: TimerEntry, @unchecked Sendable {
 typealias AskOutcome = Result<NodePointer, any Error>
 
 extension NodePool {
+    @inlinable @inline(__always)
+    static func allocate(payloadBytes: Int, _ thread: ThreadPointer) -> NodePointer {
+        let sizeClass = SizeClass.of(payloadBytes: payloadBytes)
+        if sizeClass == SizeClass.unpooled { return allocateUnpooled(payloadBytes: payloadBytes) }
+        return allocate(sizeClass, thread)
+    }
+
     /// Stores a value that is not a message. A value with a larger alignment than the node's gets separate memory.
     @inlinable @inline(__always)
     static func store<Value>(_ value: consuming Value) -> NodePointer {
         let thread = ThreadState.current
         if MemoryLayout<Value>.alignment <= NodeHeader.payloadOffset {
-            let sizeClass = SizeClass.of(payloadBytes: MemoryLayout<Value>.size)
-            let node =
-                sizeClass == SizeClass.unpooled
-                ? allocateUnpooled(payloadBytes: MemoryLayout<Value>.size)
-                : allocate(sizeClass, thread)
+            let node = allocate(payloadBytes: MemoryLayout<Value>.size, thread)
             node.payload.bindMemory(to: Value.self, capacity: 1).initialize(to: value)
             return node
         }

@@ -17,8 +17,7 @@ extension ActorRef {
         let ask = BlockingAsk(asking: cell)
         ask.allowWaiting()
         ask.startTimer(timeout)
-        let node = makeRequest(ask, request)
-        ask.send(node)
+        ask.send(makeRequest(ask, request))
         return Transferred(NodePool.take(Value.self, try ask.wait())).value
     }
 }

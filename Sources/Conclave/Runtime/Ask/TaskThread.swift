@@ -33,11 +33,6 @@ struct LoanSeries {
 
     static let none = LoanSeries(start: 0, end: 0)
 
-    private init(start: UInt64, end: UInt64) {
-        self.start = start
-        self.end = end
-    }
-
     /// Whether the next task that asks must be suspended. True once the series is as long as a batch.
     var isOver: Bool { end &- start > BatchLimit.nanoseconds }
 
