@@ -110,12 +110,6 @@ public struct SpawnOptions: Sendable {
         self.mailbox = mailbox
     }
 
-    package func with(standby: Standby) -> SpawnOptions {
-        var options = self
-        options.standby = standby
-        return options
-    }
-
     /// Restarted whenever it ends by itself.
     public static let permanent = SpawnOptions(restart: .permanent)
     /// Restarted after a failure or a kill.

@@ -321,3 +321,11 @@ private struct NodeGaveUp: Error, CustomStringConvertible {
 
     var description: String { "\(child) failed too often" }
 }
+
+extension SpawnOptions {
+    package func with(standby: Standby) -> SpawnOptions {
+        var options = self
+        options.standby = standby
+        return options
+    }
+}

@@ -236,3 +236,13 @@ struct PeerBehavior: Behavior {
         incoming.deliver(payload)
     }
 }
+
+extension ActorHandle {
+    fileprivate func stop(_ order: StopOrder) {
+        switch order {
+        case .stop: untyped.stop()
+        case .afterMail: untyped.stopAfterMail()
+        case .kill: untyped.kill()
+        }
+    }
+}

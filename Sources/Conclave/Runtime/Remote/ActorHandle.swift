@@ -4,19 +4,18 @@ internal import Synchronization
 
 /// An actor or a proxy, whatever its message type.
 package struct ActorHandle: Hashable, Sendable {
-    let cell: ActorCell
+    /// For stopping the actor. No message can be sent through it.
+    package let untyped: ActorRef<Never>
+    var cell: ActorCell { untyped.cell }
 
-    init(_ cell: ActorCell) { self.cell = cell }
-    package init<Message>(_ actor: ActorRef<Message>) { cell = actor.cell }
-    package init(rootOf system: ActorSystem) throws(SpawnError) { cell = try system.rootForSpawn() }
+    init(_ cell: ActorCell) { untyped = ActorRef(cell) }
+    package init<Message>(_ actor: ActorRef<Message>) { self.init(actor.cell) }
+    package init(rootOf system: ActorSystem) throws(SpawnError) { self.init(try system.rootForSpawn()) }
 
     /// The actor whose handler or hook runs on this thread.
     package static var current: ActorHandle? {
         ThreadState.current.incarnationInCode.map { ActorHandle($0.pointee.cell) }
     }
-
-    package static func == (a: Self, b: Self) -> Bool { a.cell === b.cell }
-    package func hash(into hasher: inout Hasher) { hasher.combine(ObjectIdentifier(cell)) }
 
     package var path: String { cell.path }
     package var messageType: Any.Type { cell.header.pointee.runtime.messageType }
@@ -25,15 +24,6 @@ package struct ActorHandle: Hashable, Sendable {
     /// Nil if the actor takes other messages.
     package func reference<Message>(of type: Message.Type) -> ActorRef<Message>? {
         messageType == type ? ActorRef(cell) : nil
-    }
-
-    package func stop(_ order: StopOrder) {
-        let actor = ActorRef<Never>(cell)
-        switch order {
-        case .stop: actor.stop()
-        case .afterMail: actor.stopAfterMail()
-        case .kill: actor.kill()
-        }
     }
 
     /// May still be false shortly after the end.

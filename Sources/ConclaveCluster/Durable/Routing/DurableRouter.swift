@@ -96,7 +96,7 @@ struct DurableRouter: Behavior {
         case .drain(let reply):
             drained = reply
             beginDrain(at: context.now.nanoseconds)
-            for front in fronts { front.stop(.afterMail) }
+            for front in fronts { front.untyped.stopAfterMail() }
         }
     }
 
@@ -115,7 +115,7 @@ struct DurableRouter: Behavior {
     }
 
     mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) {
-        for front in fronts { front.stop(.afterMail) }
+        for front in fronts { front.untyped.stopAfterMail() }
         failAll(because: "the server has stopped")
     }
 
