@@ -28,7 +28,8 @@ public final class ActorSystem: @unchecked Sendable {
     /// Called for each message. Never copied, because all threads would contend for its reference count.
     let instrument: UnsafePointer<any Instrument>?
     let carriedValues: [CarriedValue]
-    let inquiries = Inquiries()
+    /// At most one open inquiry for each actor. Repeated snapshots therefore add no mail to a busy actor.
+    let inquiries = Guarded<[ObjectIdentifier: Inquiry]>([:])
     let openAsks = OpenAsks()
     /// See `describeInSnapshots`.
     let snapshotAddition = Guarded<@Sendable () -> (any Sendable & CustomStringConvertible)?>({ nil })
@@ -54,7 +55,8 @@ public final class ActorSystem: @unchecked Sendable {
     /// The names of the system's actors, and its groups.
     public let registry = Registry()
     private let generator: Guarded<SplitMix64>
-    private static let liveSystems = Atomic<Int>(0)
+    /// Systems of this process whose memory is in use. For tests.
+    static let liveSystems = Atomic<Int>(0)
     /// Makes the clock for the public initialisers. Tests of the manual's examples replace it.
     package static let makeTimeSource = TaskLocal<@Sendable () -> any TimeSource>(wrappedValue: { DispatchTimeSource() }
     )
@@ -151,13 +153,12 @@ public final class ActorSystem: @unchecked Sendable {
         }
         timers = TimerService(source: time)
         realScheduler = timers.isReal ? (scheduler as? DispatchScheduler).map(Unmanaged.passUnretained) : nil
-        let options = SpawnOptions(intensity: restartIntensity)
         let root = ActorCell(
             runtime: Supervisor.self,
             system: Unmanaged.passUnretained(self),
             parent: nil,
             name: nil,
-            options: options,
+            options: SpawnOptions(intensity: restartIntensity),
             factory: BehaviorFactory { Supervisor { _ in } }
         )
         root.require().system = self
@@ -240,7 +241,7 @@ public final class ActorSystem: @unchecked Sendable {
                 timers.add(entry, deadline: deadline)
                 return entry
             }
-            requestShutdown()
+            self.root?.header.post(.stop)
             _ = await root.waitForEndRegardless()
             if let timeout { timers.cancel(timeout) }
         }
@@ -260,18 +261,15 @@ public final class ActorSystem: @unchecked Sendable {
         await shutdown(within: time)
     }
 
-    /// What the caller of `shutdown` or `shutdownAfterMail` has asked for.
-    package struct ShutdownPlan {
-        /// In nanoseconds of the system's clock. Nil without a time limit.
-        package let deadline: UInt64?
-        package let isAfterMail: Bool
-    }
+    /// What the caller of `shutdown` or `shutdownAfterMail` has asked for. The deadline is in nanoseconds of the
+    /// system's clock, or nil without a time limit.
+    package typealias ShutdownPlan = (deadline: UInt64?, isAfterMail: Bool)
 
     /// Nil until a shutdown begins.
     package var shutdownPlan: ShutdownPlan? {
         let deadline = shutdownDeadline.load(ordering: .relaxed)
         guard deadline > 0 else { return nil }
-        return .init(deadline: deadline < .max ? deadline : nil, isAfterMail: stopsAfterMail.load(ordering: .relaxed))
+        return (deadline: deadline < .max ? deadline : nil, isAfterMail: stopsAfterMail.load(ordering: .relaxed))
     }
 
     /// Waits until the system has ended, by `shutdown` or because actors exceeded its restart intensity.
@@ -282,14 +280,26 @@ public final class ActorSystem: @unchecked Sendable {
         return try await root.waitForEnd()
     }
 
-    func checkCallerIsOutside() {
+    /// Runs the system until it ends, shutting it down if the task is cancelled.
+    ///
+    /// For hosts that run services and cancel their tasks to stop them. It leaves no thread or timer behind.
+    ///
+    /// - Parameter time: the shutdown timeout, after which remaining actors are killed. If nil, only each actor's own
+    ///   shutdown timeout applies.
+    /// - Throws: `SupervisionError` if the actors exceeded the system's restart intensity.
+    public func run(shutdownWithin time: Duration? = ActorSystem.shutdownTime) async throws {
+        checkCallerIsOutside()
+        _ = try? await terminated()
+        await shutdown(within: time)
+        if case .failed(let error) = rootLock.withLock({ endReason }) { throw error }
+    }
+
+    private func checkCallerIsOutside() {
         guard let caller = ThreadState.current.pointee.current?.pointee.cell, caller.system === self else { return }
         preconditionFailure(
             "\(caller.path) waits for its own system to end and would wait forever. Start a Task and do not await it."
         )
     }
-
-    func requestShutdown() { root?.header.post(.stop) }
 
     func random() -> UInt64 { generator.withLock { $0.next() } }
 
@@ -307,11 +317,6 @@ public final class ActorSystem: @unchecked Sendable {
     /// Stores why the root ended, before any watcher is notified.
     func rootHasEnded(_ reason: ExitReason) { rootLock.withLock { endReason = reason } }
 
-    /// The error of a root that exceeded its restart intensity.
-    var failure: (any Error)? {
-        if case .failed(let error) = rootLock.withLock({ endReason }) { error } else { nil }
-    }
-
     func rootIsGone() {
         openAsks.end()
         rootLock.withLock { liveRoot = nil }  // not the last reference: the caller holds one
@@ -326,12 +331,6 @@ public final class ActorSystem: @unchecked Sendable {
     package var liveCellCount: Int { cellCount.sum }
     /// Timers that have neither fired nor been cancelled. For tests.
     package var liveTimerCount: Int { timers.count }
-    /// Systems of this process whose memory is in use. For tests.
-    package static var liveSystemCount: Int { liveSystems.load(ordering: .relaxed) }
-    /// Mailbox nodes and actors' memory in use in this process. Only exact while no system runs. For tests.
-    package static var nodesInUse: Int { NodePool.inUse }
-    /// Snapshot requests that actors have not handled. For tests.
-    package var openInquiryCount: Int { inquiries.count }
 }
 
 extension ActorCell {

@@ -14,7 +14,7 @@ extension ActorCell {
 
     /// Answers a snapshot's inquiry. Called with the scheduling right, outside the mailbox loop.
     func answer(_ inquiry: Inquiry) {
-        system.inquiries.close(inquiry)
+        system.inquiries.withLock { $0[ObjectIdentifier(self)] = nil }
         let state: ActorSnapshot.State
         switch life.phase {
         // Relaxed: the caller has the scheduling right.
@@ -29,25 +29,24 @@ extension ActorCell {
             timerCount: relations?.timers.count ?? 0,
             watcherCount: relations.map { $0.listings.count + $0.watches.count } ?? 0,
             monitoring: relations?.monitoring.all.map(\.target.path) ?? [],
-            links: linkedActors.map(\.path)
+            links: relations?.links.all.compactMap { $0.first(where: \.isActive)?.other(than: self).path } ?? []
         )
-        inquiry.answer(.alive(describe(state, nil, depth: lane?.counts.waiting ?? countMailbox(), details)))
+        inquiry.answer(.alive(describe(state, details: details)))
     }
 
     /// Describes an actor that did not answer in time. Reads only constants and what is atomic or has its own lock.
     func describeFromOutside(isRunning: Bool, since age: UInt64) -> ActorSnapshot {
-        if isStarting.load(ordering: .relaxed) { return describe(.starting, nil, depth: lane?.counts.waiting, nil) }
+        if isStarting.load(ordering: .relaxed) { return describe(.starting) }
+        guard isRunning else { return describe(.waitingForWorker) }
         let age = Duration.nanoseconds(Int64(clamping: age))
-        let current = ActorSnapshot.CurrentMessage(type: header.pointee.runtime.messageType, age: age)
-        if isRunning { return describe(.handling, current, depth: lane?.counts.waiting, nil) }
-        return describe(.waitingForWorker, nil, depth: lane?.counts.waiting, nil)
+        return describe(.handling, current: .init(type: header.pointee.runtime.messageType, age: age))
     }
 
+    /// Only the holder of the scheduling right has `details`, and may walk the mailbox.
     private func describe(
         _ state: ActorSnapshot.State,
-        _ current: ActorSnapshot.CurrentMessage?,
-        depth: Int?,
-        _ details: ActorSnapshot.Details?
+        current: ActorSnapshot.CurrentMessage? = nil,
+        details: ActorSnapshot.Details? = nil
     ) -> ActorSnapshot {
         ActorSnapshot(
             path: path,
@@ -55,15 +54,11 @@ extension ActorCell {
             messageType: header.pointee.runtime.messageType,
             state: state,
             current: current,
-            mailboxDepth: depth,
+            mailboxDepth: lane?.counts.waiting ?? (details == nil ? nil : countMailbox()),
             mailboxCapacity: lane?.capacity == .max ? nil : lane?.capacity,
             overflowCount: lane?.counts.overflows ?? 0,
             details: details
         )
-    }
-
-    private var linkedActors: [ActorCell] {
-        relations?.links.all.compactMap { links in links.first { $0.isActive }?.other(than: self) } ?? []
     }
 
     /// Walks the mailbox to count its messages, so that sending and receiving need not update a counter.
@@ -93,4 +88,16 @@ extension ActorSnapshot {
         overflowCount: 0,
         details: nil
     )
+}
+
+extension DispatchScheduler {
+    package func runningCells() -> [UInt] {
+        lock.lock()
+        defer { lock.unlock() }
+        return seats.compactMap { seat in
+            // Relaxed: the address is only compared with that of an actor that another reference keeps alive.
+            let address = seat.thread?.pointee.running.load(ordering: .relaxed) ?? 0
+            return address > ThreadState.job ? address : nil
+        }
+    }
 }

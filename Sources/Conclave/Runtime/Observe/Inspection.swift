@@ -14,7 +14,7 @@ extension ActorSystem {
     ) async -> SystemSnapshot {
         let (cells, parents, isTruncated) = findActors(maximumActors)
         let inspection = Inspection(count: cells.count, startedAt: timers.now)
-        for (index, cell) in cells.enumerated() { inquiries.ask(cell, for: inspection, index) }
+        for (index, cell) in cells.enumerated() { inquire(cell, for: inspection, index) }
         await inspection.complete(within: patience, clock)
         let running = inspection.isComplete ? [] : Set(scheduler.runningCells())
         let now = timers.now
@@ -23,14 +23,15 @@ extension ActorSystem {
         var root: ActorSnapshot?
         for index in cells.indices.reversed() {
             var actor: ActorSnapshot
-            switch inspection.answer(index) {
+            let question = inspection[index]
+            switch question.answer {
             case .ended: continue
             case .some(.alive(let found)): actor = found
             case nil:
                 let cell = cells[index]
                 let isRunning =
                     cell.header.pointee.runsOnOwnThread || running.contains(UInt(bitPattern: cell.incarnation))
-                actor = cell.describeFromOutside(isRunning: isRunning, since: now &- inspection.askedAt(index))
+                actor = cell.describeFromOutside(isRunning: isRunning, since: now &- question.askedAt)
             }
             actor.children = children[index].reversed()
             if let parent = parents[index] { children[parent].append(actor) } else { root = actor }
@@ -48,6 +49,19 @@ extension ActorSystem {
     /// Lets a cluster add its state to all later snapshots. Replaces the previous closure.
     package func describeInSnapshots(_ describe: @escaping @Sendable () -> (any Sendable & CustomStringConvertible)?) {
         snapshotAddition.withLock { $0 = describe }
+    }
+
+    private func inquire(_ cell: ActorCell, for inspection: Inspection, _ index: Int) {
+        let now = timers.now
+        let asked: Inquiry? = inquiries.withLock { open in
+            let known = open[ObjectIdentifier(cell)]
+            let inquiry = known ?? Inquiry(cell, askedAt: now)
+            inquiry.serve(inspection, index)
+            if let known { inspection.note(index, askedAt: known.askedAt) }
+            open[ObjectIdentifier(cell)] = inquiry
+            return known == nil ? inquiry : nil
+        }
+        if let asked { cell.header.post(.inspect(asked)) }
     }
 
     /// All actors, level by level, with the index of each one's parent.
@@ -73,42 +87,34 @@ final class Inspection: Sendable {
         case alive(ActorSnapshot)
         case ended
     }
-    private struct State {
-        var answers: [Answer?]
-        /// When each actor was asked. Earlier than this snapshot if an older inquiry was still open.
-        var askedAt: [UInt64]
-        var missing: Int
+    struct Question {
+        /// Earlier than this snapshot if an older inquiry was still open.
+        var askedAt: UInt64
+        var answer: Answer?
     }
-    private let state: Guarded<State>
+    private let state: Guarded<(questions: [Question], missing: Int)>
     private let sleeper = Sleeper()
 
     init(count: Int, startedAt: UInt64) {
-        state = Guarded(
-            State(
-                answers: Array(repeating: nil, count: count),
-                askedAt: Array(repeating: startedAt, count: count),
-                missing: count
-            )
-        )
+        state = Guarded((questions: Array(repeating: Question(askedAt: startedAt), count: count), missing: count))
     }
 
-    func answer(_ index: Int) -> Answer? { state.withLock { $0.answers[index] } }
-    func askedAt(_ index: Int) -> UInt64 { state.withLock { $0.askedAt[index] } }
+    subscript(index: Int) -> Question { state.withLock { $0.questions[index] } }
     /// The snapshot does not wait for answers any more.
     var isOver: Bool { sleeper.hasFired }
     var isComplete: Bool { state.withLock { $0.missing == 0 } }
 
     func note(_ index: Int, _ answer: Answer) {
         let isLast = state.withLock { state in
-            guard state.answers[index] == nil else { return false }
-            state.answers[index] = answer
+            guard state.questions[index].answer == nil else { return false }
+            state.questions[index].answer = answer
             state.missing -= 1
             return state.missing == 0
         }
         if isLast { sleeper.fire() }
     }
 
-    func note(_ index: Int, askedAt: UInt64) { state.withLock { $0.askedAt[index] = askedAt } }
+    func note(_ index: Int, askedAt: UInt64) { state.withLock { $0.questions[index].askedAt = askedAt } }
 
     func complete(within patience: Duration, _ clock: ActorClock) async {
         if !isComplete { try? await clock.sleep(sleeper, until: clock.now.advanced(by: max(patience, .zero))) }
@@ -116,34 +122,10 @@ final class Inspection: Sendable {
     }
 }
 
-/// A system's open inquiries, at most one for each actor. Repeated snapshots therefore add no mail to a busy actor.
-final class Inquiries: Sendable {
-    private let open = Guarded<[ObjectIdentifier: Inquiry]>([:])
-
-    func ask(_ cell: ActorCell, for inspection: Inspection, _ index: Int) {
-        let now = cell.system.timers.now
-        let asked: Inquiry? = open.withLock { open in
-            let known = open[ObjectIdentifier(cell)]
-            let inquiry = known ?? Inquiry(cell, askedAt: now)
-            inquiry.serve(inspection, index)
-            if let known { inspection.note(index, askedAt: known.askedAt) }
-            open[ObjectIdentifier(cell)] = inquiry
-            return known == nil ? inquiry : nil
-        }
-        if let asked { cell.header.post(.inspect(asked)) }
-    }
-
-    var count: Int { open.withLock { $0.count } }
-
-    /// The actor has received the inquiry.
-    func close(_ inquiry: Inquiry) {
-        open.withLock { _ = $0.removeValue(forKey: ObjectIdentifier(inquiry.cell)) }
-    }
-}
-
 /// One question to an actor, for all snapshots that wait for the answer.
 final class Inquiry: Sendable {
-    let cell: ActorCell
+    /// Retained, so that its key in `ActorSystem.inquiries` is not reused.
+    private let cell: ActorCell
     let askedAt: UInt64
     private let served = Guarded<[(inspection: Inspection, index: Int)]>([])
 

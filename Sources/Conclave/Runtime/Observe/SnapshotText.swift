@@ -12,7 +12,7 @@ extension SystemSnapshot: CustomStringConvertible {
         let all = actors
         var lines = [
             "\(name): \(counted(all.count - 1, "actor")), \(counted(deadLetterCount, "dead letter")), "
-                + "\(counted(lateReplyCount, "late replies", one: "late reply"))"
+                + "\(counted(lateReplyCount, "late reply", plural: "late replies"))"
                 + (isTruncated ? ", not all shown" : "")
         ]
         // Without recursion: a tree may be deeper than the stack.
@@ -45,7 +45,15 @@ extension ActorSnapshot: CustomStringConvertible {
         let depth = mailboxDepth.map { $0 >= Self.countLimit ? "\($0) or more" : "\($0)" } ?? "not counted"
         facts.append("mailbox \(depth)" + (mailboxCapacity.map { " of \($0)" } ?? ""))
         if overflowCount > 0 { facts.append(counted(overflowCount, "overflow")) }
-        return (facts + (details?.facts ?? [])).joined(separator: ", ")
+        if let details {
+            if details.stashDepth > 0 { facts.append("\(details.stashDepth) stashed") }
+            if details.restartCount > 0 { facts.append(counted(details.restartCount, "restart")) }
+            if details.timerCount > 0 { facts.append(counted(details.timerCount, "timer")) }
+            if details.watcherCount > 0 { facts.append(counted(details.watcherCount, "watcher")) }
+            if !details.monitoring.isEmpty { facts.append("monitors \(details.monitoring.joined(separator: " "))") }
+            if !details.links.isEmpty { facts.append("linked to \(details.links.joined(separator: " "))") }
+        }
+        return facts.joined(separator: ", ")
     }
 
     /// Whole milliseconds below one second, then tenths of a second.
@@ -56,20 +64,6 @@ extension ActorSnapshot: CustomStringConvertible {
     }
 }
 
-extension ActorSnapshot.Details {
-    fileprivate var facts: [String] {
-        var facts: [String] = []
-        if stashDepth > 0 { facts.append("\(stashDepth) stashed") }
-        if restartCount > 0 { facts.append(counted(restartCount, "restart")) }
-        if timerCount > 0 { facts.append(counted(timerCount, "timer")) }
-        if watcherCount > 0 { facts.append(counted(watcherCount, "watcher")) }
-        if !monitoring.isEmpty { facts.append("monitors \(monitoring.joined(separator: " "))") }
-        if !links.isEmpty { facts.append("linked to \(links.joined(separator: " "))") }
-        return facts
-    }
-}
-
-private func counted(_ count: Int, _ things: String, one: String? = nil) -> String {
-    if let one { return "\(count) \(count == 1 ? one : things)" }
-    return "\(count) \(things)\(count == 1 ? "" : "s")"
+private func counted(_ count: Int, _ thing: String, plural: String? = nil) -> String {
+    "\(count) \(count == 1 ? thing : plural ?? thing + "s")"
 }

@@ -1,0 +1,12 @@
+import Synchronization
+
+@testable import Conclave
+
+extension ActorSystem {
+    /// Systems of this process whose memory is in use.
+    static var liveSystemCount: Int { liveSystems.load(ordering: .relaxed) }
+    /// Mailbox nodes and actors' memory in use in this process. Only exact while no system runs.
+    static var nodesInUse: Int { NodePool.inUse }
+    /// Snapshot requests that actors have not handled.
+    var openInquiryCount: Int { inquiries.withLock { $0.count } }
+}
