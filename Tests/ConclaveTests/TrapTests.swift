@@ -65,7 +65,9 @@
                 let ends = Journal<String>()
                 system.onEvent { if case .actorStopped(let path, _) = $0 { ends.note(path) } }
                 let own = SpawnOptions(runsOn: .ownThread)
-                for options in [SpawnOptions(), own, own.with(standby: .actor)] {
+                var withStandby = own
+                withStandby.standby = .actor
+                for options in [SpawnOptions(), own, withStandby] {
                     try system.spawn(options: options) { Puppet() }.act { _ in trap("overflow") }
                 }
                 try #require(await ends.first(3).count == 3)
