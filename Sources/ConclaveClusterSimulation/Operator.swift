@@ -31,7 +31,7 @@ final class Operator<Program: Sendable> {
     private var removed: [NodeID] = []
     /// The members whose clock was ever wrong, because others may still remember that clock.
     ///
-    /// Invariant: they are a minority of the voters.
+    /// Invariant: they are a minority of the voters. So there is at most one, because the voters can shrink to three.
     private var wrongClocks: [NodeID] = []
 
     init(_ servers: SimulatedActorCluster<Program>, _ runState: RunState) {
@@ -84,7 +84,7 @@ final class Operator<Program: Sendable> {
     /// If one more wrong clock would be too many, shifts one that is already wrong.
     func shiftClock(of server: NodeID, seconds: Int) {
         let voterCount = members.count - (change == nil ? 0 : 1)
-        let isAllowed = wrongClocks.contains(server) || 2 * (wrongClocks.count + 1) < voterCount
+        let isAllowed = wrongClocks.contains(server) || wrongClocks.isEmpty && voterCount >= 3
         if let victim = isAllowed ? server : wrongClocks.first { setClockShift(of: victim, seconds: seconds) }
     }
 
@@ -117,7 +117,7 @@ final class Operator<Program: Sendable> {
         let cluster = try servers.startJoiningServer()
         members.append(cluster.id)
         change = (.add(cluster.id, address: cluster.address), nil)
-        if 2 * (wrongClocks.count + 1) < members.count { setClockShift(of: cluster.id, seconds: clockShiftSeconds) }
+        if wrongClocks.isEmpty, members.count >= 3 { setClockShift(of: cluster.id, seconds: clockShiftSeconds) }
     }
 
     private var mayGrow: Bool { members.count < min(9, founderCount + 2) }
