@@ -61,7 +61,6 @@ struct PlantedTrial: Sendable {
             )
             stragglersPerMille = 1_000
             options.clients = 8
-            options.faultPhase = .seconds(60)
         case .confirmsAnyRound:
             // Leaders that can receive only from one other server, including its old messages, and cannot send.
             seedStep = RaftSimulation.oneMessageSeeds
