@@ -103,6 +103,7 @@ struct KeyedSchedule {
     // MARK: Events
 
     mutating func add(_ child: Child) {
+        if unplaced == 0, !hasSpared { mayExceedLimit = false }
         unplaced += 1
         waitingForPlace.append(child)
     }
@@ -179,7 +180,6 @@ struct KeyedSchedule {
             child.inquiry = .none
             byUse.insert(child, deadline: child.lastUse)
         }
-        if !hasSpared { mayExceedLimit = false }
     }
 
     // MARK: Steps
@@ -208,7 +208,7 @@ struct KeyedSchedule {
             return .start(child)
         }
         if let step = nextStop(at: now) { return step }
-        guard mayExceedLimit, isStuck else { return nil }
+        guard mayExceedLimit, hasSpared, isStuck else { return nil }
         while let child = waitingForPlace.popFirst() { urgent.append(child) }
         return .warnOfExcess
     }
