@@ -119,7 +119,7 @@ final class AbandonedCode: @unchecked Sendable {
         let thread = ThreadState.current
         thread.leave()
         thread.cutOff()
-        let before = exchange(&thread.pointee.current, with: nil)
+        let before = thread.replaceCurrent(with: nil)
         defer { thread.pointee.current = before }
         while incarnation.pointee.isAwaiting {
             let job = turn.withLock { turn in

@@ -212,7 +212,7 @@ extension UnsafeMutablePointer where Pointee == Incarnation {
     func attend() -> Bool {
         let thread = ThreadState.current
         thread.leave()
-        let before = exchange(&thread.pointee.current, with: nil)
+        let before = thread.replaceCurrent(with: nil)
         defer { thread.pointee.current = before }
         if finishIfAbandoned() { return false }
         return withExtendedLifetime(pointee.cell) { cell in

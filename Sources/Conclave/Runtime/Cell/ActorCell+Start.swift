@@ -14,7 +14,8 @@ extension ActorCell {
         let incarnation = incarnation
         var frame = StartFrame(incarnation: incarnation, outer: thread.pointee.starting, running: running)
         // If an agent's action is spawning this actor, the actor's sends must not be held with the agent's.
-        let held = exchange(&thread.pointee.heldSends, with: nil)
+        let held = thread.pointee.heldSends
+        thread.pointee.heldSends = nil
         defer { thread.pointee.heldSends = held }
         do {
             try withUnsafeMutablePointer(to: &frame) { frame in
@@ -79,7 +80,7 @@ extension ActorCell {
     func start() throws {
         let thread = ThreadState.current
         let incarnation = incarnation
-        let before = exchange(&thread.pointee.current, with: incarnation)
+        let before = thread.replaceCurrent(with: incarnation)
         defer { thread.pointee.current = before }
         // Relaxed: only messages that `started` itself sends must find the actor starting.
         isStarting.store(true, ordering: .relaxed)

@@ -60,7 +60,8 @@ struct HandlerJob {
             incarnation.enterHook(thread)
             thread.enterCode()
             // This may be the hook of an actor that another handler is spawning.
-            let outer = exchange(&thread.pointee.cause, with: executor.cause)
+            let outer = thread.pointee.cause
+            thread.pointee.cause = executor.cause
             job.runSynchronously(on: executor.asUnownedTaskExecutor())
             executor.cause = thread.pointee.cause
             thread.pointee.cause = outer

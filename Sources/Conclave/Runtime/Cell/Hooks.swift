@@ -101,8 +101,9 @@ extension UnsafeMutablePointer where Pointee == Incarnation {
         }
         if begun == nil { return false }
         // The spawner may be a task that can lend this thread. The hook's task must not use that permission.
-        let lendings = exchange(&thread.pointee.lendingsLeft, with: 0)
-        let current = exchange(&thread.pointee.current, with: self)
+        let lendings = thread.pointee.lendingsLeft
+        thread.pointee.lendingsLeft = 0
+        let current = thread.replaceCurrent(with: self)
         executor.runFirstJob()
         thread.pointee.current = current
         thread.pointee.lendingsLeft = lendings

@@ -204,7 +204,7 @@ extension RunnableCell {
     @inline(__always)
     private func runUnwatched() -> Bool {
         let thread = ThreadState.current
-        let before = exchange(&thread.pointee.current, with: incarnation)
+        let before = thread.replaceCurrent(with: incarnation)
         defer { thread.pointee.current = before }
         thread.enter(incarnation)
         let runtime = header.pointee.runtime

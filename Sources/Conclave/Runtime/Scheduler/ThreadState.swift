@@ -9,7 +9,7 @@ public import Synchronization
 
 /// Thread-local runtime state. Only the owning thread accesses the non-atomic fields.
 ///
-/// Change those by assignment. The thread sanitizer counts `+=` or `take()` as a write to the whole struct.
+/// Change those by assignment. The thread sanitizer counts `+=`, `take()` or `exchange` as a write to all fields.
 @usableFromInline
 struct ThreadState: ~Copyable {
     /// The address of the incarnation that this thread runs, `job` while it runs a job of a task, or 0. Others may
@@ -156,6 +156,11 @@ extension UnsafeMutablePointer where Pointee == ThreadState {
         let running = pointee.running.load(ordering: .relaxed)
         return pointee.current ?? pointee.starting?.pointee.incarnation
             ?? (running > ThreadState.job ? IncarnationPointer(bitPattern: running) : nil)
+    }
+
+    func replaceCurrent(with incarnation: IncarnationPointer?) -> IncarnationPointer? {
+        defer { pointee.current = incarnation }
+        return pointee.current
     }
 
     /// Asks whose tokens are destroyed during `body` fail with `error`. If `error` is nil, the rules in `Reply` apply.
