@@ -37,6 +37,7 @@ public struct ActorRef<Message>: Sendable {
         -> NodePointer
     {
         let (thread, header) = (ThreadState.current, cell.header)
+        if thread.pointee.yieldsAtCheck { cell.willSend(message) }
         let isForwarded = header.pointee.keyedRole == .parent
         guard header.pointee.isInstrumented || isForwarded || ask != nil || wait != nil || thread.isWatched else {
             return Self.makeNode(message, thread)

@@ -129,7 +129,7 @@ public struct Context<Message>: ~Copyable {
         every interval: Duration?,
         _ message: @escaping () -> Message
     ) -> ActorTimer {
-        let timer = MessageTimer(target: cell, interval: interval, messageWriter { message() })
+        let timer = MessageTimer(target: cell, interval: interval, messageWriter { observedTimer(message()) })
         call { _ in timer.start(after: delay) }
         return ActorTimer(timer: timer)
     }

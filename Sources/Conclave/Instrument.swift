@@ -52,6 +52,8 @@ public struct ActorInfo: Sendable, Hashable {
     public var behaviorName: String { String(describing: cell.header.pointee.runtime) }
     /// The messages that the actor takes.
     public var messageType: Any.Type { cell.header.pointee.runtime.messageType }
+    package var behaviorType: Any.Type { cell.header.pointee.runtime }
+    package var systemName: String { cell.system.name }
 
     /// Whether both are the same actor.
     public static func == (a: Self, b: Self) -> Bool { a.cell === b.cell }

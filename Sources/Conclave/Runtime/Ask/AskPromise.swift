@@ -50,7 +50,8 @@ class AskPromise: TimerEntry, @unchecked Sendable {
     /// Returns false if the ask was already settled. The caller then keeps the node and its value.
     @usableFromInline
     final func succeed(_ value: NodePointer) -> Bool {
-        settle(with: .success(value))
+        defer { SimulatedEffect.observer?(.shares) }
+        return settle(with: .success(value))
     }
 
     /// Ends the ask without a reply.
@@ -73,7 +74,8 @@ class AskPromise: TimerEntry, @unchecked Sendable {
         conclave_enter_section()
         defer { conclave_leave_section() }
         guard let isAwaited = settle() else { return false }
-        if case .failure = outcome {
+        if case .failure(let error) = outcome {
+            SimulatedEffect.observer?(.askFailed(error, ask: ObjectIdentifier(self), ActorInfo(asked)))
             atomicMemoryFence(ordering: .sequentiallyConsistent)  // see `onFailure`
             failureNotice.load()?.fire()
         }
@@ -86,7 +88,8 @@ class AskPromise: TimerEntry, @unchecked Sendable {
     /// - Parameter start: when the ask began, if that was not just now.
     @discardableResult
     final func startTimer(_ timeout: Duration, since start: UInt64? = nil) -> Bool {
-        asked.owningSystem._withUnsafeGuaranteedRef { system in
+        SimulatedEffect.observer?(.asks(ObjectIdentifier(self)))
+        return asked.owningSystem._withUnsafeGuaranteedRef { system in
             let deadline = (start ?? system.timers.now).addingWithoutOverflow(timeout.nanoseconds)
             defer { if open == nil { system.openAsks.noteTimer(ofUnfollowed: self) } }
             return system.timers.addTimeout(self, deadline: deadline)

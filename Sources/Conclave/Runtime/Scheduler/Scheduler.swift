@@ -47,7 +47,7 @@ extension Scheduler {
 /// A job of a task: its code from one suspension to the next.
 package struct RunnableJob: @unchecked Sendable {
     // SAFETY: constant. A job is run once, by the thread that took it out of a queue.
-    let job: UnownedJob
+    package let job: UnownedJob
     private let executor: UnownedTaskExecutor
 
     init(_ job: UnownedJob, on executor: some TaskExecutor) {

@@ -21,6 +21,7 @@ package enum SimulatedThread {
 extension RunnableCell {
     /// The actor's path in its system's tree. The caller holds the right to run the actor.
     package var path: String { header.pointee.cell.path }
+    package var info: ActorInfo { ActorInfo(header.pointee.cell) }
 }
 
 extension ActorSystem {

@@ -67,6 +67,7 @@ struct ThreadState: ~Copyable {
     @usableFromInline var yieldsAtCheck = false
     /// Wraps around. See `SimulatedThread.sendCount`.
     var simulatedSends: UInt16 = 0
+    var observer: ((SimulatedEffect) -> Void)?
     /// See `MemoryReturn.noteEndedActor`.
     var endedActors = 0
 

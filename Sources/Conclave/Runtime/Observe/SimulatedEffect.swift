@@ -1,0 +1,43 @@
+/// What code on a simulated thread does. The observer may suspend the thread, as the operating system may.
+package enum SimulatedEffect {
+    case willSend(Any, to: ActorInfo)
+    /// The code has just sent a message or a reply, or it uses the registry.
+    case shares
+    case receivesTimer(Any)
+    case asks(ObjectIdentifier)
+    case willReply(Any, ask: ObjectIdentifier)
+    case askFailed(any Error, ask: ObjectIdentifier, ActorInfo)
+
+    /// Set only while `Simulation.explore` runs on this thread.
+    package static var observer: ((SimulatedEffect) -> Void)? {
+        get { ThreadState.current.pointee.observer }
+        set { ThreadState.current.pointee.observer = newValue }
+    }
+
+    /// The actor whose code runs on this thread.
+    package static var source: ActorInfo? { ThreadState.current.incarnationInCode.map { ActorInfo($0.pointee.cell) } }
+}
+
+func observedTimer<Message>(_ message: Message) -> Message {
+    SimulatedEffect.observer?(.receivesTimer(message))
+    return message
+}
+
+extension ActorCell {
+    @usableFromInline @inline(never)
+    func willSend<Message>(_ message: Message) { SimulatedEffect.observer?(.willSend(message, to: ActorInfo(self))) }
+}
+
+extension AskPromise {
+    @usableFromInline @inline(never)
+    func willReply<Value>(_ value: Value) { SimulatedEffect.observer?(.willReply(value, ask: ObjectIdentifier(self))) }
+}
+
+extension ActorRef {
+    /// Nil unless the actor is local and between two handlers. No other thread may run actors meanwhile.
+    package func simulatedState<Held: ActorBehavior>(as type: Held.Type) -> Held? {
+        guard cell.proxy == nil, cell.life.phase == .running, !cell.incarnation.pointee.isAwaiting else { return nil }
+        precondition(cell.header.pointee.runtime == type, "\(path) is a \(cell.header.pointee.runtime), not a \(type)")
+        return SimulatedEffect.source == ActorInfo(cell) ? nil : cell.incarnation.behavior(type).pointee
+    }
+}
