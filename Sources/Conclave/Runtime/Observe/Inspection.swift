@@ -57,7 +57,7 @@ extension ActorSystem {
             let known = open[ObjectIdentifier(cell)]
             let inquiry = known ?? Inquiry(cell, askedAt: now)
             inquiry.serve(inspection, index)
-            if let known { inspection.note(index, askedAt: known.askedAt) }
+            inspection.note(index, askedAt: inquiry.askedAt)
             open[ObjectIdentifier(cell)] = inquiry
             return known == nil ? inquiry : nil
         }
