@@ -109,12 +109,7 @@ package final class KeyValueService: Sendable {
         }
         if connected.isEmpty { return }
         for client in connected { client.address.send(.endInput) }
-        let timeout = Task {
-            try await Task.sleep(for: limit)
-            end.finish()
-        }
-        for await _ in noneIsLeft {}
-        timeout.cancel()
+        await Self.wait(for: noneIsLeft, end, atMost: limit)
     }
 
     /// Transfers leadership if this server leads, so that its stop costs no election. Waits at most for `limit`.
@@ -122,11 +117,22 @@ package final class KeyValueService: Sendable {
         guard server.status.current.role == .leader else { return }
         let (isOver, end) = AsyncStream.makeStream(of: Void.self)
         server.administrate(.transferLeadership(to: nil), AdminCompletion { _ in end.finish() })
+        await Self.wait(for: isOver, end, atMost: limit)
+    }
+
+    /// Waits for the end of `stream`, and ends it after `limit`.
+    private static func wait(
+        for stream: AsyncStream<Void>,
+        _ end: AsyncStream<Void>.Continuation,
+        atMost limit: Duration
+    )
+        async
+    {
         let timeout = Task {
             try await Task.sleep(for: limit)
             end.finish()
         }
-        for await _ in isOver {}
+        for await _ in stream {}
         timeout.cancel()
     }
 
