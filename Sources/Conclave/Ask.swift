@@ -45,22 +45,18 @@ extension Context {
     ///   - request: makes the message with the token that `target` replies through.
     ///   - message: makes this actor's message from the reply or the `AskError`. Called when the message is received.
     /// - Returns: a value for `cancel`.
-    @discardableResult
+    @inlinable @discardableResult
     public func ask<Other, Value>(
         _ target: ActorRef<Other>,
         timeout: Duration = .seconds(5),
         _ request: (Reply<Value>) -> sending Other,
         _ message: @escaping (Result<Value, any Error>) -> Message
     ) -> PendingAsk {
-        let (asker, incarnation) = (cell, self.incarnation.number)
-        let promise = PipedAsk<Value, Message>(asker: asker, incarnation, asking: target.cell, makeMessage: message)
-        if target.cell === asker {
-            promise.fail(.selfCall)
-            return PendingAsk(promise: promise)
+        let promise = PipedAsk(from: incarnation, asking: target.cell) { outcome, destination in
+            let result = outcome.map { NodePool.take(Value.self, $0) }
+            destination?.initializeMemory(as: Message.self, to: message(result))
         }
-        promise.allowWaiting()
-        promise.startTimer(timeout)
-        promise.send(target.makeRequest(promise, request))
+        if promise.begin(timeout: timeout) { promise.send(target.makeRequest(promise, request)) }
         return PendingAsk(promise: promise)
     }
 
@@ -71,5 +67,7 @@ extension Context {
 /// An actor's ask, for `Context.cancel`.
 public struct PendingAsk: @unchecked Sendable {
     // SAFETY: only the asker's own context uses the promise.
-    let promise: any WithdrawableAsk
+    let promise: PipedAsk
+
+    @usableFromInline init(promise: PipedAsk) { self.promise = promise }
 }

@@ -1,42 +1,51 @@
 internal import Synchronization
 
-/// Lets the asker withdraw an ask without knowing the reply's type.
-protocol WithdrawableAsk {
-    func withdraw()
-}
-
 /// An ask by an actor. The reply becomes a message to that actor.
-final class PipedAsk<Value, Message>: AskPromise, WithdrawableAsk, @unchecked Sendable {
-    // SAFETY: `isWithdrawn` and `makeMessage` are only used by the asking actor, and by `deinit`. The rest is constant.
+///
+/// Not generic, because looking up generic metadata would take a third of an ask's time.
+@usableFromInline
+final class PipedAsk: AskPromise, @unchecked Sendable {
+    // SAFETY: only the asking actor uses `isWithdrawn`, and only `deinit` changes `write`. The rest is constant.
+
+    /// Takes the value out of the outcome, and writes the asker's message. Without a destination, destroys the value.
+    @usableFromInline typealias Writer = (AskOutcome, _ destination: UnsafeMutableRawPointer?) -> Void
+
     private let asker: ActorCell
     /// Nil if the asking incarnation was already over. The ask then has no effect on the actor.
     private let incarnation: UInt32?
-    private var makeMessage: ((Result<Value, any Error>) -> Message)?
-    private var isWithdrawn = false
+    @exclusivity(unchecked) private var write: Writer?
+    @exclusivity(unchecked) private var isWithdrawn = false
     /// The asker's, for the handler of the reply.
-    fileprivate let baggage: Baggage?
+    private let baggage: Baggage?
 
-    init(
-        asker: ActorCell,
-        _ incarnation: UInt32?,
-        asking asked: ActorCell,
-        makeMessage: @escaping (Result<Value, any Error>) -> Message
-    ) {
-        self.asker = asker
-        self.makeMessage = makeMessage
-        self.incarnation = incarnation
-        if incarnation != nil { asker.lane?.pendingAsks.add(1, ordering: .relaxed) }
+    @usableFromInline
+    init(from incarnation: IncarnationPointer, asking asked: ActorCell, write: @escaping Writer) {
+        asker = incarnation.pointee.cell
+        self.write = write
+        self.incarnation = incarnation.call { $0.life.incarnation }
+        if self.incarnation != nil { asker.lane?.pendingAsks.add(1, ordering: .relaxed) }
         baggage = asker.packBaggage()
         super.init(asking: asked)
     }
 
     /// Avoids recursive release, because the closure may own the token of another ask.
-    deinit { ThreadState.current.release(makeMessage as Any) { makeMessage = nil } }
+    deinit { ThreadState.current.release(write as Any) { write = nil } }
+
+    /// Returns false if the ask has already failed, and the caller must not send a request.
+    @usableFromInline
+    func begin(timeout: Duration) -> Bool {
+        guard asked !== asker else {
+            fail(.selfCall)
+            return false
+        }
+        allowWaiting()
+        startTimer(timeout)
+        return true
+    }
 
     override func conclude(_ outcome: AskOutcome, isAwaited: Bool) {
         clear()
-        let result = outcome.map { NodePool.take(Value.self, $0) }
-        if incarnation != nil { asker.deliver(AskResultSignal(promise: self, result: result)) }
+        if incarnation == nil { write?(outcome, nil) } else { asker.deliver(Answer(self, outcome)) }
     }
 
     func withdraw() {
@@ -51,27 +60,24 @@ final class PipedAsk<Value, Message>: AskPromise, WithdrawableAsk, @unchecked Se
         withdrawRequest()
     }
 
-    /// Nil if the ask was withdrawn or an earlier incarnation made it.
-    fileprivate func message(_ result: Result<Value, any Error>) -> Message? {
-        asker.lane?.pendingAsks.subtract(1, ordering: .relaxed)
-        return isWithdrawn || incarnation != asker.life.incarnation ? nil : makeMessage?(result)
-    }
-}
+    /// Owns the outcome until the asker receives it.
+    private final class Answer: Signal {
+        private let ask: PipedAsk
+        @exclusivity(unchecked) private var outcome: AskOutcome?
 
-private final class AskResultSignal<Value, Message>: Signal {
-    private let promise: PipedAsk<Value, Message>
-    private let result: Result<Value, any Error>
+        init(_ ask: PipedAsk, _ outcome: AskOutcome) { (self.ask, self.outcome) = (ask, outcome) }
 
-    init(promise: PipedAsk<Value, Message>, result: Result<Value, any Error>) {
-        self.promise = promise
-        self.result = result
-    }
+        deinit { if let outcome { ask.write?(outcome, nil) } }
 
-    override var baggage: Baggage? { promise.baggage }
+        override var baggage: Baggage? { ask.baggage }
 
-    override func makeMessage(at destination: UnsafeMutableRawPointer) -> Bool {
-        guard let message = promise.message(result) else { return false }
-        destination.bindMemory(to: Message.self, capacity: 1).initialize(to: message)
-        return true
+        override func makeMessage(at destination: UnsafeMutableRawPointer) -> Bool {
+            ask.asker.lane?.pendingAsks.subtract(1, ordering: .relaxed)
+            guard !ask.isWithdrawn, ask.incarnation == ask.asker.life.incarnation, let write = ask.write,
+                let outcome = outcome.take()
+            else { return false }
+            write(outcome, destination)
+            return true
+        }
     }
 }

@@ -57,9 +57,6 @@ extension UnsafeMutablePointer where Pointee == Incarnation {
         }
     }
 
-    /// Nil if the incarnation was abandoned. Generic code uses this, because `call` is slow unless it is specialised.
-    var number: UInt32? { call { $0.life.incarnation } }
-
     /// Ends the incarnation normally after the current handler.
     @usableFromInline
     func requestNormalEnd() { call { $0.requestEnd(.normal) } }
