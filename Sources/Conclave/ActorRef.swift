@@ -32,16 +32,19 @@ public struct ActorRef<Message>: Sendable {
     /// - Parameters:
     ///   - ask: set if the message is a request that is followed.
     ///   - wait: set if the request may be part of a cycle.
-    @inlinable
+    @inlinable @inline(__always)
     func makeNode(_ message: consuming sending Message, for ask: OpenAsk? = nil, awaitedBy wait: HandlerWait? = nil)
         -> NodePointer
     {
-        let (thread, header) = (ThreadState.current, cell.header)
-        if thread.pointee.yieldsAtCheck { cell.willSend(message) }
-        let isForwarded = header.pointee.keyedRole == .parent
-        guard header.pointee.isInstrumented || isForwarded || ask != nil || wait != nil || thread.isWatched else {
-            return Self.makeNode(message, thread)
-        }
+        let thread = ThreadState.current
+        if thread.pointee.isExplored { cell.willSend(message) }
+        let isPlain = !cell.header.pointee.isInstrumented && ask == nil && wait == nil && !thread.isWatched
+        return isPlain ? Self.makeNode(message, thread) : makeWatchedNode(message, ask, wait)
+    }
+
+    @inlinable @inline(never)
+    func makeWatchedNode(_ message: consuming Message, _ ask: OpenAsk?, _ wait: HandlerWait?) -> NodePointer {
+        let thread = ThreadState.current
         thread.noteSend()
         let envelope = Envelope(
             baggage: cell.packBaggage(),
@@ -49,7 +52,9 @@ public struct ActorRef<Message>: Sendable {
             cause: thread.cause(with: ask)
         )
         let node = makeNode(message, in: envelope)
-        if isForwarded, let ask { (Message.self as? any ForwardedMessage.Type)?.attach(ask, wait, to: node.payload) }
+        if cell.header.pointee.keyedRole == .parent, let ask {
+            (Message.self as? any ForwardedMessage.Type)?.attach(ask, wait, to: node.payload)
+        }
         return node
     }
 

@@ -43,7 +43,7 @@ public final class Registry: @unchecked Sendable {
 
     /// Returns the actor with this name, or nil if no actor has it or the message type differs.
     public func lookup<Message>(_ name: String, of message: Message.Type = Message.self) -> ActorRef<Message>? {
-        defer { SimulatedEffect.observer?(.shares) }
+        defer { SimulatedEffect.note(.shares) }
         let entry = lock.withLock { entries[name] }
         guard let entry, entry.isVisible, entry.cell.header.pointee.runtime.messageType == message else { return nil }
         return ActorRef(entry.cell)
@@ -66,7 +66,7 @@ public final class Registry: @unchecked Sendable {
     // MARK: Adding and removing
 
     func add(_ name: String, _ cell: ActorCell, isVisible: Bool) throws(RegistryError) {
-        defer { SimulatedEffect.observer?(.shares) }
+        defer { SimulatedEffect.note(.shares) }
         // If the actor ends during or after this check, the watch below removes the name.
         if cell.isKnownToHaveEnded { throw .ended }
         let watch = CallbackWatch(target: cell, comesFirst: true) { [weak self, unowned cell] _ in

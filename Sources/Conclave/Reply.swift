@@ -17,7 +17,7 @@ public struct Reply<Value>: Sendable {
             return token.promise.noteLateReply()
         }
         if !_isPOD(Value.self) { ThreadState.current.noteSend() }
-        if ThreadState.current.pointee.yieldsAtCheck { token.promise.willReply(value) }
+        if ThreadState.current.pointee.isExplored { token.promise.willReply(value) }
         let node = NodePool.store(value)
         if token.promise.succeed(node) { return }
         _ = NodePool.take(Value.self, node)

@@ -50,7 +50,7 @@ class AskPromise: TimerEntry, @unchecked Sendable {
     /// Returns false if the ask was already settled. The caller then keeps the node and its value.
     @usableFromInline
     final func succeed(_ value: NodePointer) -> Bool {
-        defer { SimulatedEffect.observer?(.shares) }
+        defer { SimulatedEffect.note(.shares) }
         return settle(with: .success(value))
     }
 
@@ -75,7 +75,7 @@ class AskPromise: TimerEntry, @unchecked Sendable {
         defer { conclave_leave_section() }
         guard let isAwaited = settle() else { return false }
         if case .failure(let error) = outcome {
-            SimulatedEffect.observer?(.askFailed(error, ask: ObjectIdentifier(self), ActorInfo(asked)))
+            SimulatedEffect.note(.askFailed(error, ask: ObjectIdentifier(self), ActorInfo(asked)))
             atomicMemoryFence(ordering: .sequentiallyConsistent)  // see `onFailure`
             failureNotice.load()?.fire()
         }
@@ -88,7 +88,7 @@ class AskPromise: TimerEntry, @unchecked Sendable {
     /// - Parameter start: when the ask began, if that was not just now.
     @discardableResult
     final func startTimer(_ timeout: Duration, since start: UInt64? = nil) -> Bool {
-        SimulatedEffect.observer?(.asks(ObjectIdentifier(self)))
+        SimulatedEffect.note(.asks(ObjectIdentifier(self)))
         return asked.owningSystem._withUnsafeGuaranteedRef { system in
             let deadline = (start ?? system.timers.now).addingWithoutOverflow(timeout.nanoseconds)
             defer { if open == nil { system.openAsks.noteTimer(ofUnfollowed: self) } }
@@ -166,7 +166,7 @@ class AskPromise: TimerEntry, @unchecked Sendable {
 }
 
 /// The node's payload is the value.
-typealias AskOutcome = Result<NodePointer, any Error>
+@usableFromInline typealias AskOutcome = Result<NodePointer, any Error>
 
 extension NodePool {
     @inlinable @inline(__always)

@@ -8,7 +8,7 @@ extension ActorCell {
         let thread = ThreadState.current
         if thread.isDiscarding { return refuse(node, .senderAbandoned) }
         noteSender(thread)
-        defer { thread.pointee.observer?(.shares) }
+        defer { SimulatedEffect.note(.shares) }
         if sendAheadIfStarting(node) { return }
         // Relaxed: a parent has seen its child's end before it runs `stopping`.
         if hasEnded.load(ordering: .relaxed), proxy == nil { noteLateMailOfParent() }

@@ -194,8 +194,11 @@ extension Context {
 
 extension RunnableCell {
     /// Runs one batch. Returns true if the caller keeps the scheduling right and must reschedule the actor.
-    package func runBatch() -> Bool {
-        guard header.pointee.keyedRole == .key else { return runUnwatched() }
+    @inline(__always)
+    package func runBatch() -> Bool { header.pointee.keyedRole == .key ? runWatched() : runUnwatched() }
+
+    @inline(never)
+    private func runWatched() -> Bool {
         var goesOn = false
         SendWitness.watch(key: header.pointee.cell.lane?.keeper) { goesOn = runUnwatched() }
         return goesOn

@@ -11,7 +11,15 @@ package enum SimulatedEffect {
     /// Set only while `Simulation.explore` runs on this thread.
     package static var observer: ((SimulatedEffect) -> Void)? {
         get { ThreadState.current.pointee.observer }
-        set { ThreadState.current.pointee.observer = newValue }
+        set {
+            ThreadState.current.pointee.observer = newValue
+            ThreadState.current.pointee.isExplored = newValue != nil
+        }
+    }
+
+    @inline(__always)
+    static func note(_ effect: @autoclosure () -> Self) {
+        if ThreadState.current.pointee.isExplored { observer?(effect()) }
     }
 
     /// The actor whose code runs on this thread.
@@ -19,7 +27,7 @@ package enum SimulatedEffect {
 }
 
 func observedTimer<Message>(_ message: Message) -> Message {
-    SimulatedEffect.observer?(.receivesTimer(message))
+    SimulatedEffect.note(.receivesTimer(message))
     return message
 }
 

@@ -68,6 +68,8 @@ struct ThreadState: ~Copyable {
     /// Wraps around. See `SimulatedThread.sendCount`.
     var simulatedSends: UInt16 = 0
     var observer: ((SimulatedEffect) -> Void)?
+    /// Whether `observer` is set. Reading the closure itself would retain it.
+    @usableFromInline var isExplored = false
     /// See `MemoryReturn.noteEndedActor`.
     var endedActors = 0
 
