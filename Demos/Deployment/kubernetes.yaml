@@ -33,7 +33,8 @@ spec:
   serviceName: conclave-peers
   replicas: 3 # must match --peers
   ordinals: {start: 1} # the ids of the servers
-  podManagementPolicy: Parallel # a new cluster needs all founders; updates still replace one pod at a time
+  podManagementPolicy: Parallel # a new cluster needs all founders
+  updateStrategy: {type: OnDelete} # with Parallel, a rolling update stops a pod even while another is down
   selector: {matchLabels: {app: conclave}}
   template:
     metadata:
@@ -52,7 +53,7 @@ spec:
             - node
             - --id=$(ID)
             - --peers=1=conclave-1.conclave-peers:7101,2=conclave-2.conclave-peers:7101,3=conclave-3.conclave-peers:7101
-            - --host=0.0.0.0
+            - --host=$(POD_IP)
             - --client-port=7001
             - --http-port=7080
             - --data=/data
@@ -61,6 +62,8 @@ spec:
           env:
             - name: ID
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}
+            - name: POD_IP # the address that probes use, whether it is IPv4 or IPv6
+              valueFrom: {fieldRef: {fieldPath: status.podIP}}
           resources:
             requests: {cpu: 500m}
             limits: {memory: 1Gi} # the server reads this limit
