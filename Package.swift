@@ -68,7 +68,7 @@ let package = Package(
         .target(name: "SimulationPlatform", dependencies: ["ConclavePlatform"]),
         .target(
             name: "ConclaveActorSimulation",
-            dependencies: ["Conclave", "ConclaveBytes", "SeededRandom", "SimulationPlatform"]
+            dependencies: ["Conclave", "ConclaveBytes", "ConclaveText", "SeededRandom", "SimulationPlatform"]
         ),
         // It does not import ConclaveNet. Without the dependency it would start first and delay the longest chain of
         // the build: Conclave, ConclaveNet, ConclaveRaft, KeyValue.

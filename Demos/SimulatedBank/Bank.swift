@@ -13,10 +13,7 @@ struct Account: Behavior {
         case deposit(Int)
     }
 
-    let name: String
-    var balance: Int
-    /// Called with every new balance.
-    let audit: @Sendable (String, Int) -> Void
+    var balance = 100
 
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
         switch consume message {
@@ -28,19 +25,14 @@ struct Account: Behavior {
             reply(isCovered)
         case .deposit(let amount): balance += amount
         }
-        audit(name, balance)
     }
 }
 
 /// A customer's order.
-struct Transfer: Hashable, Sendable, CustomStringConvertible {
-    var time: Duration
-    var teller: Int
+struct Transfer: Sendable {
     var from: String
     var to: String
     var amount: Int
-
-    var description: String { "at \(time): teller \(teller), move \(amount) from \(from) to \(to)" }
 }
 
 enum TellerMessage {

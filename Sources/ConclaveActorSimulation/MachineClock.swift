@@ -3,7 +3,7 @@ struct MachineClock {
     private var worldBase: UInt64 = 0
     private var ownBase: UInt64 = 0
     /// Relative to the world's clock. Negative is slower.
-    private var partsPerMillion: Int64 = 0
+    private(set) var partsPerMillion: Int64 = 0
 
     /// This clock's reading at world time `world`, which must not precede the last rate change or jump.
     func own(at world: UInt64) -> UInt64 {

@@ -7,7 +7,8 @@ public enum SchedulePolicy: Hashable, Sendable {
     /// The actor with the highest priority. Priorities are random. At `changePoints` random steps among the first
     /// `expectedSteps`, the actor that would run gets the lowest priority instead. If a bug needs `changePoints` + 1
     /// ordering constraints, this policy finds the bug with a known minimum probability (PCT: Burckhardt and others,
-    /// 2010).
+    /// 2010). After 10,000 steps at one moment, or `expectedSteps` if that is more, actors take turns until time
+    /// passes. An actor that polls therefore starves no other.
     case priorities(changePoints: Int, expectedSteps: Int)
     /// First in, first out, like one worker in production. Finds few bugs; meant for comparison.
     case inOrder

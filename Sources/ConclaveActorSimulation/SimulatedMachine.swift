@@ -6,8 +6,8 @@ public final class SimulatedMachine: Sendable {
     /// The name in traces.
     public let name: String
     private let boot: @Sendable (SimulatedMachine) throws -> Void
-    private let world: SimulatedWorld
-    private let number: Int
+    let world: SimulatedWorld
+    let number: Int
     private let running = Mutex<ActorSystem?>(nil)
 
     init(
@@ -39,6 +39,10 @@ public final class SimulatedMachine: Sendable {
             scheduler: MachineScheduler(machine: number, world),
             time: MachineTime(machine: number, world)
         )
+        if world.isExplored {
+            // The failures that a crash causes are not the program's.
+            system.onEvent { [weak self] in if let self, isUp { world.observe($0, on: name) } }
+        }
         running.withLock { $0 = system }
         world.note(.boot, machine: number, "")
         try world.onHomeThread { try boot(self) }
@@ -46,6 +50,7 @@ public final class SimulatedMachine: Sendable {
 
     /// Crashes the machine. Its actors and their messages are lost, and no `stopping` hook runs.
     public func crash() {
+        world.finishInterruptedSteps()
         guard let system = running.withLock({ $0.take() }) else { return }
         world.note(.crash, machine: number, "")
         world.onHomeThread {
@@ -66,6 +71,7 @@ public final class SimulatedMachine: Sendable {
 
     /// Runs nothing on the machine for this much virtual time. Messages and timers wait.
     public func pause(for duration: Duration) {
+        world.finishInterruptedSteps()
         world.note(.pause, machine: number, "\(duration)")
         world.pause(number, until: world.now + duration.nanoseconds)
     }

@@ -1,4 +1,5 @@
 internal import Conclave
+internal import Dispatch
 internal import SimulationPlatform
 internal import Synchronization
 
@@ -32,19 +33,26 @@ package final class SimulatedWorld: @unchecked Sendable {
     private let crashNotice: String
     private let messagesPerBatch: Int
     private let keepsTrace: Bool
+    let isExplored: Bool
+    let properties = Properties()
+    /// The threads that run the loop while a step is interrupted.
+    let helpers = DispatchGroup()
 
     package static let start = WorldState.start
 
-    init(seed: UInt64, _ configuration: Simulation.Configuration) {
+    init(seed: UInt64, _ configuration: Simulation.Configuration, _ explored: ExploredRun? = nil) {
         EscapeCheck.start()
         let random = SimulationRandom(seed: seed)
-        crashNotice = "seed \(seed). To repeat it, run the same test or program with Simulation(seed: \(seed))"
+        let call = explored == nil ? "Simulation(seed: \(seed))" : "Simulation.explore(repeating: \(seed))"
+        crashNotice = "seed \(seed). To repeat it, run the same test or program with \(call)"
         guarded = Guarded(state: WorldState(configuration, random))
+        guarded.state.explored = explored
+        isExplored = explored != nil
         messagesPerBatch = configuration.messagesPerBatch
         keepsTrace = configuration.traceCapacity > 0
     }
 
-    private func locked<Result>(_ body: (inout WorldState) -> Result) -> Result {
+    func locked<Result>(_ body: (inout WorldState) -> Result) -> Result {
         lock.withLock { _ in body(&guarded.state) }
     }
 
@@ -83,6 +91,12 @@ package final class SimulatedWorld: @unchecked Sendable {
         locked { $0.note(kind, machine: machine, detail) }
     }
 
+    /// Like `Simulation.note`, but the line is not part of a story.
+    package func noteDetail(_ text: String) { locked { $0.signAndRecord(.note, machine: 0, text) } }
+
+    /// Adds a fault or a repair to the trace, and to the story of an explored run.
+    package func noteFault(_ text: String) { locked { $0.noteFault(text) } }
+
     package func fail(_ error: SimulationError) { locked { $0.fail(error) } }
 
     var currentFailure: SimulationError? {
@@ -94,6 +108,8 @@ package final class SimulatedWorld: @unchecked Sendable {
 
     /// Waits up to 100 ms of real time for interference, which explains a failure better than a timeout does.
     func awaitInterference() -> SimulationError? {
+        // An exploration has too many runs for that, and waits only in the one that it reports.
+        if isExplored, locked({ $0.explored?.story == nil }) { return currentFailure }
         for _ in 0..<20 {
             if let failure = currentFailure { return failure }
             usleep(5_000)
@@ -109,6 +125,7 @@ package final class SimulatedWorld: @unchecked Sendable {
     func draw() -> UInt64 { locked { $0.draw() } }
 
     func onHomeThread<Result>(_ body: () throws -> Result) rethrows -> Result {
+        finishInterruptedSteps()
         let outer = lock.withLock { _ in
             defer { guarded.homeThread = pthread_self() }
             return guarded.homeThread
@@ -117,15 +134,55 @@ package final class SimulatedWorld: @unchecked Sendable {
         // Tasks that the caller started between two calls into the simulation are not interference.
         if outer == nil { _ = simulation_take_escape() }
         SimulatedThread.enter(messagesPerBatch: messagesPerBatch)
+        let observer = SimulatedEffect.observer
+        SimulatedEffect.observer = isExplored ? { self.observe($0) } : nil
+        if isExplored, outer != nil { locked { $0.explored?.nesting += 1 } }
         defer {
+            if isExplored, outer != nil { locked { $0.explored?.nesting -= 1 } }
+            SimulatedEffect.observer = observer
             lock.withLock { _ in
                 guarded.noteEscape()
                 guarded.homeThread = outer
             }
             if isOutermost { simulation_leave() }
-            if outer == nil { SimulatedThread.leave() }
+            if outer == nil, observer == nil { SimulatedThread.leave() }
         }
         return try body()
+    }
+
+    /// Runs the body of an exploration, so that the story also has what it sends between its calls.
+    func observing(_ body: () throws -> Void) rethrows {
+        let observer = SimulatedEffect.observer
+        SimulatedThread.enter(messagesPerBatch: messagesPerBatch)
+        SimulatedEffect.observer = { self.observe($0) }
+        defer {
+            SimulatedEffect.observer = observer
+            if observer == nil { SimulatedThread.leave() }
+        }
+        try body()
+    }
+
+    /// Prepares a new thread to run the loop while a step is interrupted.
+    func onHelperThread<Result>(_ body: () -> Result) -> Result {
+        _ = simulation_enter(crashNotice)
+        SimulatedThread.enter(messagesPerBatch: messagesPerBatch)
+        SimulatedEffect.observer = { self.observe($0) }
+        takeOverLoop()
+        defer {
+            noteEscape()
+            SimulatedEffect.observer = nil
+            simulation_leave()
+        }
+        return body()
+    }
+
+    func takeOverLoop() { lock.withLock { _ in guarded.homeThread = pthread_self() } }
+
+    func noteEscape() { lock.withLock { _ in guarded.noteEscape() } }
+
+    /// Runs what is ready without letting time pass, but not forever if an actor polls.
+    func runReadyWork(atMost limit: Int) {
+        onHomeThread { for _ in 0..<limit where !step(until: now) { break } }
     }
 
     /// Returns false if nothing is due by `deadline` or the run has failed.
@@ -140,10 +197,23 @@ package final class SimulatedWorld: @unchecked Sendable {
         case .again: break
         case .nothing: return false
         }
+        if isExplored { endExploredStep() }
+        if let complaint = properties.violation { fail(.violation(complaint)) }
         return true
     }
 
-    private func run(_ runnable: Runnable) {
+    /// Returns when no step is interrupted, and this is the only thread in the simulation.
+    private func endExploredStep() {
+        runWhileInterrupted()?.resume()
+        helpers.wait()
+        lock.withLock { _ in
+            guarded.homeThread = pthread_self()
+            guarded.state.explored?.running = nil
+            guarded.state.explored?.isFiring = false
+        }
+    }
+
+    func run(_ runnable: Runnable) {
         switch runnable {
         case .actor(let cell, let machine, _):
             // Read the path first, because the actor may be gone after the batch.
@@ -154,6 +224,7 @@ package final class SimulatedWorld: @unchecked Sendable {
         case .job(let job, let machine):
             if keepsTrace { locked { $0.record(.job, machine, "") } }
             job.run()
+        case .interrupted: preconditionFailure("an interrupted step has outlived the step in which it began")
         }
     }
 
@@ -161,6 +232,7 @@ package final class SimulatedWorld: @unchecked Sendable {
     func forgetEvents() {
         // Released outside of the lock, because a deinitializer may ask for the time.
         withExtendedLifetime(locked { $0.takeEvents() }) {}
+        properties.removeAll()
     }
 
     func passTime(to moment: UInt64) { locked { $0.passTime(to: moment) } }
@@ -172,6 +244,7 @@ package final class SimulatedWorld: @unchecked Sendable {
             switch next {
             case .actor(let cell, _, _): if cell.runBatch() { locked { $0.addOnEnd(next) } }
             case .job(let job, _): job.run()
+            case .interrupted: preconditionFailure("an interrupted step belongs to no machine")
             }
         }
         locked { $0.forgetAlarm(of: machine) }

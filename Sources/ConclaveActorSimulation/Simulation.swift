@@ -45,14 +45,21 @@ public final class Simulation: Sendable {
     private let machines = Mutex<[SimulatedMachine]>([])
 
     /// Creates a simulation without machines.
-    public init(seed: UInt64, _ configuration: Configuration = Configuration()) {
+    public convenience init(seed: UInt64, _ configuration: Configuration = Configuration()) {
+        self.init(seed: seed, configuration, nil)
+    }
+
+    init(seed: UInt64, _ configuration: Configuration, _ explored: ExploredRun?) {
         self.seed = seed
-        world = SimulatedWorld(seed: seed, configuration)
+        world = SimulatedWorld(seed: seed, configuration, explored)
         outside = MachineScheduler(machine: world.addMachine("outside"), world)
     }
 
-    deinit {
-        for machine in machines.withLock({ $0 }) { machine.crash() }
+    deinit { dismantle() }
+
+    /// Crashes all machines, and releases everything that may hold the simulation.
+    func dismantle() {
+        for machine in machines.withLock({ exchange(&$0, with: []) }) { machine.crash() }
         world.forgetEvents()
     }
 

@@ -4,7 +4,8 @@ import ConclaveBytes
 ///
 /// The columns are: step, virtual time in milliseconds since the start, machine, event, and actor or detail. `run`
 /// means that an actor received messages, `run+` that more wait in its mailbox. `job` is a part of a task, `timer` an
-/// alarm, `note` a line from `Simulation.note`. The other events concern a machine.
+/// alarm, `note` a line from `Simulation.note`, `fault` a fault of a cluster or its repair. The other events concern a
+/// machine.
 public struct SimulationTrace: Sendable, CustomStringConvertible {
     struct Event: Sendable {
         var step: Int
@@ -15,7 +16,7 @@ public struct SimulationTrace: Sendable, CustomStringConvertible {
     }
 
     enum Kind: String, Sendable {
-        case run, runAndYield = "run+", job, timer, boot, crash, pause, resume, clock, disk, note
+        case run, runAndYield = "run+", job, timer, boot, crash, pause, resume, clock, disk, note, fault
     }
 
     /// Maximum events to keep. Also limits older notes.
@@ -39,7 +40,7 @@ public struct SimulationTrace: Sendable, CustomStringConvertible {
     mutating func add(_ event: @autoclosure () -> Event) {
         guard capacity > 0 else { return }
         if events.count < capacity { return events.append(event()) }
-        if events[oldest].kind == .note {
+        if events[oldest].kind == .note || events[oldest].kind == .fault {
             if olderNotes.count == capacity { olderNotes.removeFirst() }
             olderNotes.append(events[oldest])
         }

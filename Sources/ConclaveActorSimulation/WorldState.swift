@@ -4,12 +4,26 @@ enum Runnable {
     /// `usesDisk`: the actor has its own thread, because it may block, and waits for its machine's disk.
     case actor(RunnableCell, machine: Int, usesDisk: Bool)
     case job(RunnableJob, machine: Int)
+    /// The rest of a step of an explored run. It belongs to no machine, because no fault can reach it.
+    case interrupted(Interruption)
 
     var machine: Int {
         switch self {
         case .actor(_, let machine, _), .job(_, let machine): machine
+        case .interrupted: -1
         }
     }
+}
+
+struct Ready {
+    let runnable: Runnable
+    /// The number in the `Cast` of an explored run.
+    let party: Int
+    /// The step at which it became ready.
+    let since: Int
+
+    var machine: Int { runnable.machine }
+    var isInterrupted: Bool { if case .interrupted = runnable { true } else { false } }
 }
 
 /// What is ready, what is pending, and what time it is. Decides what the loop does next, and runs nothing itself.
@@ -50,6 +64,8 @@ struct WorldState {
         var diskHangsUntil: UInt64 = 0
         /// Until then, only actors with a standby or a thread of their own run.
         var workersBusyUntil: UInt64 = 0
+        /// Only kept for a story.
+        var hasBooted = false
 
         mutating func forgetAlarm() { (alarm, handler) = (.max, nil) }
     }
@@ -70,11 +86,11 @@ struct WorldState {
         }
     }
 
-    private let configuration: Simulation.Configuration
+    let configuration: Simulation.Configuration
     private var random: SimulationRandom
     private var priorities: PrioritySchedule?
-    private var ready: [Runnable] = []
-    private var held: [Runnable] = []
+    var ready: [Ready] = []
+    private var held: [Ready] = []
     /// Pending events, sorted so that the next one due is last.
     private var events: [Event] = []
     /// Actors that wait for a disk or for busy workers, each with the `order` of the event that ends its wait.
@@ -88,12 +104,24 @@ struct WorldState {
     private var due: Due?
     private(set) var trace: SimulationTrace
     private(set) var failure: SimulationError?
+    /// Nil unless `Simulation.explore` makes this run.
+    var explored: ExploredRun?
+    /// While set, every ready actor runs before time passes, and before others have run many times.
+    var isFair = false
+    /// When the last injected fault is repaired.
+    var faultsEnd: UInt64 = 0
+    var faultLanes = 0
+    /// Whether a `FaultLane` is at work, which describes its fault itself.
+    var isInjecting = false
 
     /// The initial time in nanoseconds. It is not zero, so that a zero is never mistaken for a valid time.
     static let start: UInt64 = 1_000_000_000
 
     /// How long an actor waits for its standby thread, in nanoseconds.
     private static let standbyDelay: UInt64 = 2_000_000
+
+    /// Priorities hold for at least this many steps at one moment. After that, the actor on top may be polling.
+    private static let unfairSteps = 10_000
 
     init(_ configuration: Simulation.Configuration, _ random: SimulationRandom) {
         self.configuration = configuration
@@ -123,7 +151,7 @@ extension WorldState {
                 max(clock + machines[machine].diskDelay, machines[machine].diskHangsUntil)
             case .actor(let cell, _, _) where busyUntil > clock && cell.hasStandby:
                 min(busyUntil, clock + Self.standbyDelay)
-            case .actor, .job: busyUntil
+            case .actor, .job, .interrupted: busyUntil
             }
         guard moment > clock else { return makeReady(runnable) }
         waitingForDisk.append((nextOrder + 1, runnable))
@@ -131,8 +159,18 @@ extension WorldState {
     }
 
     private mutating func makeReady(_ runnable: Runnable) {
-        if machines[runnable.machine].pausedUntil != nil { held.append(runnable) } else { ready.append(runnable) }
+        let entry = entry(for: runnable)
+        if machines[runnable.machine].pausedUntil != nil { held.append(entry) } else { ready.append(entry) }
     }
+
+    private mutating func entry(for runnable: Runnable) -> Ready {
+        Ready(runnable: runnable, party: explored == nil ? 0 : party(of: runnable), since: stepCount)
+    }
+
+    var nextEventMoment: UInt64 { events.last?.deadline ?? .max }
+
+    /// When the next event, alarm or end of a pause is due.
+    var nextMoment: UInt64 { mutating get { min(nextDue().deadline, nextEventMoment) } }
 
     mutating func at(_ moment: UInt64, _ handler: @escaping @Sendable () -> Void) {
         addEvent(at: moment, .call(handler))
@@ -149,9 +187,10 @@ extension WorldState {
         events.insert(Event(deadline: moment, order: nextOrder, what: what), at: low)
     }
 
-    mutating func takeEvents() -> [Event] {
-        defer { events = [] }
-        return events
+    /// Removes what may retain the world. The caller releases the result outside of the lock.
+    mutating func takeEvents() -> ([Event], ExploredRun?) {
+        defer { (events, explored) = ([], nil) }
+        return (events, explored)
     }
 
     mutating func setAlarm(of machine: Int, at deadline: UInt64?, _ handler: @escaping @Sendable () -> Void) {
@@ -194,6 +233,7 @@ extension WorldState {
 
 extension WorldState {
     mutating func next(until deadline: UInt64) -> Next {
+        if explored != nil { return nextExplored(until: deadline) }
         if failure != nil { return .nothing }
         if !ready.isEmpty, !isOvertakenByTime() { return .run(takeReady()) }
         let next = nextAlarm(until: deadline)
@@ -203,12 +243,12 @@ extension WorldState {
 
     /// Whether time passes now although actors are ready, as on a busy machine.
     private mutating func isOvertakenByTime() -> Bool {
-        guard random.happens(perMille: configuration.earlyAlarmsPerMille) else { return false }
+        guard !isFair, random.happens(perMille: configuration.earlyAlarmsPerMille) else { return false }
         let latest = clock + configuration.earlyAlarmWindow.nanoseconds
-        return min(nextDue().deadline, events.last?.deadline ?? .max) <= latest
+        return nextMoment <= latest
     }
 
-    private mutating func nextAlarm(until deadline: UInt64) -> Next {
+    mutating func nextAlarm(until deadline: UInt64) -> Next {
         while true {
             let due = nextDue()
             if let event = events.last, event.deadline <= min(deadline, due.deadline) { return take(event) }
@@ -258,22 +298,28 @@ extension WorldState {
         switch configuration.schedule {
         case .random: index = ready.count == 1 ? 0 : Int.random(in: 0..<ready.count, using: &random)
         case .inOrder: index = 0
-        case .priorities:
-            let paths = ready.map(path)
+        case .priorities(_, let expectedSteps):
+            let limit = min(max(expectedSteps, Self.unfairSteps), configuration.stepsWithoutTime / 2)
+            if isFair || stepsAtThisMoment > limit {
+                index = 0
+                break
+            }
+            let paths = ready.map { path($0.runnable) }
             index = priorities?.pick(paths, step: stepCount) ?? 0
         }
         countStep(UInt64(index) << 32 | UInt64(ready.count))
-        return ready.remove(at: index)
+        return ready.remove(at: index).runnable
     }
 
     private func path(_ runnable: Runnable) -> String {
         switch runnable {
         case .actor(let cell, let machine, _): "\(machines[machine].name)\(cell.path)"
         case .job(_, let machine): "\(machines[machine].name)"
+        case .interrupted: ""
         }
     }
 
-    private mutating func countStep(_ what: UInt64) {
+    mutating func countStep(_ what: UInt64) {
         stepCount += 1
         stepsAtThisMoment += 1
         trace.sign(what)
@@ -290,6 +336,10 @@ extension WorldState {
         return machines.count - 1
     }
 
+    func name(of machine: Int) -> String { machines[machine].name }
+
+    func clockRate(of machine: Int) -> Int { Int(machines[machine].clock?.partsPerMillion ?? 0) }
+
     func now(on machine: Int) -> UInt64 { machines[machine].clock?.own(at: clock) ?? clock }
 
     /// Prepares a machine for a crash. Work that waits for the disk or for the end of a pause becomes ready.
@@ -297,17 +347,17 @@ extension WorldState {
         forgetAlarm(of: machine)
         machines[machine].workersBusyUntil = 0
         resume(machine)
-        ready += waitingForDisk.filter { $0.1.machine == machine }.map(\.1)
+        for (_, runnable) in waitingForDisk where runnable.machine == machine { addOnEnd(runnable) }
         waitingForDisk.removeAll { $0.1.machine == machine }
     }
 
     /// Removes and returns the machine's first ready actor or job, ignoring the schedule policy.
     mutating func takeReady(on machine: Int) -> Runnable? {
-        ready.firstIndex { $0.machine == machine }.map { ready.remove(at: $0) }
+        ready.firstIndex { $0.machine == machine }.map { ready.remove(at: $0).runnable }
     }
 
     /// Makes work ready on a crashing machine, ignoring the disk's delay.
-    mutating func addOnEnd(_ runnable: Runnable) { ready.append(runnable) }
+    mutating func addOnEnd(_ runnable: Runnable) { ready.append(entry(for: runnable)) }
 
     mutating func forgetAlarm(of machine: Int) {
         machines[machine].forgetAlarm()
@@ -346,10 +396,32 @@ extension WorldState {
 
     // MARK: The trace
 
-    mutating func note(_ kind: SimulationTrace.Kind, machine: Int, _ detail: String) {
+    mutating func signAndRecord(_ kind: SimulationTrace.Kind, machine: Int, _ detail: String) {
         trace.sign(UInt64(machine))
         trace.sign(detail)
         record(kind, machine, detail)
+    }
+
+    /// Also adds a line to the story of an explored run.
+    mutating func note(_ kind: SimulationTrace.Kind, machine: Int, _ detail: String) {
+        signAndRecord(kind, machine: machine, detail)
+        guard explored?.story != nil, !isInjecting else { return }
+        let name = machines[machine].name
+        switch kind {
+        case .note: tell(.note, detail, isVisible: true)
+        case .crash: tell(.fault, "\(name) crashes", isVisible: true)
+        case .boot: tell(.fault, "\(name) restarts", isVisible: machines[machine].hasBooted)
+        case .pause: tell(.fault, "\(name) pauses for \(detail)", isVisible: true)
+        default: tell(.fault, "the \(kind.rawValue) of \(name): \(detail)", isVisible: true)
+        }
+        if kind == .boot { machines[machine].hasBooted = true }
+    }
+
+    /// Does not change the signature, so that a fault's text may change.
+    mutating func noteFault(_ text: String) {
+        guard !isInjecting else { return }
+        record(.fault, 0, text)
+        tell(.fault, text, isVisible: true)
     }
 
     mutating func record(_ kind: SimulationTrace.Kind, _ machine: Int, _ detail: String) {

@@ -46,38 +46,36 @@ import Testing
         }
     }
 
-    private func run(seed: UInt64) throws -> Simulation {
-        let simulation = Simulation(seed: seed)
-        let till = try simulation.machine("till") { machine in
-            let till = try machine.system.spawn("till") { Till() }
-            try machine.system.registry.register("till", till)
-        }
-        let total = try simulation.run {
-            let ref = till.system.registry.lookup("till", of: Till.Message.self)
-            ref?.send(.put(5))
-            await simulation.sleep(for: .seconds(3600))
-            return try await ref?.ask { .total($0) }
-        }
-        if total != 5 { simulation.fail("the till has \(total ?? 0)") }
-        till.pause(for: .seconds(2))
-        till.setClockRate(partsPerMillion: 50_000)
-        till.crash()
-        try till.restart()
-        try simulation.settle()
-        return simulation
-    }
-
     @Test("the examples of \"Simulating your actors\" run")
     func simulatingYourActors() throws {
-        let first = try run(seed: 7)
-        let second = try run(seed: 7)
-        #expect(first.signature == second.signature)
+        try Simulation.explore(seeds: 200) { simulation in
+            let shop = try simulation.machine("shop") { _ in }
+            let till = try shop.system.spawn("till") { Till() }
+            simulation.always("the total is not negative") {
+                simulation.state(of: till, as: Till.self)?.total ?? 0 >= 0
+            }
+            try simulation.run {
+                till.send(.put(5))
+                await simulation.sleep(for: .seconds(3600))
+                till.send(.put(-5))
+            }
+            try simulation.eventually("the till is empty", within: .seconds(1)) {
+                try await till.ask { .total($0) } == 0
+            }
+        }
+    }
 
-        func fails(_ coins: [Int]) -> Bool { coins.reduce(0, +) > 100 }
-        let coins = [5, 60, 1, 2, 50, 7]
-        var shrinker = StepShrinker<Int>(budget: 100) { coins in fails(coins) }
-        let few = shrinker.shrink(coins)
-        #expect(few == [60, 50])
+    @Test("the example of faults in \"Simulating your actors\" runs")
+    func simulatingFaults() throws {
+        try Simulation.explore(seeds: 20) { simulation in
+            let shop = try simulation.machine("shop") { machine in
+                try machine.system.registry.register("till", machine.system.spawn("till") { Till() })
+            }
+            shop.injectFaults(for: .seconds(30))
+            try simulation.eventually("the till answers", within: .seconds(1)) {
+                try await shop.system.registry.lookup("till", of: Till.Message.self)?.ask { .total($0) } != nil
+            }
+        }
     }
 
     /// Adds up the bytes of its commands.

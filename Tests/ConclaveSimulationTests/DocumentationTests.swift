@@ -73,7 +73,7 @@ enum Documentation {
                 }
             }
         }
-        #expect(count == 7)
+        #expect(count == 3)
     }
 
     @Test("each example in the module's comments is compiled")

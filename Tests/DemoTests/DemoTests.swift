@@ -63,15 +63,13 @@ import Testing
         #expect(run.text.contains("✓ asked through it, Emma is with no reader"))
     }
 
-    @Test(
-        "SimulatedBank: a seed finds the ordering bug, repeats it and shrinks it"
-    )
+    @Test("SimulatedBank: explore finds the ordering bug, explains it and repeats it")
     func simulatedBank() throws {
         let run = try Run("demo-simulated-bank")
         #expect(run.status == 0, "\(run.text)")
         #expect(run.text.contains("is overdrawn"))
-        #expect(run.text.contains("✓ 3 of 12 orders are enough"))
-        #expect(run.text.contains("✓ and so do 1,000 others"))
+        #expect(run.text.contains("teller-1 -> alice: take(70)"))
+        #expect(run.text.contains("✓ 1000 runs pass"))
     }
 
     @Test("JobService: limits rates, finishes jobs at the shutdown, and loses no job")

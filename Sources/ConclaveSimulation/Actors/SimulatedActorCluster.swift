@@ -1,5 +1,6 @@
 public import ConclaveActorSimulation
 public import ConclaveCluster
+internal import Conclave
 internal import ConclaveNet
 internal import ConclaveRaft
 public import RaftCore
@@ -83,6 +84,15 @@ public final class SimulatedActorCluster<Program: Sendable>: Sendable {
         return host
     }
 
+    /// Injects random faults from now on, and returns at once. All of them have healed after `duration`.
+    ///
+    /// Servers crash, lose power, pause and stop gracefully. Disks are slow, hung or full, and clocks drift. Links are
+    /// cut, thin or lossy. Most faults hit the leader or a server with a singleton, and many outlast its lease. A
+    /// repair of the network also repairs the links that you have cut.
+    ///
+    /// `Simulation.explore` removes the faults that a failure does not need, and reports the others.
+    public func injectFaults(for duration: Duration) { startFaults(for: duration, scale: world.options.lease) }
+
     // MARK: Processes
 
     /// Kills a server's process if it is running, keeping all its disk writes.
@@ -116,14 +126,19 @@ public final class SimulatedActorCluster<Program: Sendable>: Sendable {
     }
 
     /// Discards all traffic from one server to another until ``heal()``.
-    public func cut(from: NodeID, to: NodeID) { for network in world.networks { network.cut(from: from, to: to) } }
+    public func cut(from: NodeID, to: NodeID) {
+        site.simulation.world.noteFault("nothing from server-\(from.rawValue) reaches server-\(to.rawValue)")
+        for network in world.networks { network.cut(from: from, to: to) }
+    }
 
     /// Discards all traffic between these servers and all others until ``heal()``.
     public func partition(_ side: Set<NodeID>) {
+        let names = side.sorted().map { "server-\($0.rawValue)" }.joined(separator: ", ")
+        site.simulation.world.noteFault("a partition cuts off \(names)")
         for inside in side.sorted() {
             for outside in servers where !side.contains(outside) {
-                cut(from: inside, to: outside)
-                cut(from: outside, to: inside)
+                for network in world.networks { network.cut(from: inside, to: outside) }
+                for network in world.networks { network.cut(from: outside, to: inside) }
             }
         }
     }
@@ -142,7 +157,27 @@ public final class SimulatedActorCluster<Program: Sendable>: Sendable {
     }
 
     /// Repairs all links.
-    public func heal() { for network in world.networks { network.healLinks() } }
+    public func heal() {
+        site.simulation.world.noteFault("the network heals")
+        for network in world.networks { network.healLinks() }
+    }
+}
+
+extension SimulatedActorCluster: FaultTarget {
+    var site: ClusterSite { world.site }
+    var networks: [SimulatedNetwork] { world.networks }
+    var allServers: [NodeID] { servers }
+    var leaders: [NodeID] { servers.filter { cluster(on: $0)?.status.leader == $0 } }
+
+    var leaseHolders: [NodeID] {
+        servers.filter { server in cluster(on: server)?.status.singletons.contains { $0.server == server } == true }
+    }
+
+    func beginGracefulStop(of server: NodeID) -> Bool {
+        guard let cluster = cluster(on: server) else { return false }
+        Task(executorPreference: machine(of: server).system.taskExecutor) { await cluster.stop() }
+        return true
+    }
 }
 
 extension SimulatedActorCluster {

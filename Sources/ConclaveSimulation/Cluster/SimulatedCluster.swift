@@ -18,7 +18,7 @@ internal import RaftLog
 public final class SimulatedCluster<Machine: StateMachine>: Sendable {
     /// All nodes, each of which is a voter.
     public let nodes: [NodeID]
-    private let site: ClusterSite
+    let site: ClusterSite
     private let servers: [NodeID: SimulatedServer<Replica>]
     private typealias Replica = ComparedMachine<Machine>
 
@@ -157,7 +157,26 @@ extension SimulatedCluster where Machine: CodableStateMachine {
 
 // MARK: - Faults
 
+extension SimulatedCluster: FaultTarget {
+    var networks: [SimulatedNetwork] { [site.network] }
+    var allServers: [NodeID] { nodes }
+    var leaders: [NodeID] { nodes.filter { status(of: $0)?.role == .leader } }
+    var leaseHolders: [NodeID] { [] }
+
+    func setDisk(of node: NodeID, isFull: Bool) { server(node).diskFaults.isFull = isFull }
+
+    func beginGracefulStop(of node: NodeID) -> Bool { false }
+}
+
 extension SimulatedCluster {
+    /// Injects random faults from now on, and returns at once. All of them have healed after `duration`.
+    ///
+    /// Nodes crash, lose power and pause. Disks are slow, hung or full, and clocks drift. Links are cut, thin or lossy.
+    /// Most faults hit the leader. A repair of the network also repairs the links that you have cut.
+    ///
+    /// `Simulation.explore` removes the faults that a failure does not need, and reports the others.
+    public func injectFaults(for duration: Duration) { startFaults(for: duration, scale: .seconds(1)) }
+
     /// The machine of a node, to pause it, slow its disk or change its clock. To crash it, use `kill` or `cutPower`.
     public func machine(of node: NodeID) -> SimulatedMachine {
         guard let machine = server(node).machine else { preconditionFailure("\(node) is still starting") }
@@ -168,13 +187,17 @@ extension SimulatedCluster {
     public func setNetworkFaults(_ faults: NetworkFaults) { site.network.setFaults(faults) }
 
     /// Discards all traffic from one node to another.
-    public func cut(from: NodeID, to: NodeID) { site.network.cut(from: from, to: to) }
+    public func cut(from: NodeID, to: NodeID) {
+        site.simulation.world.noteFault("nothing from node-\(from.rawValue) reaches node-\(to.rawValue)")
+        site.network.cut(from: from, to: to)
+    }
 
     /// Discards all traffic to and from a node.
     public func isolate(_ node: NodeID) {
+        site.simulation.world.noteFault("a partition cuts off node-\(node.rawValue)")
         for other in nodes where other != node {
-            cut(from: node, to: other)
-            cut(from: other, to: node)
+            site.network.cut(from: node, to: other)
+            site.network.cut(from: other, to: node)
         }
     }
 
@@ -188,7 +211,10 @@ extension SimulatedCluster {
     }
 
     /// Repairs all links.
-    public func heal() { site.network.healLinks() }
+    public func heal() {
+        site.simulation.world.noteFault("the network heals")
+        site.network.healLinks()
+    }
 
     /// Kills a node's process if it is running, keeping all its disk writes.
     public func kill(_ node: NodeID) { server(node).kill() }

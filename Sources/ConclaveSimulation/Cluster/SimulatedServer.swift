@@ -116,7 +116,7 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
         configure(&configuration, incarnation)
         let tell = configuration.onEvent
         configuration.onEvent = { [weak simulation = site.simulation, id] event in
-            simulation?.note("\(id) \(event.traceText)")
+            simulation?.world.noteDetail("\(id) \(event.traceText)")
             tell(event)
         }
         return configuration
@@ -150,7 +150,7 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
             return true
         }
         guard isLast else { return }
-        site.simulation.note("\(id) ended: \(reason)")
+        site.simulation.world.noteDetail("\(id) ended: \(reason)")
         launchLater(start: start)
     }
 
@@ -173,7 +173,7 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
         do { try restart() } catch {
             switch error {
             case LogError.io, LogError.diskFull, LogError.failed:
-                site.simulation.note("\(id) does not start: \(error)")
+                site.simulation.world.noteDetail("\(id) does not start: \(error)")
                 let start = state.withLock { state in
                     state.hasFailed = true
                     return state.starts

@@ -114,6 +114,8 @@ package final class SimulatedNetwork: Sendable {
         state = Mutex(State(random: simulation.makeRandom()))
     }
 
+    var faults: NetworkFaults { state.withLock { $0.faults } }
+
     package func setFaults(_ faults: NetworkFaults) { state.withLock { $0.faults = faults } }
 
     /// Lost, duplicated and reordered frames, and faults injected into links.

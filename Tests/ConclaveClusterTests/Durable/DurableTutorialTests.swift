@@ -68,26 +68,23 @@ private func serve() async throws {
 }
 
 @Suite struct DurableTutorialTests {
-    @Test(arguments: 1...3) func crashesLoseNoMoney(seed: UInt64) throws {
-        let simulation = Simulation(seed: seed)
-        let servers = try SimulatedActorCluster(simulation, servers: 3) { try Bank($0) }
-        try simulation.advance(by: .seconds(3))
-        let bank = try #require(servers.program(on: NodeID(1)))
-        let balances = try simulation.run {
-            var random = simulation.makeRandom()
-            for round in 0..<4 {
-                let victim = NodeID(UInt64(2 + round % 2))
-                async let paid = bank.pay(10, from: "a\(round)", to: "bob", id: "order-\(round)")
-                await simulation.sleep(for: .microseconds(Int.random(in: 0...3000, using: &random)))
-                if Bool.random(using: &random) { servers.cutPower(victim) } else { servers.partition([victim]) }
-                #expect(try await paid)
-                servers.heal()
-                try servers.restart(victim)
-                await simulation.sleep(for: .seconds(5))
+    @Test func faultsLoseNoMoney() throws {
+        try Simulation.explore(seeds: 5) { simulation in
+            let servers = try SimulatedActorCluster(simulation, servers: 3) { try Bank($0) }
+            servers.injectFaults(for: .seconds(20))
+            try simulation.run {
+                var paid = 0
+                while paid < 8 {
+                    await simulation.sleep(for: .seconds(2))
+                    let bank = servers.program(on: servers.servers[paid % 3])
+                    if (try? await bank?.pay(10, from: "ann", to: "bob", id: "order-\(paid)")) == true { paid += 1 }
+                }
             }
-            return try await [bank.balance(of: "a0"), bank.balance(of: "bob")]
+            try simulation.eventually("each order is paid once", within: .seconds(20)) {
+                let bank = servers.program(on: NodeID(1))
+                return try await [bank?.balance(of: "ann"), bank?.balance(of: "bob")] == [20, 180]
+            }
         }
-        #expect(balances == [90, 140])
     }
 
     @Test("the tutorial has fewer than 100 lines of code, and this file compiles them")

@@ -1,0 +1,108 @@
+// A step is interrupted by blocking its thread, while a new thread continues the loop. Only one thread runs at a time.
+// The resulting order is one that real threads can produce, whatever the step does next.
+//
+//     first thread:   step A, a send | blocked ..........| rest of A, waits for helpers | next step
+//     helper thread:                 | step B, step C, resumes A and ends
+
+internal import Conclave
+internal import Dispatch
+
+#if canImport(Glibc)
+    internal import Glibc
+#elseif canImport(Darwin)
+    internal import Darwin
+#endif
+
+/// A step whose thread waits.
+final class Interruption: Sendable {
+    let party: Int?
+    fileprivate let gate = DispatchSemaphore(value: 0)
+
+    init(party: Int?) { self.party = party }
+
+    func resume() { gate.signal() }
+}
+
+extension SimulatedWorld {
+    /// May let other steps run before the caller continues.
+    func offerInterruption() {
+        guard let step = locked({ $0.interruptRunningStep() }) else { return }
+        let (before, wasTold) = locked { ($0.stepCount, $0.isTelling && $0.isUsers(step.party)) }
+        wait(step)
+        guard wasTold, let party = step.party else { return }
+        locked { state in
+            if state.stepCount == before + 1 {
+                // Nothing else has run.
+                state.explored?.story?.removeLast()
+            } else {
+                state.tell(.event(of: party), "continues", isVisible: true)
+            }
+        }
+    }
+
+    /// Lets all interrupted steps end, before the caller looks at an actor's state or stops a machine.
+    func finishInterruptedSteps() {
+        if isExplored, let step = locked({ $0.waitForInterruptedSteps() }) { wait(step) }
+    }
+
+    /// Runs the loop until no step is interrupted, or until it is the turn of an interrupted one, which it returns.
+    func runWhileInterrupted() -> Interruption? {
+        while true {
+            switch locked({ $0.hasInterruptedSteps ? $0.nextExplored(until: 0) : .nothing }) {
+            case .run(.interrupted(let step)): return step
+            case .run(let runnable): run(runnable)
+            case .call, .again, .nothing: return nil
+            }
+        }
+    }
+
+    private func wait(_ step: Interruption) {
+        var (seen, patience) = locked { ($0.stepCount, $0.explored?.patienceMilliseconds ?? 0) }
+        noteEscape()
+        helpers.enter()
+        startThread { [self] in
+            onHelperThread { runWhileInterrupted() }?.resume()
+            helpers.leave()
+        }
+        while step.gate.wait(timeout: .now() + .milliseconds(patience)) == .timedOut {
+            let released = locked { state in
+                defer { seen = state.stepCount }
+                return state.stepCount == seen ? state.giveUpInterruptions() : []
+            }
+            for step in released { step.resume() }
+        }
+        takeOverLoop()
+    }
+}
+
+private final class ThreadBody {
+    let run: @Sendable () -> Void
+
+    init(_ run: @escaping @Sendable () -> Void) { self.run = run }
+}
+
+/// Not a thread of Dispatch, whose pool may be exhausted by tests that wait for simulations.
+private func startThread(_ body: @escaping @Sendable () -> Void) {
+    var attributes = pthread_attr_t()
+    pthread_attr_init(&attributes)
+    defer { pthread_attr_destroy(&attributes) }
+    pthread_attr_setdetachstate(&attributes, Int32(PTHREAD_CREATE_DETACHED))
+    pthread_attr_setstacksize(&attributes, 8 << 20)
+    #if canImport(Darwin)
+        var thread: pthread_t?
+    #else
+        var thread = pthread_t()
+    #endif
+    // SAFETY: the new thread takes over this reference.
+    let argument = Unmanaged.passRetained(ThreadBody(body)).toOpaque()
+    let status = pthread_create(
+        &thread,
+        &attributes,
+        { (argument: UnsafeMutableRawPointer?) in
+            if let argument { Unmanaged<ThreadBody>.fromOpaque(argument).takeRetainedValue().run() }
+            return nil
+        },
+        argument
+    )
+    precondition(status == 0, "Simulation.explore cannot start a thread: error \(status)")
+}

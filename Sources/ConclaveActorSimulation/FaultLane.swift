@@ -1,0 +1,144 @@
+// The engine behind `injectFaults` of machines and clusters.
+
+internal import Conclave
+import ConclaveText
+
+/// A fault that has begun.
+package struct InjectedFault: Sendable {
+    package typealias Repair = (text: String, run: @Sendable () throws -> Void)
+
+    let text: String
+    let repair: Repair?
+
+    /// - Parameters:
+    ///   - text: what happens, for the story: "server 2 loses power".
+    ///   - repair: nil if the fault ends by itself within its length.
+    package init(_ text: String, repair: Repair? = nil) { (self.text, self.repair) = (text, repair) }
+}
+
+/// A series of random faults, each of which is repaired before the next begins. Faults of different lanes overlap.
+///
+/// Each fault has its own random numbers, so that it stays the same when `explore` leaves out others.
+package struct FaultLane: Sendable {
+    /// Begins a fault that lasts for the given time. Returns nil if none is possible now.
+    package typealias Inject = @Sendable (inout SimulationRandom, _ length: Duration) throws -> InjectedFault?
+
+    private let world: SimulatedWorld
+    private let lane: Int
+    private let end: UInt64
+    private let scale: UInt64
+    private let inject: Inject
+    private var random: SimulationRandom
+    private var number = 0
+
+    /// Schedules faults from now on, and returns at once.
+    ///
+    /// - Parameters:
+    ///   - duration: all faults are repaired after this time.
+    ///   - scale: the time after which the program reacts to a fault, such as a lease. Faults last up to four times as
+    ///     long.
+    package static func start(
+        in world: SimulatedWorld,
+        for duration: Duration,
+        scale: Duration,
+        _ inject: @escaping Inject
+    ) {
+        precondition(duration >= .zero, "faults cannot last for \(duration)")
+        let end = world.now.addingWithoutOverflow(duration.nanoseconds)
+        let lane = world.locked { state in
+            state.faultsEnd = max(state.faultsEnd, end)
+            state.faultLanes += 1
+            return state.faultLanes
+        }
+        let scale = max(1_000_000, min(scale, duration / 5).nanoseconds)
+        FaultLane(world: world, lane: lane, end: end, scale: scale, inject: inject, random: .init(seed: world.draw()))
+            .scheduleNext()
+    }
+
+    private consuming func scheduleNext() {
+        let start = world.now + UInt64.random(in: 1...2 * scale, using: &random)
+        guard start < end else { return }
+        let longest = [scale / 100, scale / 2, 2 * scale, 4 * scale, 4 * scale][Int(random.next() % 5)]
+        let drawn = UInt64.random(in: longest / 4...longest, using: &random)
+        let length = min(max(1, drawn / 1_000_000) * 1_000_000, end - start)
+        let dice = random.split()
+        number += 1
+        let next = copy self
+        world.at(start) { next.begin(dice, length: length) }
+    }
+
+    private func begin(_ dice: SimulationRandom, length: UInt64) {
+        var (dice, repair) = (dice, InjectedFault.Repair?.none)
+        if world.locked({ $0.explored?.schedule.admitsFault(lane: lane, number: number) ?? true }) {
+            perform {
+                let fault = try inject(&dice, .nanoseconds(length))
+                repair = fault?.repair
+                return fault?.text
+            }
+        }
+        world.at(world.now + length) { [repair] in
+            perform {
+                try repair?.run()
+                return repair?.text
+            }
+            scheduleNext()
+        }
+    }
+
+    /// Tells the text that `change` returns, instead of the lines of the single calls that it makes.
+    private func perform(_ change: () throws -> String?) {
+        world.locked { $0.isInjecting = true }
+        let result = Result(catching: change)
+        world.locked { $0.isInjecting = false }
+        switch result {
+        case .success(let text): if let text { world.noteFault(text) }
+        case .failure(let error): world.fail(.violation("a restart after a fault failed: \(error)"))
+        }
+    }
+}
+
+extension SimulatedMachine {
+    /// Injects random faults from now on, and returns at once. All of them have healed after `duration`.
+    ///
+    /// The machine pauses, its disk is slow or hangs, its clock drifts, and it crashes. After a crash it restarts at
+    /// once, so ``system`` stays valid, but references to its earlier actors do not.
+    ///
+    /// `Simulation.explore` removes the faults that a failure does not need, and reports the others.
+    public func injectFaults(for duration: Duration) {
+        FaultLane.start(in: world, for: duration, scale: .seconds(2)) { [self] random, length in
+            guard isUp else { return nil }
+            guard random.happens(perMille: 300) else { return disturb(using: &random, for: length) }
+            try restart()
+            return InjectedFault("\(name) crashes and restarts")
+        }
+    }
+
+    /// Begins a fault that the machine's process survives.
+    package func disturb(using random: inout SimulationRandom, for length: Duration) -> InjectedFault {
+        switch Int.random(in: 0..<8, using: &random) {
+        case 0:
+            let delay = Duration.milliseconds(Int.random(in: 1...80, using: &random))
+            slowDisk(by: delay)
+            let repair: InjectedFault.Repair = ("the disk of \(name) is fast again", { self.slowDisk(by: .zero) })
+            return InjectedFault("the disk of \(name) is slower by \(delay.secondsText) s", repair: repair)
+        case 1:
+            hangDisk(for: length)
+            return InjectedFault("the disk of \(name) hangs for \(length.secondsText) s")
+        case 2:
+            // Leases allow two clocks to differ by less than a tenth.
+            let (isFast, before) = (Bool.random(using: &random), world.locked { $0.clockRate(of: number) })
+            setClockRate(partsPerMillion: isFast ? 45_000 : -45_000)
+            return InjectedFault(
+                "the clock of \(name) is 4.5 % too \(isFast ? "fast" : "slow")",
+                repair: ("the clock of \(name) has its old rate", { self.restoreClockRate(before) })
+            )
+        default:
+            pause(for: length)
+            return InjectedFault("\(name) pauses for \(length.secondsText) s")
+        }
+    }
+
+    private func restoreClockRate(_ rate: Int) {
+        world.changeClock(of: number) { $0.setRate(partsPerMillion: rate, at: $1) }
+    }
+}

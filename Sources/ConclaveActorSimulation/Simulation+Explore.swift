@@ -1,0 +1,78 @@
+#if canImport(Glibc)
+    internal import Glibc
+#elseif canImport(Darwin)
+    internal import Darwin
+#endif
+
+extension Simulation {
+    /// Runs `body` in many simulations, each with another seed and another way to order the steps, until one fails.
+    ///
+    /// The runs vary the order of actors and tasks, the size of batches, and how late actors are for their timers. They
+    /// also let other steps run between the sends of one handler or task. A run fails if `body` throws, if a property
+    /// does not hold, or if an actor fails. <doc:HowExploreSearches> has the details and the limits.
+    ///
+    /// Without a limit, the search ends after 10,000 seeds or 10 s. Progress goes to standard error every 15 s.
+    ///
+    /// - Parameters:
+    ///   - seeds: the maximum number of runs, at least 1. With only this limit, the result is the same on any machine.
+    ///   - time: the real time after which no further seed begins.
+    ///   - body: sets up and runs one simulation. It must start from the same state each time. All machines crash when
+    ///     it returns, so actors and closures may hold the simulation.
+    /// - Returns: the number of runs.
+    /// - Throws: `ExplorationFailure`, after it has removed the faults and reorderings that the failure does not need.
+    @discardableResult
+    public static func explore(
+        seeds: Int? = nil,
+        for time: Duration? = nil,
+        _ body: (Simulation) throws -> Void
+    ) throws(ExplorationFailure) -> Int {
+        precondition(seeds ?? 1 > 0, "an exploration needs at least 1 seed, not \(seeds ?? 0)")
+        let hasNoLimit = seeds == nil && time == nil
+        let limit = (seeds: hasNoLimit ? 10_000 : seeds ?? .max, time: hasNoLimit ? .seconds(10) : time)
+        return try explore(body) { (exploration) throws(ExplorationFailure) in
+            let start = ContinuousClock.now
+            var (runs, seed, nextNotice) = (0, UInt64(0), noticeInterval)
+            while true {
+                if try exploration.search(seed: seed, earlierRuns: runs) { runs += 1 }
+                seed += 1
+                let elapsed = start.duration(to: .now)
+                if runs >= limit.seeds || limit.time.map({ elapsed >= $0 }) == true { return runs }
+                guard elapsed >= nextNotice else { continue }
+                printNotice("\(runs) runs in \(elapsed.components.seconds) s, and no failure")
+                nextNotice = elapsed + noticeInterval
+            }
+        }
+    }
+
+    /// Repeats one run of an exploration.
+    ///
+    /// It first runs `body` with seed 0, because the length of that run determines the others.
+    ///
+    /// - Parameters:
+    ///   - seed: the seed of an `ExplorationFailure`.
+    ///   - body: the same as in the exploration.
+    /// - Throws: `ExplorationFailure`, with the same story as before.
+    public static func explore(repeating seed: UInt64, _ body: (Simulation) throws -> Void) throws(ExplorationFailure) {
+        _ = try explore(body) { (exploration) throws(ExplorationFailure) in
+            if seed != 0 { exploration.measure() }
+            return try exploration.search(seed: seed, earlierRuns: 0) ? 1 : 0
+        }
+    }
+
+    private static let noticeInterval = Duration.seconds(15)
+
+    private static func explore(
+        _ body: (Simulation) throws -> Void,
+        _ search: (inout Exploration) throws(ExplorationFailure) -> Int
+    ) throws(ExplorationFailure) -> Int {
+        try withoutActuallyEscaping(body) { body -> Result<Int, ExplorationFailure> in
+            var exploration = Exploration(body)
+            do throws(ExplorationFailure) { return .success(try search(&exploration)) } catch { return .failure(error) }
+        }.get()
+    }
+}
+
+func printNotice(_ text: String) {
+    let line = "Simulation.explore: \(text)\n"
+    _ = write(STDERR_FILENO, line, line.utf8.count)
+}

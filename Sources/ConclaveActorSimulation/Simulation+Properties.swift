@@ -1,0 +1,105 @@
+public import Conclave
+internal import Synchronization
+
+extension Simulation {
+    /// Checks `condition` after every further step, and fails the run as soon as it is false or throws.
+    ///
+    /// The condition must only read, as ``state(of:as:)`` does. It is not checked while a step is interrupted. The
+    /// simulation keeps it, so outside of `explore` it should hold the simulation weakly.
+    ///
+    /// - Parameters:
+    ///   - name: what must hold, for the report: "no account is overdrawn".
+    ///   - condition: returns whether it holds.
+    public func always(_ name: String, _ condition: @escaping @Sendable () throws -> Bool) {
+        world.properties.add(name, condition)
+    }
+
+    /// Runs until all injected faults have healed, and then until `condition` is true. Call this outside of `run`.
+    ///
+    /// From the end of the faults on, every ready actor gets its turn, and no time passes while one waits for it.
+    ///
+    /// - Parameters:
+    ///   - name: what must come to hold, for the report: "all jobs are done".
+    ///   - time: the limit in virtual time, counted from the end of the faults.
+    ///   - condition: runs as a task in the simulation, again and again. An error counts as false.
+    /// - Throws: `SimulationError`; `violation` if the condition is still false at the limit.
+    public func eventually(
+        _ name: String,
+        within time: Duration,
+        _ condition: @escaping @Sendable () async throws -> Bool
+    ) throws {
+        let faultsEnd = world.locked { $0.faultsEnd }
+        if faultsEnd > world.now { try advance(by: .nanoseconds(faultsEnd - world.now)) }
+        world.locked { $0.isFair = true }
+        defer { world.locked { $0.isFair = false } }
+        let end = self.time + time
+        try run(deadline: time + .seconds(3600)) { [self] in
+            var pause = Duration.milliseconds(1)
+            while true {
+                var detail = ""
+                do { if try await condition() { return } } catch { detail = ": \(error)" }
+                guard self.time < end else { return fail("\"\(name)\" does not hold within \(time)\(detail)") }
+                await sleep(for: min(pause, end - self.time))
+                pause = min(pause * 2, max(time / 20, .milliseconds(1)))
+            }
+        }
+    }
+
+    /// A copy of an actor's behaviour, for the conditions of ``always(_:_:)`` and ``eventually(_:within:_:)``.
+    ///
+    /// - Returns: nil if the actor has ended, restarts, is in the middle of a handler, or is a remote reference.
+    /// - Precondition: the actor belongs to this simulation, and its behaviour has this type.
+    public func state<Held: ActorBehavior>(of actor: ActorRef<Held.Message>, as type: Held.Type) -> Held? {
+        world.finishInterruptedSteps()
+        // In a run that a lock has stopped, several threads finish their steps at once.
+        if world.isExplored, world.locked({ $0.explored?.stuckStep != nil }) { return nil }
+        return actor.simulatedState(as: type)
+    }
+
+    /// Lets actors fail without failing a run of `explore`, for a test of supervision.
+    ///
+    /// - Parameter isExpected: gets the actor's path and its error. By default, all failures are expected.
+    public func allowFailures(
+        where isExpected: @escaping @Sendable (_ path: String, _ error: any Error) -> Bool = { _, _ in true }
+    ) {
+        world.properties.allow(isExpected)
+    }
+}
+
+/// The user's closures that judge a run. They are called and released outside of the lock.
+final class Properties: Sendable {
+    private struct State {
+        var invariants: [(name: String, condition: @Sendable () throws -> Bool)] = []
+        var allowances: [@Sendable (String, any Error) -> Bool] = []
+    }
+
+    private let state = Mutex(State())
+    // Relaxed, because it only saves the lock. The thread that adds an invariant also runs the next step.
+    private let hasInvariants = Atomic(false)
+
+    func add(_ name: String, _ condition: @escaping @Sendable () throws -> Bool) {
+        state.withLock { $0.invariants.append((name, condition)) }
+        hasInvariants.store(true, ordering: .relaxed)
+    }
+
+    func allow(_ rule: @escaping @Sendable (String, any Error) -> Bool) {
+        state.withLock { $0.allowances.append(rule) }
+    }
+
+    func allows(_ error: any Error, at path: String) -> Bool {
+        state.withLock { $0.allowances }.contains { $0(path, error) }
+    }
+
+    /// The complaint about the first invariant that does not hold.
+    var violation: String? {
+        guard hasInvariants.load(ordering: .relaxed) else { return nil }
+        for (name, condition) in state.withLock({ $0.invariants }) {
+            do { if try !condition() { return "\"\(name)\" does not hold" } } catch {
+                return "\"\(name)\" does not hold: \(error)"
+            }
+        }
+        return nil
+    }
+
+    func removeAll() { withExtendedLifetime(state.withLock { exchange(&$0, with: State()) }) {} }
+}

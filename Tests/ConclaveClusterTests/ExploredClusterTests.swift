@@ -1,0 +1,184 @@
+import Conclave
+import ConclaveCluster
+import ConclaveRaft
+import ConclaveSimulation
+import TestSupport
+import Testing
+
+private struct Mismatch: Error, CustomStringConvertible {
+    let description: String
+}
+
+/// Explores a program with a planted bug and its corrected version. Returns the report on the bug.
+private func exploreBug(_ program: (Simulation, _ isFixed: Bool) throws -> Void) throws -> String {
+    let failure = try #require(throws: ExplorationFailure.self) {
+        try Simulation.explore(seeds: 100) { try program($0, false) }
+    }
+    try Simulation.explore(seeds: testSize(quick: 5, full: 50)) { try program($0, true) }
+    #expect(failure.description.split(separator: "\n").count <= 30)
+    return failure.description
+}
+
+/// Programs for clusters with one bug each, which `explore` must find without options.
+@Suite struct ExploredClusterTests {
+    private struct Purse: DurableBehavior {
+        static let kind = "purse"
+        enum Message: Codable { case deposit(Int, Reply<Int>) }
+        var coins = 0
+
+        mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) {
+            switch message {
+            case .deposit(let amount, let reply):
+                coins += amount
+                reply(coins)
+            }
+        }
+    }
+
+    private static func deposit(
+        _ cluster: SimulatedActorCluster<ActorRef<KeyedMessage<String, Purse.Message>>>,
+        _ simulation: Simulation,
+        id: (_ paid: Int, _ attempt: Int) -> Int
+    ) async throws {
+        var paid = 0
+        for attempt in 0..<60 {
+            await simulation.sleep(for: .milliseconds(200))
+            let purses = cluster.program(on: cluster.servers[attempt % 3])
+            let coins = try? await purses?.ask("ann", requestID: "\(id(paid, attempt))") { .deposit(1, $0) }
+            guard let coins else { continue }
+            paid += 1
+            if coins != paid { throw Mismatch(description: "\(paid) deposits made \(coins) coins") }
+        }
+    }
+
+    @Test("a deposit that is repeated with a new request id is found")
+    func retryWithoutID() throws {
+        let report = try exploreBug { simulation, isFixed in
+            let cluster = try SimulatedActorCluster(simulation, servers: 3) { try $0.host(Purse.self) }
+            cluster.injectFaults(for: .seconds(20))
+            try simulation.run {
+                try await Self.deposit(cluster, simulation) { paid, attempt in isFixed ? paid : attempt }
+            }
+        }
+        #expect(
+            report.contains("deposit(1) to \"ann\"") && report.contains("the ask fails") && report.contains("FAULT")
+        )
+    }
+
+    private struct Ledger: Behavior {
+        enum Message { case last(token: UInt64, Reply<Int>), write(Int, token: UInt64) }
+        let isFixed: Bool
+        var last = 0
+        var newest: UInt64 = 0
+
+        mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) throws {
+            switch message {
+            case .last(let token, let reply):
+                newest = max(newest, token)
+                reply(last)
+            case .write(let number, let token):
+                if isFixed, token < newest { return }
+                if number <= last { throw Mismatch(description: "invoice \(number) was written again") }
+                last = number
+            }
+        }
+    }
+
+    private struct Biller: AsyncBehavior {
+        let ledger: ActorRef<Ledger.Message>
+        let token: UInt64
+        var number = 0
+
+        mutating func started(_ context: borrowing Context<Bool>) async throws {
+            number = try await ledger.ask { [token] in .last(token: token, $0) }
+            context.every(.milliseconds(200)) { true }
+        }
+
+        mutating func receive(_ tick: consuming Bool, _ context: borrowing Context<Bool>) async {
+            number += 1
+            ledger.send(.write(number, token: token))
+        }
+    }
+
+    @Test("a ledger that ignores the token of a singleton is found")
+    func ignoredFencingToken() throws {
+        let report = try exploreBug { simulation, isFixed in
+            let outside = try simulation.machine("outside") { _ in }.system
+            let ledger = try simulation.run { try outside.spawn("ledger") { Ledger(isFixed: isFixed) } }
+            let cluster = try SimulatedActorCluster(simulation, servers: 3) { cluster in
+                try cluster.singleton("biller") { Biller(ledger: ledger, token: $0) }
+            }
+            cluster.injectFaults(for: .seconds(30))
+            try simulation.advance(by: .seconds(31))
+        }
+        #expect(report.contains("was written again") && report.contains("pauses for"))
+    }
+
+    private struct Dispatcher: CodableStateMachine {
+        enum Command: Codable { case add(Int), take }
+        let isFixed: Bool
+        var waiting: Set<Int> = []
+        var running: [Int] = []
+
+        mutating func apply(_ command: Command) -> Int {
+            switch command {
+            case .add(let job): waiting.insert(job)
+            case .take:
+                if let job = isFixed ? waiting.min() : waiting.first {
+                    waiting.remove(job)
+                    running.append(job)
+                }
+            }
+            return waiting.count
+        }
+
+        func answer(_ query: Bool) -> Int { waiting.count }
+    }
+
+    @Test("a state machine that depends on the order of a set is found")
+    func unorderedStateMachine() throws {
+        let report = try exploreBug { simulation, isFixed in
+            let cluster = try SimulatedCluster(simulation, nodes: 3) { _ in Dispatcher(isFixed: isFixed) }
+            try simulation.run {
+                for job in 0..<12 {
+                    _ = try await cluster.submit(job % 3 == 2 ? .take : .add(job), to: cluster.nodes[0])
+                }
+                await simulation.sleep(for: .seconds(1))
+            }
+        }
+        #expect(report.contains("waiting") || report.contains("running"))
+    }
+
+    @Test("a Raft cluster applies commands on every node after its faults have healed")
+    func raftHeals() throws {
+        try Simulation.explore(seeds: testSize(quick: 5, full: 100)) { simulation in
+            let cluster = try SimulatedCluster(simulation, nodes: 3) { _ in Dispatcher(isFixed: true) }
+            cluster.injectFaults(for: .seconds(15))
+            try simulation.run {
+                for job in 0..<30 {
+                    _ = try? await cluster.submit(.add(job), to: cluster.nodes[job % 3])
+                    await simulation.sleep(for: .milliseconds(200))
+                }
+            }
+            try simulation.eventually("every node applies a command", within: .seconds(20)) {
+                for node in cluster.nodes { _ = try await cluster.submit(.take, to: node) }
+                return true
+            }
+        }
+    }
+
+    @Test("a trace has the faults of a cluster, and a seed repeats them")
+    func tracedFaults() throws {
+        var configuration = Simulation.Configuration()
+        configuration.traceCapacity = 100_000
+        let trace = try Simulation.twice(seed: 3, configuration) { simulation in
+            let cluster = try SimulatedActorCluster(simulation, servers: 3) { _ in }
+            cluster.partition([cluster.servers[1]])
+            cluster.injectFaults(for: .seconds(5))
+            try simulation.advance(by: .seconds(5))
+            return simulation.trace.description
+        }
+        #expect(trace.contains("fault   a partition cuts off server-2"))
+        #expect(trace.ranges(of: "  fault   ").count > 2)
+    }
+}
