@@ -9,10 +9,10 @@ final class MachineScheduler: Scheduler {
         self.world = world
     }
 
-    func schedule(_ cell: RunnableCell) { world.add(.actor(cell, machine: machine, usesDisk: false)) }
+    func schedule(_ cell: RunnableCell) { schedule(cell, usesDisk: false) }
 
     /// Time does not pass while a handler runs, so nothing really blocks. A slow disk delays the start instead.
-    func scheduleOnOwnThread(_ cell: RunnableCell) { world.add(.actor(cell, machine: machine, usesDisk: true)) }
+    func scheduleOnOwnThread(_ cell: RunnableCell) { schedule(cell, usesDisk: true) }
 
     func schedule(_ job: RunnableJob) { world.add(.job(job, machine: machine)) }
 
@@ -21,6 +21,12 @@ final class MachineScheduler: Scheduler {
     var onOutsider: (@Sendable () -> Void)? { world.noteOutsider }
 
     func shutdown() async {}
+
+    private func schedule(_ cell: RunnableCell, usesDisk: Bool) {
+        let actor = world.isExplored ? cell.info : nil
+        world.add(.actor(cell, machine: machine, usesDisk: usesDisk))
+        if let actor { world.offerInterruption(afterScheduling: actor) }
+    }
 }
 
 final class MachineTime: TimeSource {

@@ -83,6 +83,19 @@ package final class SimulatedWorld: @unchecked Sendable {
         lockedBySeam { $0.at(moment, handler) }
     }
 
+    /// Resumes `sleeper` at `moment`. In an explored run, an actor or its task is also resumed when the run ends.
+    func resume(_ sleeper: UnsafeContinuation<Void, Never>, at moment: UInt64) {
+        let number: Int? = locked { state in
+            guard let run = state.explored else { return nil }
+            if let running = run.running, run.schedule.participants.all[running].machine.isEmpty { return nil }
+            run.sleepCount += 1
+            run.sleepers[run.sleepCount] = sleeper
+            return run.sleepCount
+        }
+        guard let number else { return at(moment) { sleeper.resume() } }
+        at(moment) { [self] in locked { $0.explored?.sleepers.removeValue(forKey: number) }?.resume() }
+    }
+
     // MARK: Called by the simulation
 
     func addMachine(_ name: String) -> Int { locked { $0.addMachine(name) } }
@@ -136,9 +149,9 @@ package final class SimulatedWorld: @unchecked Sendable {
         SimulatedThread.enter(messagesPerBatch: messagesPerBatch)
         let observer = SimulatedEffect.observer
         SimulatedEffect.observer = isExplored ? { self.observe($0) } : nil
-        if isExplored, outer != nil { locked { $0.explored?.nesting += 1 } }
+        let outerStep = isExplored && outer != nil ? beginNestedCall() : nil
         defer {
-            if isExplored, outer != nil { locked { $0.explored?.nesting -= 1 } }
+            if let outerStep { endNestedCall(outerStep) }
             SimulatedEffect.observer = observer
             lock.withLock { _ in
                 guarded.noteEscape()
@@ -148,6 +161,25 @@ package final class SimulatedWorld: @unchecked Sendable {
             if outer == nil, observer == nil { SimulatedThread.leave() }
         }
         return try body()
+    }
+
+    private typealias Step = (running: Int?, isFiring: Bool)
+
+    /// Called when a step calls into the simulation, which may run other steps. Returns the calling step.
+    private func beginNestedCall() -> Step? {
+        locked { state in
+            guard let run = state.explored else { return nil }
+            run.nesting += 1
+            return (run.running.take(), run.isFiring)
+        }
+    }
+
+    private func endNestedCall(_ step: Step) {
+        locked { state in
+            guard let run = state.explored else { return }
+            run.nesting -= 1
+            (run.running, run.isFiring) = step
+        }
     }
 
     /// Runs the body of an exploration, so that the story also has what it sends between its calls.
@@ -182,7 +214,11 @@ package final class SimulatedWorld: @unchecked Sendable {
 
     /// Runs what is ready without letting time pass, but not forever if an actor polls.
     func runReadyWork(atMost limit: Int) {
-        onHomeThread { for _ in 0..<limit where !step(until: now) { break } }
+        onHomeThread {
+            for _ in 0..<limit where !step(until: now) { break }
+            // A condition may have been added after the last step.
+            if let complaint = properties.violation { noteViolation(complaint, after: nil) }
+        }
     }
 
     /// Returns false if nothing is due by `deadline` or the run has failed.
@@ -197,19 +233,23 @@ package final class SimulatedWorld: @unchecked Sendable {
         case .again: break
         case .nothing: return false
         }
-        if isExplored { endExploredStep() }
-        if let complaint = properties.violation { fail(.violation(complaint)) }
+        let participant = isExplored ? endExploredStep() : nil
+        if let complaint = properties.violation { noteViolation(complaint, after: participant) }
         return true
     }
 
-    /// Returns when no step is interrupted, and this is the only thread in the simulation.
-    private func endExploredStep() {
-        runWhileInterrupted()?.resume()
-        helpers.wait()
-        lock.withLock { _ in
+    /// Waits until no step is interrupted and no other thread runs the loop. Returns the participant that ran last.
+    private func endExploredStep() -> Int? {
+        // A nested call interrupts no step. It may run on a helper thread, which must not wait for itself.
+        if locked({ $0.explored?.nesting == 0 }) {
+            runWhileInterrupted()?.resume()
+            helpers.wait()
+        }
+        return lock.withLock { _ in
             guarded.homeThread = pthread_self()
-            guarded.state.explored?.running = nil
-            guarded.state.explored?.isFiring = false
+            guard let run = guarded.state.explored else { return nil }
+            run.isFiring = false
+            return run.running.take()
         }
     }
 
@@ -221,10 +261,23 @@ package final class SimulatedWorld: @unchecked Sendable {
             let yields = cell.runBatch()
             if keepsTrace { locked { $0.record(yields ? .runAndYield : .run, machine, path) } }
             if yields { add(runnable) }
+            if isExplored, yields, messagesPerBatch > 1 { locked { $0.explored?.busySteps += messagesPerBatch - 1 } }
         case .job(let job, let machine):
             if keepsTrace { locked { $0.record(.job, machine, "") } }
             job.run()
         case .interrupted: preconditionFailure("an interrupted step has outlived the step in which it began")
+        }
+    }
+
+    /// Resumes the cancelled tasks of crashed machines that wait in `Simulation.sleep`, so that they can end.
+    ///
+    /// The test's own tasks stay suspended. They might trap if they continued after a failure, and hide its report.
+    func finishSleepers(on machines: [Int]) {
+        let sleepers = locked { $0.explored.map { exchange(&$0.sleepers, with: [:]) } ?? [:] }
+        if sleepers.isEmpty { return }
+        onHomeThread {
+            for (_, sleeper) in sleepers.sorted(by: { $0.key < $1.key }) { sleeper.resume() }
+            for machine in machines { drain(machine) }
         }
     }
 

@@ -16,12 +16,12 @@ extension Simulation {
 
     /// Runs until all injected faults have healed, and then until `condition` is true. Call this outside of `run`.
     ///
-    /// From the end of the faults on, every ready actor gets its turn, and no time passes while one waits for it.
+    /// From the end of the faults on, every ready actor gets its turn, and no actor is late for a timer.
     ///
     /// - Parameters:
-    ///   - name: what must come to hold, for the report: "all jobs are done".
+    ///   - name: what must become true, for the report: "all jobs are done".
     ///   - time: the limit in virtual time, counted from the end of the faults.
-    ///   - condition: runs as a task in the simulation, again and again. An error counts as false.
+    ///   - condition: runs repeatedly as a task in the simulation. An error counts as false.
     /// - Throws: `SimulationError`; `violation` if the condition is still false at the limit.
     public func eventually(
         _ name: String,
@@ -51,8 +51,7 @@ extension Simulation {
     /// - Precondition: the actor belongs to this simulation, and its behaviour has this type.
     public func state<Held: ActorBehavior>(of actor: ActorRef<Held.Message>, as type: Held.Type) -> Held? {
         world.finishInterruptedSteps()
-        // In a run that a lock has stopped, several threads finish their steps at once.
-        if world.isExplored, world.locked({ $0.explored?.stuckStep != nil }) { return nil }
+        if world.isExplored, !world.willInspect(actor.path) { return nil }
         return actor.simulatedState(as: type)
     }
 
@@ -66,7 +65,7 @@ extension Simulation {
     }
 }
 
-/// The user's closures that judge a run. They are called and released outside of the lock.
+/// The user's closures that check a run. They are called and released outside of the lock.
 final class Properties: Sendable {
     private struct State {
         var invariants: [(name: String, condition: @Sendable () throws -> Bool)] = []

@@ -59,7 +59,9 @@ public final class Simulation: Sendable {
 
     /// Crashes all machines, and releases everything that may hold the simulation.
     func dismantle() {
-        for machine in machines.withLock({ exchange(&$0, with: []) }) { machine.crash() }
+        let machines = machines.withLock { exchange(&$0, with: []) }
+        for machine in machines { machine.crash() }
+        world.finishSleepers(on: machines.map(\.number))
         world.forgetEvents()
     }
 
@@ -151,9 +153,7 @@ public final class Simulation: Sendable {
     /// Waits for this much virtual time. For the body of `run` and its child tasks; `Task.sleep` waits for real time.
     public func sleep(for duration: Duration) async {
         // The task never resumes if the simulation ends first. A checked continuation would report that as a leak.
-        await withUnsafeContinuation { continuation in
-            world.at(world.now + duration.nanoseconds) { continuation.resume() }
-        }
+        await withUnsafeContinuation { world.resume($0, at: world.now + duration.nanoseconds) }
     }
 
     // MARK: Observing

@@ -17,8 +17,8 @@ enum Runnable {
 
 struct Ready {
     let runnable: Runnable
-    /// The number in the `Cast` of an explored run.
-    let party: Int
+    /// The number among the `Participants` of an explored run.
+    let participant: Int
     /// The step at which it became ready.
     let since: Int
 
@@ -64,7 +64,7 @@ struct WorldState {
         var diskHangsUntil: UInt64 = 0
         /// Until then, only actors with a standby or a thread of their own run.
         var workersBusyUntil: UInt64 = 0
-        /// Only kept for a story.
+        /// Lets a story tell a restart from the first start.
         var hasBooted = false
 
         mutating func forgetAlarm() { (alarm, handler) = (.max, nil) }
@@ -111,7 +111,7 @@ struct WorldState {
     /// When the last injected fault is repaired.
     var faultsEnd: UInt64 = 0
     var faultLanes = 0
-    /// Whether a `FaultLane` is at work, which describes its fault itself.
+    /// Set while a `FaultLane` begins or repairs a fault. The lane then adds its own line to the story.
     var isInjecting = false
 
     /// The initial time in nanoseconds. It is not zero, so that a zero is never mistaken for a valid time.
@@ -163,8 +163,8 @@ extension WorldState {
         if machines[runnable.machine].pausedUntil != nil { held.append(entry) } else { ready.append(entry) }
     }
 
-    private mutating func entry(for runnable: Runnable) -> Ready {
-        Ready(runnable: runnable, party: explored == nil ? 0 : party(of: runnable), since: stepCount)
+    private func entry(for runnable: Runnable) -> Ready {
+        Ready(runnable: runnable, participant: participant(of: runnable), since: stepCount)
     }
 
     var nextEventMoment: UInt64 { events.last?.deadline ?? .max }
@@ -233,7 +233,7 @@ extension WorldState {
 
 extension WorldState {
     mutating func next(until deadline: UInt64) -> Next {
-        if explored != nil { return nextExplored(until: deadline) }
+        if let explored { return next(in: explored, until: deadline) }
         if failure != nil { return .nothing }
         if !ready.isEmpty, !isOvertakenByTime() { return .run(takeReady()) }
         let next = nextAlarm(until: deadline)
@@ -408,11 +408,11 @@ extension WorldState {
         guard explored?.story != nil, !isInjecting else { return }
         let name = machines[machine].name
         switch kind {
-        case .note: tell(.note, detail, isVisible: true)
-        case .crash: tell(.fault, "\(name) crashes", isVisible: true)
-        case .boot: tell(.fault, "\(name) restarts", isVisible: machines[machine].hasBooted)
-        case .pause: tell(.fault, "\(name) pauses for \(detail)", isVisible: true)
-        default: tell(.fault, "the \(kind.rawValue) of \(name): \(detail)", isVisible: true)
+        case .note: addToStory(.note, detail)
+        case .crash: addToStory(.fault, "\(name) crashes")
+        case .boot: if machines[machine].hasBooted { addToStory(.fault, "\(name) restarts") }
+        case .pause: addToStory(.fault, "\(name) pauses for \(detail)")
+        default: addToStory(.fault, "the \(kind.rawValue) of \(name): \(detail)")
         }
         if kind == .boot { machines[machine].hasBooted = true }
     }
@@ -421,7 +421,7 @@ extension WorldState {
     mutating func noteFault(_ text: String) {
         guard !isInjecting else { return }
         record(.fault, 0, text)
-        tell(.fault, text, isVisible: true)
+        addToStory(.fault, text)
     }
 
     mutating func record(_ kind: SimulationTrace.Kind, _ machine: Int, _ detail: String) {

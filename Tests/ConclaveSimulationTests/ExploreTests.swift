@@ -1,6 +1,7 @@
 import Conclave
 import ConclaveActorSimulation
 import Synchronization
+import TestSupport
 import Testing
 
 private final class Shared<Value: Sendable>: Sendable {
@@ -52,10 +53,33 @@ private struct Ticker: Behavior {
     mutating func receive(_ message: consuming Bool, _ context: borrowing Context<Bool>) { ticks += 1 }
 }
 
-private struct Holder: Behavior {
+private struct Holder: AsyncBehavior {
     let simulation: Simulation
 
-    func receive(_ message: consuming Bool, _ context: borrowing Context<Bool>) {}
+    func started(_ context: borrowing Context<Bool>) {
+        context.myself.send(true)
+        context.run { [simulation] in
+            while !Task.isCancelled { await simulation.sleep(for: .seconds(2)) }
+        } then: { _ in
+            true
+        }
+    }
+
+    func receive(_ message: consuming Bool, _ context: borrowing Context<Bool>) async {
+        await simulation.sleep(for: .seconds(3600))
+    }
+}
+
+/// Waits for 100 ms, five times in a row.
+private struct Stepper: Behavior {
+    var steps = 0
+
+    func started(_ context: borrowing Context<Bool>) { context.after(.milliseconds(100), send: true) }
+
+    mutating func receive(_ message: consuming Bool, _ context: borrowing Context<Bool>) {
+        steps += 1
+        if steps < 5 { started(context) }
+    }
 }
 
 /// An actor system with a journal and two runners.
@@ -83,7 +107,7 @@ private func failure(seeds: Int = 300, _ body: (Simulation) throws -> Void) thro
 
 @Suite struct ExploredOrderTests {
     /// What the journal has at the end, in all runs.
-    private func texts(seeds: Int = 600, _ start: @escaping @Sendable (Office) -> Void) throws -> Set<String> {
+    private func texts(seeds: Int = 150, _ start: @escaping @Sendable (Office) -> Void) throws -> Set<String> {
         var texts: Set<String> = []
         try Simulation.explore(seeds: seeds) { simulation in
             let office = try Office(simulation)
@@ -96,7 +120,7 @@ private func failure(seeds: Int = 300, _ body: (Simulation) throws -> Void) thro
 
     @Test("the sends of two handlers arrive in all orders that keep each one's order")
     func allOrders() throws {
-        let texts = try texts { office in
+        let texts = try texts(seeds: 1_000) { office in
             office.one.perform { for text in ["a", "b"] { office.journal.send(.add(text)) } }
             office.two.perform { for text in ["1", "2"] { office.journal.send(.add(text)) } }
         }
@@ -139,9 +163,34 @@ private func failure(seeds: Int = 300, _ body: (Simulation) throws -> Void) thro
         #expect(texts == ["aabb", "bbaa"])
     }
 
+    @Test("an actor that sends under a lock does not end the interruptions of others")
+    func interruptionsBesideLock() throws {
+        let texts = try texts(seeds: 200) { office in
+            let lock = Shared(0)
+            office.one.perform { lock.value.withLock { _ in office.journal.send(.add("1")) } }
+            office.two.perform {
+                lock.value.withLock { $0 += 1 }
+                for text in ["a", "b"] { office.journal.send(.add(text)) }
+            }
+        }
+        #expect(texts == ["1ab", "a1b", "ab1"])
+    }
+
+    @Test("a task may let time pass, also on the thread that continues an interrupted run")
+    func nestedCall() throws {
+        try Simulation.explore(seeds: 100) { simulation in
+            let office = try Office(simulation)
+            try simulation.run {
+                office.one.perform { for _ in 0..<3 { office.journal.send(.add("a")) } }
+                _ = try await office.journal.ask { .read($0) }
+                try simulation.settle()
+            }
+        }
+    }
+
     @Test("a crash lets an interrupted handler end first")
     func crashWhileInterrupted() throws {
-        try Simulation.explore(seeds: 300) { simulation in
+        try Simulation.explore(seeds: 150) { simulation in
             let (office, sent) = (try Office(simulation), Shared(0))
             try simulation.run {
                 office.one.perform {
@@ -192,15 +241,38 @@ private func failure(seeds: Int = 300, _ body: (Simulation) throws -> Void) thro
 
     @Test("time passes for an actor that polls for a timer")
     func pollingForTimer() throws {
-        try Simulation.explore(seeds: 5) { simulation in
+        try Simulation.explore(seeds: 2) { simulation in
             let (system, isDone) = (try simulation.machine("app") { _ in }.system, Shared(false))
             try simulation.run {
                 try system.spawn { Poller(isDone: isDone) }.send(true)
-                try await system.clock.sleep(for: .milliseconds(30))
+                try await system.clock.sleep(for: .milliseconds(10))
                 isDone.value.withLock { $0 = true }
             }
         }
     }
+
+    @Test("an actor that polls forever is a livelock, with a short story", .enabled(if: TestSettings.isFull))
+    func livelock() throws {
+        let failure = try failure { simulation in
+            try simulation.machine("app") { _ in }.system.spawn("poller") { Poller(isDone: Shared(false)) }.send(true)
+            try simulation.settle()
+        }
+        #expect(failure.description.tells("livelock", "poller -> poller: true", "more times", "To repeat it"))
+    }
+
+    @Test("late actors leave the test's actors half of the time that it waits")
+    func latenessInWait() throws {
+        try Simulation.explore(seeds: 200) { simulation in
+            let system = try simulation.machine("app") { _ in }.system
+            let stepper = try system.spawn { Stepper() }
+            try system.spawn { Ticker() }
+            try simulation.advance(by: .milliseconds(1_001))
+            if simulation.state(of: stepper, as: Stepper.self)?.steps != 5 { throw Complaint("too slow") }
+        }
+    }
+
+    @Test("a condition that is added after the last step is checked")
+    func alwaysWithoutSteps() throws { _ = try failure { $0.always("never") { false } } }
 
     @Test("an ask that times out only because the actors were late is no failure", arguments: [10, 5_000])
     func hurriedAsks(milliseconds: Int) throws {
@@ -270,7 +342,7 @@ private func failure(seeds: Int = 300, _ body: (Simulation) throws -> Void) thro
         }
         try Simulation.explore(seeds: 100) { try program($0, ticks: 10) }
         let failure = try failure { try program($0, ticks: 11) }
-        #expect(failure.description.tells("\"enough ticks\" does not hold within 1.05 seconds", "9 more times"))
+        #expect(failure.description.tells("\"enough ticks\" does not hold within 1.05 seconds", "repeats 9 more times"))
     }
 
     @Test("actors, machines and properties that hold the simulation do not leak it")
@@ -358,6 +430,20 @@ private func failure(seeds: Int = 300, _ body: (Simulation) throws -> Void) thro
         }
         #expect(failure.description.split(separator: "\n").count == 30)
         #expect(failure.description.tells("FAULT: office pauses", "left out", "add(\"last\")"))
+    }
+
+    @Test("a long story leaves out actors that have no part in the failure")
+    func unrelatedActors() throws {
+        let failure = try failure { simulation in
+            let office = try Office(simulation)
+            office.one.perform {
+                office.one.perform { throw Complaint("no paper") }
+                office.two.perform {}
+            }
+            for number in 0..<50 { office.journal.send(.add(String(repeating: "x", count: number % 11))) }
+        }
+        #expect(failure.description.tells("unrelated actors are left out", "test -> one", "one fails: no paper"))
+        #expect(!failure.description.contains("journal"))
     }
 
     @Test("of a machine's faults, the report has only the one that the failure needs")

@@ -1,19 +1,38 @@
 import Conclave
 import ConclaveActorSimulation
 import Synchronization
+import TestSupport
 import Testing
 
+/// Explores a program that must pass. `CONCLAVE_SEEDS` or `CONCLAVE_STRESS_SECONDS` sets for how long.
+@discardableResult
+func exploreCorrect(_ program: (Simulation) throws -> Void) throws -> Int {
+    let time = stressDuration(0)
+    if time > .zero { return try Simulation.explore(for: time, program) }
+    return try Simulation.explore(seeds: Int(TestSettings.seedCount ?? testSize(quick: 50, full: 1_000)), program)
+}
+
 /// Explores a program with a planted bug and its corrected version. Returns the report on the bug.
+///
+/// `CONCLAVE_MEASURE` prints the report and a row of a table.
 func exploreBug(
-    seeds: Int = 300,
+    name: String = #function,
     sourceLocation: SourceLocation = #_sourceLocation,
     _ program: (Simulation, _ isFixed: Bool) throws -> Void
 ) throws -> String {
+    let start = ContinuousClock.now
     let failure = try #require(throws: ExplorationFailure.self, sourceLocation: sourceLocation) {
-        try Simulation.explore(seeds: 10 * seeds) { try program($0, false) }
+        try Simulation.explore(seeds: 3_000) { try program($0, false) }
     }
-    try Simulation.explore(seeds: seeds) { try program($0, true) }
-    #expect(failure.description.split(separator: "\n").count <= 30, sourceLocation: sourceLocation)
+    let (elapsed, lines) = (start.duration(to: .now), failure.description.split(separator: "\n").count)
+    #expect(lines <= 30, sourceLocation: sourceLocation)
+    let runs = try exploreCorrect { try program($0, true) }
+    if TestSettings.measures {
+        let seconds = (elapsed / .milliseconds(10)).rounded() / 100
+        print(failure)
+        print("| \(name) | run \(failure.seed + 1) | \(seconds) s | \(lines) lines | \(runs) corrected runs |")
+        #expect(elapsed < .seconds(10), sourceLocation: sourceLocation)
+    }
     return failure.description
 }
 

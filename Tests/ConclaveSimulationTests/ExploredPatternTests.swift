@@ -1,13 +1,10 @@
 import Conclave
 import ConclaveActorSimulation
 import Synchronization
-import TestSupport
 import Testing
 
 /// The library's own patterns, with interruptions inside of their actors.
 @Suite struct ExploredPatternTests {
-    private let seeds = testSize(quick: 100, full: 2_000)
-
     private final class Totals: Sendable { let saved = Mutex<[Int: Int]>([:]) }
 
     /// Saves its total when it ends, and loads it when it starts.
@@ -42,7 +39,7 @@ import Testing
 
     @Test("keyed actors lose no message while idle ones stop")
     func keyedActors() throws {
-        try Simulation.explore(seeds: seeds) { simulation in
+        try exploreCorrect { simulation in
             let (system, totals) = (try simulation.machine("app") { _ in }.system, Totals())
             let counters = try system.spawn {
                 KeyedActors(idleTime: .milliseconds(10)) { (key: Int) in Counter(key: key, totals: totals) }
@@ -61,7 +58,7 @@ import Testing
 
     @Test("a pool answers every job, although its workers fail")
     func pool() throws {
-        try Simulation.explore(seeds: seeds) { simulation in
+        try exploreCorrect { simulation in
             simulation.allowFailures { _, error in error is Complaint }
             let (system, attempts) = (try simulation.machine("app") { _ in }.system, Totals())
             let pool = try WorkerPool(workers: 2, in: system, options: PoolOptions(retries: 1)) {
@@ -80,7 +77,7 @@ import Testing
 
     @Test("an agent, a topic and a group lose nothing")
     func agentTopicAndGroup() throws {
-        try Simulation.explore(seeds: seeds) { simulation in
+        try exploreCorrect { simulation in
             let system = try simulation.machine("app") { _ in }.system
             let (agent, topic, group) = (Agent(0, in: system), Topic<Int>(), Group<Counter.Message>())
             let counters = try (0..<2).map { key in try system.spawn { Counter(key: key, totals: Totals()) } }
@@ -100,9 +97,52 @@ import Testing
         }
     }
 
+    @Test("senders that wait for room lose nothing in a bounded mailbox and a channel")
+    func boundedQueues() throws {
+        try exploreCorrect { simulation in
+            let (system, channel) = (try simulation.machine("app") { _ in }.system, Channel<Int>(capacity: 1))
+            let options = SpawnOptions(mailbox: .bounded(1, overflow: .suspendSender))
+            let counter = try system.spawn(options: options) { Counter(key: 0, totals: Totals()) }
+            try simulation.run {
+                try await Self.clients { number in
+                    for _ in 0..<(number == 0 ? 4 : 2) {
+                        if number == 0 { _ = try await channel.receive() } else { try await channel.send(number) }
+                        try await counter.sendWhenRoom(.add)
+                    }
+                }
+                if try await counter.ask({ .total($0) }) != 8 { throw Complaint("lost") }
+            }
+        }
+    }
+
+    /// Counts the ends of its two children, which it starts and kills at once.
+    private struct Watcher: Behavior {
+        var ends = 0
+
+        mutating func receive(_ isEnd: consuming Bool, _ context: borrowing Context<Bool>) throws {
+            if isEnd { return ends += 1 }
+            for key in 0..<2 {
+                let child = try context.spawn { Counter(key: key, totals: Totals()) }
+                child.send(key == 0 ? .close : .add)
+                child.kill()
+                context.monitor(child) { _ in true }
+            }
+        }
+    }
+
+    @Test("each monitor fires once while its target stops or is killed")
+    func monitors() throws {
+        try exploreCorrect { simulation in
+            let watcher = try simulation.machine("app") { _ in }.system.spawn { Watcher() }
+            for _ in 0..<2 { watcher.send(false) }
+            try simulation.advance(by: .seconds(1))
+            if simulation.state(of: watcher, as: Watcher.self)?.ends != 4 { throw Complaint("not 4 ends") }
+        }
+    }
+
     @Test("every ask ends while its actor restarts and the system shuts down")
     func restartAndShutdown() throws {
-        try Simulation.explore(seeds: seeds) { simulation in
+        try exploreCorrect { simulation in
             let system = try simulation.machine("app") { _ in }.system
             let counter = try system.spawn(options: SpawnOptions(restart: .permanent)) {
                 Counter(key: 0, totals: Totals())

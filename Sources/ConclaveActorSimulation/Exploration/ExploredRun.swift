@@ -1,7 +1,9 @@
 internal import Conclave
 
-/// What the world keeps for a run of `Simulation.explore`. Times are in nanoseconds.
-struct ExploredRun {
+/// What the world keeps for a run of `Simulation.explore`, under its lock. Times are in nanoseconds.
+///
+/// It is a class because a debug build would copy a struct for each read, and tests run in debug builds.
+final class ExploredRun {
     struct Ask {
         let asker: Int
         let start: UInt64
@@ -10,44 +12,72 @@ struct ExploredRun {
 
     /// How much time may pass in a run while actors are ready. It is well below the default timeout of an ask.
     static let latenessLimit: UInt64 = 1_000_000_000
-    /// The time that a step takes once the parties may be polling.
-    static let busyStepTime: UInt64 = 4_000
+    /// A run is a livelock if some participant is ready during this many steps in a row.
+    static let livelockSteps = 250_000
+    /// After this many such steps, the timeout of an ask counts as the program's failure.
+    private static let slowAskSteps = 100_000
 
     var schedule: ExploredSchedule
     /// Nil unless the run is for a report.
     var story: Story?
     /// How long an interrupted step waits for another step to end, in real time.
-    var patienceMilliseconds = 0
+    let stepTimeoutMilliseconds: Int
 
-    /// The party whose step runs. Nil between steps, and while a timer or an event fires.
+    /// The participant whose step runs. Nil between steps, and while a timer or an event fires.
     var running: Int?
     var isFiring = false
     /// Above 0 while a step calls into the simulation, as for a crash. It cannot be interrupted then.
     var nesting = 0
-    /// The steps that are interrupted, and also in `ready`.
+    /// The number of interrupted steps. They are also in `WorldState.ready`.
     var interruptedCount = 0
     /// Steps that wait until all interrupted ones have ended.
     var waiting: [Interruption] = []
     /// The step that did not end while another one was interrupted, probably because that one holds a lock.
     var stuckStep: Int?
+    /// The participant that was interrupted then, if it was the only one.
+    var lockHolder: Participant?
+    /// The actors and their tasks that wait in `Simulation.sleep`, by the number of the call.
+    var sleepers: [Int: UnsafeContinuation<Void, Never>] = [:]
+    var sleepCount = 0
 
-    /// The steps and the time since nothing was ready.
+    /// The number of steps since no participant was ready. A full batch counts once for each of its messages.
     var busySteps = 0
     var busySince = WorldState.start
-    /// The time that has passed while parties were ready.
+    var lastIdleStep = 0
+    /// The time that has passed while participants were ready.
     var lateness: UInt64 = 0
+    /// The end of the test's current `sleep` or `advance`, and the lateness when it was first seen.
+    private var testWait: (end: UInt64, latenessAtStart: UInt64) = (0, 0)
     var asks: [ObjectIdentifier: Ask] = [:]
     /// Whether an ask has timed out that might have been answered without the lateness.
-    var hasHurriedAsk = false
-    /// Whether the run has ended with a failure that is not the program's.
-    var isExcused = false
+    var hasTimeoutFromLateness = false
+    /// Whether an actor has failed with such a timeout, which ends the run without a verdict.
+    var isFailureIgnored = false
+
+    init(_ schedule: ExploredSchedule, story: Story?, stepTimeoutMilliseconds: Int) {
+        (self.schedule, self.story) = (schedule, story)
+        self.stepTimeoutMilliseconds = stepTimeoutMilliseconds
+    }
+
+    /// The time that the busy steps have taken: 10 ms for 5,000, 1 s for 50,000 and 25 s for 250,000.
+    ///
+    /// Later steps take longer, so that an actor that polls for a distant timer gets it before `livelockSteps`.
+    var busyTime: UInt64 { UInt64(busySteps * busySteps) * 2 / 5 }
+
+    /// The lateness since the test began the wait that ends at `end`.
+    func lateness(inWaitUntil end: UInt64) -> UInt64 {
+        if testWait.end != end { testWait = (end, lateness) }
+        return lateness - testWait.latenessAtStart
+    }
 
     /// Returns the asker, if it is known.
-    mutating func endAsk(_ id: ObjectIdentifier, isTimeout: Bool, at now: UInt64) -> Int? {
+    func endAsk(_ id: ObjectIdentifier, isTimeout: Bool, at now: UInt64) -> Int? {
         guard let ask = asks.removeValue(forKey: id) else { return nil }
         let late = lateness - ask.latenessAtStart
-        // An ask that has also waited through three idle seconds was not just slow.
-        if isTimeout, late > 0, now - ask.start < late + 3 * Self.latenessLimit { hasHurriedAsk = true }
+        // Lateness does not explain the timeout if the ask has also waited for three seconds with nothing ready.
+        if isTimeout, late > 0, now - ask.start < late + 3 * Self.latenessLimit, busySteps < Self.slowAskSteps {
+            hasTimeoutFromLateness = true
+        }
         return ask.asker
     }
 }

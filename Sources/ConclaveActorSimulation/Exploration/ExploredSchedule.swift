@@ -1,22 +1,25 @@
-/// A departure from the usual order, in which the party that became ready last runs first and nothing goes wrong.
+internal import Conclave
+
+/// A departure from the usual order, in which the participant that became ready last runs first and nothing goes wrong.
 ///
-/// A run is determined by its seed and its decisions. They refer to a party's own progress and not to the run's steps,
+/// A run is determined by its seed and its decisions. They refer to a participant's own progress and not to the run's steps,
 /// so that most of them keep their meaning when others are removed.
 enum Decision: Hashable {
-    /// A party is about to take a turn. `offer` counts how often that turn was put off.
+    /// A participant is about to take a turn. `offer` counts how often that turn was put off.
     struct Moment: Hashable {
-        let party: UInt64
+        let participant: UInt64
         let turn: Int
         let offer: Int
     }
 
-    case runInstead(party: UInt64, Moment)
+    case runInstead(participant: UInt64, Moment)
     case timerFirst(Moment)
-    /// `point` counts the places before and after the party's sends.
-    case interrupt(party: UInt64, point: Int)
+    /// `point` counts the participant's interruption points.
+    case interrupt(participant: UInt64, point: Int)
     case fault(lane: Int, number: Int)
 
     var isFault: Bool { if case .fault = self { true } else { false } }
+    var isInterruption: Bool { if case .interrupt = self { true } else { false } }
 }
 
 /// Makes and records the decisions of a run, or replays them.
@@ -29,7 +32,8 @@ struct ExploredSchedule {
     /// The next timer or event.
     enum Timer {
         case mustWait
-        case mayBeFirst
+        /// It is due after `delay` nanoseconds.
+        case mayBeFirst(delay: UInt64)
         /// It became due during a pause, and now races with the work that has waited too.
         case overdue
     }
@@ -38,20 +42,25 @@ struct ExploredSchedule {
         var turn = 0
         var offer = 0
         var points = 0
+        var hasBeenReady = false
         /// Nil until a schedule with priorities needs it.
         var priority: UInt64?
     }
 
     /// Each interruption needs a thread.
     private static let interruptionLimit = 32
-    /// After this many steps in which some party was always ready, the parties may be polling. They then take turns.
+    /// After this many steps in which some participant was always ready, the participants may be polling. They then take turns.
     static let unfairSteps = 5_000
-    /// How many steps a ready party waits at most before that.
-    private static let patienceSteps = 2_000
+    /// How many steps a ready participant waits at most before that.
+    private static let longestWaitSteps = 2_000
 
-    var cast = Cast()
+    var participants = Participants()
     private(set) var decisions: [Decision] = []
     private(set) var pointCount = 0
+    /// The keys of participants that must not be interrupted, because they have sent while they held a lock.
+    var lockHolders: Set<UInt64> = []
+    /// Whether one of them should have been interrupted. The run then differs from the one that its seed stands for.
+    private(set) var hasSkippedInterruption = false
     /// Nil in a replay.
     private var strategy: Strategy?
     private var script: Set<Decision> = []
@@ -70,45 +79,58 @@ struct ExploredSchedule {
 
     init(replaying decisions: [Decision]) {
         script = Set(decisions)
-        for case .runInstead(let party, let moment) in decisions { replacements[moment] = party }
+        for case .runInstead(let participant, let moment) in decisions { replacements[moment] = participant }
     }
 
     /// - Parameter busySteps: the steps since nothing was ready.
     mutating func choose(among ready: [Ready], step: Int, busySteps: Int, timer: Timer) -> Choice {
-        addNewParties()
+        addNewParticipants()
         let usual = ready.count - 1
         var oldest = 0
         for index in ready.indices where ready[index].since < ready[oldest].since { oldest = index }
-        let patience = busySteps < Self.unfairSteps ? Self.patienceSteps : 2 * ready.count
-        if step - ready[oldest].since > patience { return run(oldest, of: ready) }
+        let limit = busySteps < Self.unfairSteps ? Self.longestWaitSteps : 2 * ready.count
+        if step - ready[oldest].since > limit { return run(oldest, of: ready) }
 
-        let next = ready[usual].party
-        let moment = Decision.Moment(party: key(next), turn: progress[next].turn, offer: progress[next].offer)
+        let next = ready[usual].participant
+        let moment = Decision.Moment(participant: key(next), turn: progress[next].turn, offer: progress[next].offer)
         progress[next].offer += 1
-        if timer == .overdue, decide(.timerFirst(moment), rate: strategy?.overdueTimerRate) { return .timerFirst }
+        if case .overdue = timer, decide(.timerFirst(moment), rate: strategy?.overdueTimerRate) { return .timerFirst }
         let favoured = favoured(among: ready)
         if favoured?.isEmpty == true { return run(usual, of: ready) }
-        if timer == .mayBeFirst, decide(.timerFirst(moment), rate: strategy?.timerRate) { return .timerFirst }
+        if case .mayBeFirst(let delay) = timer, decide(.timerFirst(moment), rate: strategy?.timerRate(delay: delay)) {
+            return .timerFirst
+        }
         guard usual > 0 else { return run(usual, of: ready) }
         let picked = pick(among: favoured?.map { ready[$0] } ?? ready, step: step, at: moment)
         let index = favoured.map { $0[picked ?? $0.count - 1] } ?? picked ?? usual
-        if index != usual { decisions.append(.runInstead(party: key(ready[index].party), moment)) }
+        if index != usual { decisions.append(.runInstead(participant: key(ready[index].participant), moment)) }
         return run(index, of: ready)
     }
 
-    /// Called before and after each send of `party`.
-    mutating func interrupts(_ party: Int, isAnotherReady: Bool) -> Bool {
-        addNewParties()
-        guard cast.parties[party].role != .cluster else { return false }
-        progress[party].points += 1
+    /// Returns true if the actor has not been ready before.
+    mutating func noteReady(_ actor: ActorInfo) -> Bool {
+        let number = participants.number(of: actor)
+        addNewParticipants()
+        return !exchange(&progress[number].hasBeenReady, with: true)
+    }
+
+    /// Called at each interruption point of `participant`.
+    mutating func interrupts(_ participant: Int, isAnotherReady: Bool) -> Bool {
+        addNewParticipants()
+        guard participants.all[participant].role != .cluster else { return false }
+        progress[participant].points += 1
         pointCount += 1
-        let decision = Decision.interrupt(party: key(party), point: progress[party].points)
+        let decision = Decision.interrupt(participant: key(participant), point: progress[participant].points)
         guard isAnotherReady, interruptionCount < Self.interruptionLimit,
-            !favoursUsers || cast.parties[party].role == .user,
+            !favoursUsers || participants.all[participant].role == .user,
             decide(decision, rate: strategy?.interruptionRate)
         else { return false }
+        if lockHolders.contains(key(participant)) {
+            hasSkippedInterruption = true
+            return false
+        }
         interruptionCount += 1
-        lower(party)
+        lower(participant)
         return true
     }
 
@@ -119,11 +141,11 @@ struct ExploredSchedule {
         return true
     }
 
-    private var favoursUsers: Bool { cast.hasCluster && strategy?.favoursUsers == true }
+    private var favoursUsers: Bool { participants.hasCluster && strategy?.favoursUsers == true }
 
-    /// The places of the only parties that may overtake others; nil if all may.
+    /// The indices of the only participants that may overtake others; nil if all may.
     private func favoured(among ready: [Ready]) -> [Int]? {
-        favoursUsers ? ready.indices.filter { cast.parties[ready[$0].party].role == .user } : nil
+        favoursUsers ? ready.indices.filter { participants.all[ready[$0].participant].role == .user } : nil
     }
 
     private mutating func decide(_ decision: Decision, rate: Double?) -> Bool {
@@ -135,13 +157,16 @@ struct ExploredSchedule {
     private mutating func pick(among ready: [Ready], step: Int, at moment: Decision.Moment) -> Int? {
         switch strategy?.order {
         case nil:
-            return replacements[moment].flatMap { wanted in ready.lastIndex { key($0.party) == wanted } }
+            return replacements[moment].flatMap { wanted in ready.lastIndex { key($0.participant) == wanted } }
         case .random: return draw(below: ready.count)
-        case .switching(let rate): return strategy?.happens(rate) == true ? draw(below: ready.count) : nil
+        case .switching(let points):
+            guard let point = points.last, step >= point, ready.count > 1 else { return nil }
+            strategy?.order = .switching(at: points.dropLast())
+            return draw(below: ready.count - 1)
         case .priorities(let points):
             if let point = points.last, step >= point {
                 strategy?.order = .priorities(changePoints: points.dropLast())
-                lower(ready[highest(of: ready)].party)
+                lower(ready[highest(of: ready)].participant)
             }
             return highest(of: ready)
         }
@@ -150,27 +175,29 @@ struct ExploredSchedule {
     private mutating func highest(of ready: [Ready]) -> Int {
         var best = (index: 0, priority: UInt64.min)
         for (index, entry) in ready.enumerated() {
-            let priority = progress[entry.party].priority ?? (strategy?.random.next() ?? 0) | 1 << 63
-            progress[entry.party].priority = priority
+            let priority = progress[entry.participant].priority ?? (strategy?.random.next() ?? 0) | 1 << 63
+            progress[entry.participant].priority = priority
             if priority >= best.priority { best = (index, priority) }
         }
         return best.index
     }
 
-    private mutating func lower(_ party: Int) {
-        progress[party].priority = nextLowest
+    private mutating func lower(_ participant: Int) {
+        progress[participant].priority = nextLowest
         nextLowest -= 1
     }
 
     private mutating func draw(below count: Int) -> Int { Int((strategy?.random.next() ?? 0) % UInt64(count)) }
 
     private mutating func run(_ index: Int, of ready: [Ready]) -> Choice {
-        progress[ready[index].party].turn += 1
-        progress[ready[index].party].offer = 0
+        progress[ready[index].participant].turn += 1
+        progress[ready[index].participant].offer = 0
         return .run(index: index)
     }
 
-    private func key(_ party: Int) -> UInt64 { cast.parties[party].key }
+    private func key(_ participant: Int) -> UInt64 { participants.all[participant].key }
 
-    private mutating func addNewParties() { while progress.count < cast.parties.count { progress.append(Progress()) } }
+    private mutating func addNewParticipants() {
+        while progress.count < participants.all.count { progress.append(Progress()) }
+    }
 }

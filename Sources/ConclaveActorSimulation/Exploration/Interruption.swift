@@ -15,10 +15,10 @@ internal import Dispatch
 
 /// A step whose thread waits.
 final class Interruption: Sendable {
-    let party: Int?
+    let participant: Int?
     fileprivate let gate = DispatchSemaphore(value: 0)
 
-    init(party: Int?) { self.party = party }
+    init(participant: Int?) { self.participant = participant }
 
     func resume() { gate.signal() }
 }
@@ -27,17 +27,22 @@ extension SimulatedWorld {
     /// May let other steps run before the caller continues.
     func offerInterruption() {
         guard let step = locked({ $0.interruptRunningStep() }) else { return }
-        let (before, wasTold) = locked { ($0.stepCount, $0.isTelling && $0.isUsers(step.party)) }
+        let (before, isInStory) = locked { ($0.stepCount, $0.recordsStory && $0.belongsToUser(step.participant)) }
         wait(step)
-        guard wasTold, let party = step.party else { return }
+        guard isInStory, let participant = step.participant else { return }
         locked { state in
             if state.stepCount == before + 1 {
                 // Nothing else has run.
                 state.explored?.story?.removeLast()
             } else {
-                state.tell(.event(of: party), "continues", isVisible: true)
+                state.addToStory(.event(of: participant), "continues")
             }
         }
+    }
+
+    /// Offers an interruption if the running step has just made an actor ready for the first time, as `spawn` may.
+    func offerInterruption(afterScheduling actor: ActorInfo) {
+        if locked({ $0.explored?.schedule.noteReady(actor) ?? false }) { offerInterruption() }
     }
 
     /// Lets all interrupted steps end, before the caller looks at an actor's state or stops a machine.
@@ -48,7 +53,7 @@ extension SimulatedWorld {
     /// Runs the loop until no step is interrupted, or until it is the turn of an interrupted one, which it returns.
     func runWhileInterrupted() -> Interruption? {
         while true {
-            switch locked({ $0.hasInterruptedSteps ? $0.nextExplored(until: 0) : .nothing }) {
+            switch locked({ $0.nextWhileInterrupted() }) {
             case .run(.interrupted(let step)): return step
             case .run(let runnable): run(runnable)
             case .call, .again, .nothing: return nil
@@ -57,17 +62,17 @@ extension SimulatedWorld {
     }
 
     private func wait(_ step: Interruption) {
-        var (seen, patience) = locked { ($0.stepCount, $0.explored?.patienceMilliseconds ?? 0) }
+        var (seen, timeout) = locked { ($0.stepCount, $0.explored?.stepTimeoutMilliseconds ?? 0) }
         noteEscape()
         helpers.enter()
         startThread { [self] in
             onHelperThread { runWhileInterrupted() }?.resume()
             helpers.leave()
         }
-        while step.gate.wait(timeout: .now() + .milliseconds(patience)) == .timedOut {
+        while step.gate.wait(timeout: .now() + .milliseconds(timeout)) == .timedOut {
             let released = locked { state in
                 defer { seen = state.stepCount }
-                return state.stepCount == seen ? state.giveUpInterruptions() : []
+                return state.stepCount == seen ? state.abandonInterruptions() : []
             }
             for step in released { step.resume() }
         }

@@ -7,13 +7,14 @@ extension SimulatedWorld {
         switch effect {
         case .willSend(let message, let target):
             offerInterruption()
-            let (sender, receiver) = (source(), locked { $0.explored?.schedule.cast.party(of: target) })
-            tell(from: sender, to: receiver) { messageText(message) }
+            // Every run numbers the same actors here, so that their keys do not depend on the story.
+            let sender = source()
+            let (receiver, isNeeded) = locked {
+                ($0.explored?.schedule.participants.number(of: target), $0.recordsStory)
+            }
+            if isNeeded { addToStory(from: sender, to: receiver) { messageText(message) } }
         case .shares: offerInterruption()
-        case .receivesTimer(let message):
-            guard let actor = source(), locked({ $0.isTelling && $0.isUsers(actor) }) else { return }
-            let text = "gets from its timer: " + messageText(message)
-            locked { $0.tell(.event(of: actor), text, isVisible: true) }
+        case .receivesTimer(let message): addEvent { "gets from its timer: " + messageText(message) }
         case .asks(let id):
             let asker = source()
             locked { state in
@@ -22,28 +23,29 @@ extension SimulatedWorld {
             }
         case .willReply(let value, let id):
             offerInterruption()
-            tell(from: source(), to: endAsk(id, isTimeout: false)) { "reply " + messageText(value) }
+            addToStory(from: source(), to: endAsk(id, isTimeout: false)) { "reply " + messageText(value) }
         case .askFailed(let error, let id, let asked):
             let (asker, target) = (
-                endAsk(id, isTimeout: error.isAskTimeout), locked { $0.explored?.schedule.cast.party(of: asked) }
+                endAsk(id, isTimeout: error.isAskTimeout),
+                locked { $0.explored?.schedule.participants.number(of: asked) }
             )
-            tell(from: target, to: asker) { "the ask fails: \(error)" }
+            addToStory(from: target, to: asker) { "the ask fails: \(error)" }
         }
     }
 
     /// Fails the run if an actor has failed that should not.
     func observe(_ event: SystemEvent, on machine: String) {
         func note(_ path: String, _ text: @autoclosure () -> String) {
-            guard let party = locked({ $0.explored?.schedule.cast.party(at: path, on: machine) }),
-                locked({ $0.isTelling && $0.isUsers(party) })
+            guard let participant = locked({ $0.explored?.schedule.participants.number(at: path, on: machine) }),
+                locked({ $0.recordsStory && $0.belongsToUser(participant) })
             else { return }
             let text = text()
-            locked { $0.tell(.event(of: party), text, isVisible: true) }
+            locked { $0.addToStory(.event(of: participant), text) }
         }
         switch event {
         case .actorFailed(let path, let error):
             note(path, "fails: \(error)")
-            judge(error, of: path, on: machine)
+            checkFailure(error, of: path, on: machine)
         case .actorStopped(let path, let reason): note(path, "ends: \(reason)")
         case .actorRestarted(let path, _): note(path, "restarts")
         case .deadLetter(let letter): note(letter.recipient, "loses a message: \(letter.reason)")
@@ -51,27 +53,53 @@ extension SimulatedWorld {
         }
     }
 
-    private func judge(_ error: any Error, of path: String, on machine: String) {
-        let (isClusters, isHurried, hasFaults) = locked { state in
-            let party = state.explored?.schedule.cast.party(at: path, on: machine)
-            let role = party.flatMap { state.explored?.schedule.cast.parties[$0].role }
-            return (role == .cluster, state.explored?.hasHurriedAsk == true, state.faultLanes > 0)
+    private func checkFailure(_ error: any Error, of path: String, on machine: String) {
+        let (participant, isInternal, wasLate, hasFaults) = locked { state in
+            let participant = state.explored?.schedule.participants.number(at: path, on: machine)
+            let role = participant.flatMap { state.explored?.schedule.participants.all[$0].role }
+            return (participant, role == .cluster, state.explored?.hasTimeoutFromLateness == true, state.faultLanes > 0)
         }
-        // Under faults, a restart is the usual answer to an ask that gets no reply.
-        if isClusters || hasFaults && error.isAskTimeout || properties.allows(error, at: path) { return }
+        // Under faults, a restart is the usual reaction to an ask that times out.
+        if isInternal || hasFaults && error.isAskTimeout || properties.allows(error, at: path) { return }
         let complaint = "the actor \(path) failed: \(error)"
         locked { state in
-            if state.failure == nil, isHurried, error.isAskTimeout { state.explored?.isExcused = true }
+            if state.failure == nil, let participant { state.explored?.story?.failedActors = [participant] }
+            if state.failure == nil, wasLate, error.isAskTimeout { state.explored?.isFailureIgnored = true }
             state.fail(.violation(complaint))
         }
     }
 
-    /// The party whose code runs; nil while a timer or an event fires.
+    /// Fails the run because a condition of `always` is false after a step of `participant`.
+    func noteViolation(_ complaint: String, after participant: Int?) {
+        locked { state in
+            if state.recordsStory, let participant, state.belongsToUser(participant) {
+                state.addToStory(.event(of: participant), "has run, and the condition is now false")
+                let inspected = state.explored?.story?.inspected ?? []
+                if !inspected.isEmpty { state.explored?.story?.failedActors = inspected.union([participant]) }
+            }
+            state.fail(.violation(complaint))
+        }
+    }
+
+    /// Notes for the story that the test reads the actor's state. Returns false if it is not safe to read.
+    func willInspect(_ path: @autoclosure () -> String) -> Bool {
+        locked { state in
+            guard let run = state.explored else { return true }
+            if run.story != nil {
+                let (all, path) = (run.schedule.participants.all, path())
+                run.story?.inspected.formUnion(all.indices.filter { all[$0].name.prefix { $0 != "#" } == path })
+            }
+            // In a run that a lock has stopped, several threads finish their steps at once.
+            return run.stuckStep == nil
+        }
+    }
+
+    /// The participant whose code runs; nil while a timer or an event fires.
     private func source() -> Int? {
         let actor = SimulatedEffect.source
         return locked { state in
-            if let actor { return state.explored?.schedule.cast.party(of: actor) }
-            return state.explored.flatMap { $0.running ?? ($0.isFiring ? nil : Cast.test) }
+            if let actor { return state.explored?.schedule.participants.number(of: actor) }
+            return state.explored.flatMap { $0.running ?? ($0.isFiring ? nil : Participants.test) }
         }
     }
 
@@ -82,12 +110,21 @@ extension SimulatedWorld {
         }
     }
 
+    /// Adds a line about the running participant.
+    private func addEvent(_ text: () -> String) {
+        guard let participant = source(), locked({ $0.recordsStory && $0.belongsToUser(participant) }) else { return }
+        let text = text()
+        locked { $0.addToStory(.event(of: participant), text) }
+    }
+
     /// `text` may run the user's code, so it is called outside of the lock.
-    private func tell(from sender: Int?, to receiver: Int?, _ text: () -> String) {
-        guard let sender, let receiver, locked({ $0.isTelling && ($0.isUsers(sender) || $0.isUsers(receiver)) }) else {
+    private func addToStory(from sender: Int?, to receiver: Int?, _ text: () -> String) {
+        guard let sender, let receiver,
+            locked({ $0.recordsStory && ($0.belongsToUser(sender) || $0.belongsToUser(receiver)) })
+        else {
             return
         }
         let text = text()
-        locked { $0.tell(.message(from: sender, to: receiver), text, isVisible: true) }
+        locked { $0.addToStory(.message(from: sender, to: receiver), text) }
     }
 }

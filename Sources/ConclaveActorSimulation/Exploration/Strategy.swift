@@ -1,23 +1,25 @@
 /// How one run of an exploration departs from the usual order. A seed determines all of it.
 struct Strategy {
     enum Order {
-        /// Any ready party, with equal probability.
+        /// Any ready participant, with equal probability.
         case random
-        /// The usual order, but with this probability any ready party.
-        case switching(Double)
+        /// The usual order, but another participant runs instead at these steps. The earliest step is last.
+        case switching(at: [Int])
         /// Random priorities, which change at these steps (PCT: see `SchedulePolicy`). The earliest step is last.
         case priorities(changePoints: [Int])
     }
 
-    var order = Order.switching(0)
+    var order = Order.switching(at: [])
     var messagesPerBatch = 1
-    /// The probability that a timer fires before the ready parties run.
-    var timerRate = 0.0
-    /// The same, for a timer that is overdue after a pause.
+    /// The probability that a timer fires before the ready participants run.
+    private var timerRate = 0.0
+    /// How many nanoseconds ahead that timer may be. A narrow window saves the run's lateness for later races.
+    private var timerWindow: UInt64 = 0
+    /// The probability that a timer fires first if it is overdue after a pause.
     var overdueTimerRate = 0.0
     /// The probability that a step is interrupted before or after a send.
     var interruptionRate = 0.0
-    /// In a cluster: whether the user's parties run as soon as they are ready, and all others in the usual order. Such
+    /// In a cluster: whether the user's participants run as soon as they are ready, and all others in the usual order. Such
     /// a run has few decisions, and an actor can get a message before the cluster notices that its lease has ended.
     var favoursUsers = false
     var random: SimulationRandom
@@ -25,25 +27,41 @@ struct Strategy {
     /// Seed 0 takes the usual order. `steps` and `sends` are the counts of that run.
     init(seed: UInt64, steps: Int, sends: Int) {
         // Not the simulation's own numbers, which must stay the same when a replay draws none of these.
-        random = SimulationRandom(seed: ~seed &* 0x9E37_79B9_7F4A_7C15)
+        random = SimulationRandom(seed: ~seed)
         guard seed != 0 else { return }
         let (steps, sends) = (max(steps, 4), max(sends, 4))
-        switch pick([0, 1, 2, 2]) {
+        switch pick([0, 1, 1, 2, 2]) {
         case 0: order = .random
-        case 1: order = .switching(pick([2, 4, 8]) / Double(steps))
-        default:
-            let points = (0..<pick([0, 1, 2, 2, 3, 5])).map { _ in Int.random(in: 0..<steps, using: &random) }
-            order = .priorities(changePoints: points.sorted(by: >))
+        case 1: order = .switching(at: drawSteps(pick([1, 1, 2, 3, 6]), below: steps))
+        default: order = .priorities(changePoints: drawSteps(pick([0, 1, 1, 2, 2, 3, 5]), below: steps))
         }
         messagesPerBatch = pick([1, 1, 1, 2, 4, 64])
         timerRate = pick([0, 0, 2 / Double(steps), 0.05, 0.4])
         interruptionRate = pick([0, 0, 1 / Double(sends), min(0.4, 8 / Double(sends))])
         overdueTimerRate = pick([0.1, 1, 1])
         favoursUsers = pick([true, true, true, false])
+        timerWindow = pick([1_000_000, 100_000_000, .max, .max])
     }
+
+    /// A strategy that makes only a few decisions, so that a failure under it is easy to shrink.
+    static func sparse(seed: UInt64, steps: Int, sends: Int) -> Strategy {
+        var strategy = Strategy(seed: seed, steps: steps, sends: sends)
+        if case .random = strategy.order {
+            strategy.order = .switching(at: strategy.drawSteps(1, below: max(steps, 4)))
+        }
+        strategy.timerRate = min(strategy.timerRate, 4 / Double(max(steps, 4)))
+        return strategy
+    }
+
+    /// The probability that a timer fires first if it is due after `delay` nanoseconds.
+    func timerRate(delay: UInt64) -> Double { delay <= timerWindow ? timerRate : 0 }
 
     mutating func happens(_ probability: Double) -> Bool {
         probability > 0 && Double(random.next() >> 11) < probability * 0x1p53
+    }
+
+    private mutating func drawSteps(_ count: Int, below limit: Int) -> [Int] {
+        (0..<count).map { _ in Int.random(in: 0..<limit, using: &random) }.sorted(by: >)
     }
 
     private mutating func pick<Value>(_ values: [Value]) -> Value {

@@ -6,151 +6,166 @@ extension WorldState {
     /// Timers and events that are less than this many nanoseconds apart may overlap with each other's work.
     private static let nearTime: UInt64 = 1_000_000
 
-    /// The party of new work; 0 unless the run is explored.
-    mutating func party(of runnable: Runnable) -> Int {
-        guard let isBody = explored.map({ $0.running == nil && !$0.isFiring }) else { return 0 }
+    /// The participant of new work; 0 unless the run is explored.
+    func participant(of runnable: Runnable) -> Int {
+        guard let run = explored else { return 0 }
         switch runnable {
-        case .actor(let cell, _, _): return explored?.schedule.cast.party(of: cell.info) ?? 0
+        case .actor(let cell, _, _): return run.schedule.participants.number(of: cell.info)
         case .job(let job, let machine):
-            let name = machine == 0 ? nil : name(of: machine)
-            return explored?.schedule.cast.party(of: job, on: name, isBody: isBody) ?? 0
-        case .interrupted(let step): return step.party ?? 0
+            let creator = SimulatedEffect.source.map { run.schedule.participants.number(of: $0) } ?? run.running
+            return run.schedule.participants.number(
+                of: job,
+                on: machine == 0 ? nil : name(of: machine),
+                creator: creator,
+                isBody: run.running == nil && !run.isFiring
+            )
+        case .interrupted(let step): return step.participant ?? 0
         }
     }
 
-    var hasInterruptedSteps: Bool { explored.map { $0.interruptedCount > 0 || !$0.waiting.isEmpty } ?? false }
+    var hasInterruptedSteps: Bool {
+        guard let run = explored else { return false }
+        return run.interruptedCount > 0 || !run.waiting.isEmpty
+    }
 
-    mutating func nextExplored(until deadline: UInt64) -> Next {
-        let next = chooseNext(until: deadline)
-        if case .call = next { explored?.isFiring = true }
+    mutating func next(in run: ExploredRun, until deadline: UInt64) -> Next {
+        let next = chooseNext(in: run, until: deadline)
+        if case .call = next { (run.running, run.isFiring) = (nil, true) }
         return next
     }
 
-    private mutating func chooseNext(until deadline: UInt64) -> Next {
-        if failure != nil || explored?.waiting.isEmpty == false { return finishInterruptedStep() }
+    /// The next step while one is interrupted. Returns `nothing` once all interrupted steps have ended.
+    mutating func nextWhileInterrupted() -> Next {
+        guard let run = explored, hasInterruptedSteps else { return .nothing }
+        return next(in: run, until: 0)
+    }
+
+    private mutating func chooseNext(in run: ExploredRun, until deadline: UInt64) -> Next {
+        if failure != nil || !run.waiting.isEmpty { return finishInterruptedStep(in: run) }
         guard !ready.isEmpty else {
             let next = nextAlarm(until: deadline)
-            explored?.busySteps = 0
-            explored?.busySince = clock
+            (run.busySteps, run.busySince, run.lastIdleStep) = (0, clock, stepCount)
             return next
         }
-        explored?.busySteps += 1
-        let (busySteps, busySince) = (explored?.busySteps ?? 0, explored?.busySince ?? 0)
-        if busySteps > configuration.stepsWithoutTime {
-            fail(.livelock(steps: busySteps))
-            return finishInterruptedStep()
+        run.busySteps += 1
+        if run.busySteps > ExploredRun.livelockSteps || stepCount >= run.story?.livelockStep ?? .max {
+            fail(.livelock(steps: ExploredRun.livelockSteps))
+            return finishInterruptedStep(in: run)
         }
         // Time stands still while a step is interrupted, so that no fault finds a handler half done.
         let due = hasInterruptedSteps ? .max : max(clock, nextMoment)
-        if busySteps > ExploredSchedule.unfairSteps,
-            due <= min(deadline, busySince + UInt64(busySteps) * ExploredRun.busyStepTime)
-        {
-            return fireEarly(at: due, until: deadline)
+        if run.busySteps > ExploredSchedule.unfairSteps, due <= min(deadline, run.busySince + run.busyTime) {
+            return fireEarly(in: run, at: due)
         }
-        let isOverdue = due == clock && nextMoment < clock
-        let timer: ExploredSchedule.Timer =
-            isOverdue ? .overdue : mayFireEarly(at: due, until: deadline) ? .mayBeFirst : .mustWait
-        switch explored?.schedule.choose(among: ready, step: stepCount, busySteps: busySteps, timer: timer) {
+        var timer = ExploredSchedule.Timer.mustWait
+        if mayFireEarly(in: run, at: due, until: deadline) { timer = .mayBeFirst(delay: due - clock) }
+        if due == clock, nextMoment < clock { timer = .overdue }
+        switch run.schedule.choose(among: ready, step: stepCount, busySteps: run.busySteps, timer: timer) {
         case .run(let index):
             countStep(UInt64(index) << 32 | UInt64(ready.count))
             let chosen = ready.remove(at: index)
-            // The party that was passed over waits behind all others.
+            // The participant that was passed over waits behind all others.
             if index < ready.count { ready.insert(ready.removeLast(), at: 0) }
-            return begin(chosen)
-        case .timerFirst, nil:
-            if due - clock >= Self.nearTime {
-                tell(.delay(of: ready.map(\.party)), "", isVisible: true)
-            }
-            return fireEarly(at: due, until: deadline)
+            return begin(chosen, in: run)
+        case .timerFirst:
+            if due - clock >= Self.nearTime { addToStory(.delay(of: ready.map(\.participant)), "") }
+            return fireEarly(in: run, at: due)
         }
     }
 
-    private func mayFireEarly(at due: UInt64, until deadline: UInt64) -> Bool {
-        guard due <= deadline, due < .max, let lateness = explored?.lateness else { return false }
-        if due == clock { return true }
-        guard !isFair, lateness + (due - clock) <= ExploredRun.latenessLimit else { return false }
-        if due - clock < Self.nearTime { return true }
+    private func mayFireEarly(in run: ExploredRun, at due: UInt64, until deadline: UInt64) -> Bool {
+        guard due <= deadline, due < .max else { return false }
+        let delay = due - clock
+        if delay == 0 { return true }
+        guard !isFair, run.lateness + delay <= ExploredRun.latenessLimit else { return false }
+        if delay < Self.nearTime { return true }
         // A cluster's servers would all stall at once. Its faults delay single servers instead.
-        if explored?.schedule.cast.hasCluster == true { return false }
+        if run.schedule.participants.hasCluster { return false }
         // The test's own tasks keep the times that it has planned.
         if ready.contains(where: { $0.machine == 0 }) { return false }
-        // A test that sleeps expects its actors to work meanwhile, so they keep half of that time.
-        return due - clock <= (max(clock, min(deadline, nextEventMoment)) - clock) / 2
+        // A test that waits expects its actors to work meanwhile, so they keep at least half of that time.
+        let end = min(deadline, nextEventMoment)
+        return due + run.lateness(inWaitUntil: end) + delay <= end
     }
 
-    private mutating func fireEarly(at due: UInt64, until deadline: UInt64) -> Next {
-        explored?.lateness += due - clock
+    private mutating func fireEarly(in run: ExploredRun, at due: UInt64) -> Next {
+        run.lateness += due - clock
         // Not beyond `due`: the end of a pause would otherwise be followed by the next timer.
         let next = nextAlarm(until: due)
         if case .nothing = next { return .again }
         return next
     }
 
-    private mutating func begin(_ entry: Ready) -> Next {
-        explored?.running = entry.party
+    private mutating func begin(_ entry: Ready, in run: ExploredRun) -> Next {
+        run.running = entry.participant
         if entry.isInterrupted {
-            explored?.interruptedCount -= 1
-        } else if hasInterruptedSteps {
-            tell(.turn(of: entry.party), "runs", isVisible: isUsers(entry.party))
+            run.interruptedCount -= 1
+        } else if hasInterruptedSteps, belongsToUser(entry.participant) {
+            addToStory(.turn(of: entry.participant), "runs")
         }
         return .run(entry.runnable)
     }
 
     // MARK: Interruptions
 
-    /// Called before and after a send. Returns the interruption if the running step must now wait for it.
+    /// Called at each interruption point. Returns the interruption if the running step must now wait for it.
     mutating func interruptRunningStep() -> Interruption? {
-        guard failure == nil, let party = explored?.running, explored?.nesting == 0, explored?.waiting.isEmpty == true,
-            explored?.schedule.interrupts(party, isAnotherReady: !ready.isEmpty) == true
+        guard failure == nil, let run = explored, let participant = run.running, run.nesting == 0, run.waiting.isEmpty,
+            run.schedule.interrupts(participant, isAnotherReady: !ready.isEmpty)
         else { return nil }
-        let step = Interruption(party: party)
-        ready.insert(Ready(runnable: .interrupted(step), party: party, since: stepCount), at: 0)
-        explored?.interruptedCount += 1
-        tell(.event(of: party), "is interrupted", isVisible: isUsers(party))
+        let step = Interruption(participant: participant)
+        ready.insert(Ready(runnable: .interrupted(step), participant: participant, since: stepCount), at: 0)
+        run.interruptedCount += 1
+        if belongsToUser(participant) { addToStory(.event(of: participant), "is interrupted") }
         return step
     }
 
     /// Returns the interruption with which the running step waits for all interrupted ones, if there are any.
-    mutating func waitForInterruptedSteps() -> Interruption? {
-        guard explored?.interruptedCount ?? 0 > 0 else { return nil }
-        let step = Interruption(party: explored?.running)
-        explored?.waiting.append(step)
+    func waitForInterruptedSteps() -> Interruption? {
+        guard let run = explored, run.interruptedCount > 0 else { return nil }
+        let step = Interruption(participant: run.running)
+        run.waiting.append(step)
         return step
     }
 
-    private mutating func finishInterruptedStep() -> Next {
+    private mutating func finishInterruptedStep(in run: ExploredRun) -> Next {
         if let index = ready.lastIndex(where: \.isInterrupted) {
             countStep(3)
-            return begin(ready.remove(at: index))
+            return begin(ready.remove(at: index), in: run)
         }
-        guard let step = explored?.waiting.popLast() else { return .nothing }
+        guard let step = run.waiting.popLast() else { return .nothing }
         countStep(4)
-        explored?.running = step.party
+        run.running = step.participant
         return .run(.interrupted(step))
     }
 
     /// Ends the run without a verdict. Returns all steps that wait, which may now continue at the same time.
-    mutating func giveUpInterruptions() -> [Interruption] {
-        var steps = explored?.waiting ?? []
+    mutating func abandonInterruptions() -> [Interruption] {
+        guard let run = explored else { return [] }
+        var steps = exchange(&run.waiting, with: [])
         for entry in ready { if case .interrupted(let step) = entry.runnable { steps.append(step) } }
         ready.removeAll(where: \.isInterrupted)
-        explored?.waiting = []
-        explored?.interruptedCount = 0
-        if explored?.stuckStep == nil { explored?.stuckStep = stepCount }
+        run.interruptedCount = 0
+        if run.stuckStep == nil {
+            run.stuckStep = stepCount
+            if steps.count == 1 { run.lockHolder = steps[0].participant.map { run.schedule.participants.all[$0] } }
+        }
         fail(.stalled)
         return steps
     }
 
     // MARK: The story
 
-    func isUsers(_ party: Int?) -> Bool { party.map { explored?.schedule.cast.parties[$0].role == .user } ?? false }
+    func belongsToUser(_ participant: Int?) -> Bool {
+        guard let participant, let run = explored else { return false }
+        return run.schedule.participants.all[participant].role == .user
+    }
 
     /// Whether the story needs lines about the current step.
-    var isTelling: Bool { failure == nil && stepCount >= explored?.story?.firstStep ?? .max }
+    var recordsStory: Bool { failure == nil && stepCount >= explored?.story?.firstStep ?? .max }
 
-    mutating func tell(_ kind: Story.Line.Kind, _ text: String, isVisible: Bool) {
-        guard isVisible, failure == nil, kind == .fault || isTelling else { return }
-        let line = Story.Line(time: .nanoseconds(clock - Self.start), kind: kind, text: text)
-        explored?.story?.add(line)
+    func addToStory(_ kind: Story.Line.Kind, _ text: String) {
+        guard failure == nil, kind == .fault || recordsStory else { return }
+        explored?.story?.add(Story.Line(time: .nanoseconds(clock - Self.start), kind: kind, text: text))
     }
 }

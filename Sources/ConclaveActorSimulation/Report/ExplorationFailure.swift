@@ -32,9 +32,10 @@ public struct ExplorationFailure: Error, CustomStringConvertible {
         <title>Failure with seed \(seed)</title>
         <style>
         body { font: 15px system-ui, sans-serif; margin: 2em; color: #111; background: #fff }
+        svg { overflow: visible }
         h1 { font-size: 1.2em }
         text { font-size: 13px; paint-order: stroke; stroke: #fff; stroke-width: 3px }
-        .party { font-weight: bold; text-anchor: middle }
+        .name { font-weight: bold; text-anchor: middle }
         .time { fill: #666 }
         .event { font-style: italic }
         .fault { fill: #b00020; font-weight: bold }
@@ -49,7 +50,10 @@ public struct ExplorationFailure: Error, CustomStringConvertible {
         """
     }
 
-    private var headline: String { "Run \(runs) failed: " + "\(cause)".printable(limitBytes: 1_000) }
+    private var headline: String {
+        let text = if case .violation(let complaint) = cause as? SimulationError { complaint } else { "\(cause)" }
+        return "Run \(runs) failed: " + text.printable(limitBytes: 1_000)
+    }
 
     private var advice: String {
         isRepeatable
