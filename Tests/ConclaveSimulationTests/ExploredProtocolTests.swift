@@ -37,6 +37,39 @@ import Testing
         #expect(report.tells("noProcess", "parent is interrupted", "job ends: normal", "parent continues"))
     }
 
+    // MARK: Two tasks that write to one channel
+
+    private struct Producer: Behavior {
+        let channel: Channel<[Int]>
+        let isFixed: Bool
+
+        func receive(_ number: consuming Int, _ context: borrowing Context<Int>) {
+            let number = copy number
+            guard number > 0 else { return }
+            let parts = isFixed ? [[number, -number]] : [[number], [-number]]
+            context.run { [channel] in
+                for part in parts { try await channel.send(part) }
+            } then: { _ in
+                0
+            }
+        }
+    }
+
+    @Test("two tasks whose pairs of values mix in a channel are found")
+    func mixedPairs() throws {
+        let report = try exploreBug { simulation, isFixed in
+            let (system, channel) = (try simulation.machine("app") { _ in }.system, Channel<[Int]>(capacity: 4))
+            let producer = try system.spawn("producer") { Producer(channel: channel, isFixed: isFixed) }
+            for number in [1, 2] { producer.send(number) }
+            try simulation.run {
+                var values: [Int] = []
+                while values.count < 4 { values += try await channel.receive() ?? [] }
+                if values[0] != -values[1] { throw Complaint("the pairs are mixed: \(values)") }
+            }
+        }
+        #expect(report.tells("the pairs are mixed", "producer's task", "sends to a channel", "is interrupted"))
+    }
+
     // MARK: A failure detector that takes an old pong for a new one
 
     private struct Node: Behavior {

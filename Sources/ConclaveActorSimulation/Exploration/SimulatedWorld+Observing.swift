@@ -13,6 +13,9 @@ extension SimulatedWorld {
                 ($0.explored?.schedule.participants.number(of: target), $0.recordsStory)
             }
             if isNeeded { addToStory(from: sender, to: receiver) { messageText(message) } }
+        case .willSendToChannel(let value):
+            offerInterruption()
+            addEvent { "sends to a channel: " + messageText(value) }
         case .shares: offerInterruption()
         case .receivesTimer(let message): addEvent { "gets from its timer: " + messageText(message) }
         case .asks(let id):

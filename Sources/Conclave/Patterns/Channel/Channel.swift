@@ -115,7 +115,9 @@ extension Channel {
 
     @inlinable @inline(never)
     func sendAtOnce(_ value: Element) throws(ChannelError) -> Bool {
-        if ThreadState.current.isDiscarding { throw .closed }
+        let thread = ThreadState.current
+        if thread.pointee.yieldsAtCheck { willSendToChannel(value) }
+        if thread.isDiscarding { throw .closed }
         lock.lockPatiently()
         let action = offer(value)
         lock.unlock()

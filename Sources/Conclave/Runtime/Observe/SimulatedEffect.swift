@@ -3,6 +3,7 @@ package enum SimulatedEffect {
     case willSend(Any, to: ActorInfo)
     /// The code has just sent a message or a reply, or it uses the registry.
     case shares
+    case willSendToChannel(Any)
     case receivesTimer(Any)
     case asks(ObjectIdentifier)
     case willReply(Any, ask: ObjectIdentifier)
@@ -25,6 +26,9 @@ package enum SimulatedEffect {
     /// The actor whose code runs on this thread.
     package static var source: ActorInfo? { ThreadState.current.incarnationInCode.map { ActorInfo($0.pointee.cell) } }
 }
+
+@usableFromInline @inline(never)
+func willSendToChannel<Value>(_ value: Value) { SimulatedEffect.observer?(.willSendToChannel(value)) }
 
 func observedTimer<Message>(_ message: Message) -> Message {
     SimulatedEffect.note(.receivesTimer(message))
