@@ -19,6 +19,8 @@ struct Exploration {
 
     /// Shrinking takes at most this many runs, and about this many steps in all.
     private static let shrinkingLimit = (runs: 1_500, steps: 500_000)
+    /// Of these, a cluster gets at most this many after its faults and interruptions have been removed.
+    private static let clusterReorderingRuns = 4
     /// With more decisions than this, shrinking first looks for another strategy that fails with fewer.
     private static let manyDecisions = 30
     /// After this many runs that a lock has stopped, no more steps are interrupted.
@@ -117,6 +119,8 @@ struct Exploration {
         if best.decisions.contains(where: \.isInterruption) {
             fails(ExploredSchedule(replaying: best.decisions.filter { !$0.isInterruption }))
         }
+        // A cluster's runs are slow, and its story shows few of the remaining decisions.
+        if best.hasCluster { runsLeft = min(runsLeft, Self.clusterReorderingRuns) }
         /// Keeps a run of one of the next strategies if it fails with at most `limit` decisions.
         func findAgain(limit: Int) -> Bool {
             while let attempt = attempts.popFirst() {

@@ -2,8 +2,8 @@ internal import Conclave
 
 /// A departure from the usual order, in which the participant that became ready last runs first and nothing goes wrong.
 ///
-/// A run is determined by its seed and its decisions. They refer to a participant's own progress and not to the run's steps,
-/// so that most of them keep their meaning when others are removed.
+/// A run is determined by its seed and its decisions. They refer to a participant's own progress and not to the run's
+/// steps, so that most of them keep their meaning when others are removed.
 enum Decision: Hashable {
     /// A participant is about to take a turn. `offer` counts how often that turn was put off.
     struct Moment: Hashable {
@@ -49,7 +49,7 @@ struct ExploredSchedule {
 
     /// Each interruption needs a thread.
     private static let interruptionLimit = 32
-    /// After this many steps in which some participant was always ready, the participants may be polling. They then take turns.
+    /// After this many steps in which some participant was always ready, one may be polling. All then take turns.
     static let unfairSteps = 5_000
     /// How many steps a ready participant waits at most before that.
     private static let longestWaitSteps = 2_000

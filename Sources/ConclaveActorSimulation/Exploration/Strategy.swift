@@ -19,8 +19,8 @@ struct Strategy {
     var overdueTimerRate = 0.0
     /// The probability that a step is interrupted before or after a send.
     var interruptionRate = 0.0
-    /// In a cluster: whether the user's participants run as soon as they are ready, and all others in the usual order. Such
-    /// a run has few decisions, and an actor can get a message before the cluster notices that its lease has ended.
+    /// In a cluster: whether the user's participants run as soon as they are ready, and all others in the usual order.
+    /// Such a run has few decisions, and an actor can get a message before the cluster notices the end of its lease.
     var favoursUsers = false
     var random: SimulationRandom
 
