@@ -1,11 +1,11 @@
-// The engine behind `injectFaults` of machines and clusters.
+// The random faults of a single machine, and what clusters need to put theirs under `explore`.
 
 internal import Conclave
 import ConclaveText
 
 /// A fault that has begun.
-package struct InjectedFault: Sendable {
-    package typealias Repair = (text: String, run: @Sendable () throws -> Void)
+struct InjectedFault: Sendable {
+    typealias Repair = (text: String, run: @Sendable () throws -> Void)
 
     let text: String
     let repair: Repair?
@@ -13,15 +13,15 @@ package struct InjectedFault: Sendable {
     /// - Parameters:
     ///   - text: what happens, for the story: "server 2 loses power".
     ///   - repair: nil if the fault ends by itself within its length.
-    package init(_ text: String, repair: Repair? = nil) { (self.text, self.repair) = (text, repair) }
+    init(_ text: String, repair: Repair? = nil) { (self.text, self.repair) = (text, repair) }
 }
 
 /// A series of random faults, each of which is repaired before the next begins. Faults of different lanes overlap.
 ///
 /// Each fault has its own random numbers, so that it stays the same when `explore` leaves out others.
-package struct FaultLane: Sendable {
+struct FaultLane: Sendable {
     /// Begins a fault that lasts for the given time. Returns nil if none is possible now.
-    package typealias Inject = @Sendable (inout SimulationRandom, _ length: Duration) throws -> InjectedFault?
+    typealias Inject = @Sendable (inout SimulationRandom, _ length: Duration) throws -> InjectedFault?
 
     private let world: SimulatedWorld
     private let lane: Int
@@ -37,19 +37,13 @@ package struct FaultLane: Sendable {
     ///   - duration: all faults are repaired after this time.
     ///   - scale: the time after which the program reacts to a fault, such as a lease. Faults last up to four times as
     ///     long.
-    package static func start(
+    static func start(
         in world: SimulatedWorld,
         for duration: Duration,
         scale: Duration,
         _ inject: @escaping Inject
     ) {
-        precondition(duration >= .zero, "faults cannot last for \(duration)")
-        let end = world.now.addingWithoutOverflow(duration.nanoseconds)
-        let lane = world.locked { state in
-            state.faultsEnd = max(state.faultsEnd, end)
-            state.faultLanes += 1
-            return state.faultLanes
-        }
+        let (lane, end) = (world.addFaultLane(for: duration), world.now.addingWithoutOverflow(duration.nanoseconds))
         let scale = max(1_000_000, min(scale, duration / 5).nanoseconds)
         FaultLane(world: world, lane: lane, end: end, scale: scale, inject: inject, random: .init(seed: world.draw()))
             .scheduleNext()
@@ -69,30 +63,48 @@ package struct FaultLane: Sendable {
 
     private func begin(_ dice: SimulationRandom, length: UInt64) {
         var (dice, repair) = (dice, InjectedFault.Repair?.none)
-        if world.locked({ $0.explored?.schedule.admitsFault(lane: lane, number: number) ?? true }) {
-            perform {
+        if world.admitsFault(lane: lane, number: number) {
+            world.tellFault {
                 let fault = try inject(&dice, .nanoseconds(length))
                 repair = fault?.repair
                 return fault?.text
             }
         }
         world.at(world.now + length) { [repair] in
-            perform {
+            world.tellFault {
                 try repair?.run()
                 return repair?.text
             }
             scheduleNext()
         }
     }
+}
+
+extension SimulatedWorld {
+    /// Announces faults that have healed after `duration`. Returns the lane for `admitsFault`.
+    package func addFaultLane(for duration: Duration) -> Int {
+        precondition(duration >= .zero, "faults cannot last for \(duration)")
+        let end = now.addingWithoutOverflow(duration.nanoseconds)
+        return locked { state in
+            state.faultsEnd = max(state.faultsEnd, end)
+            state.faultLanes += 1
+            return state.faultLanes
+        }
+    }
+
+    /// Returns false if `explore` leaves out this fault, to find out whether a failure needs it.
+    package func admitsFault(lane: Int, number: Int) -> Bool {
+        locked { $0.explored?.schedule.admitsFault(lane: lane, number: number) ?? true }
+    }
 
     /// Tells the text that `change` returns, instead of the lines of the single calls that it makes.
-    private func perform(_ change: () throws -> String?) {
-        world.locked { $0.isInjecting = true }
+    package func tellFault(_ change: () throws -> String?) {
+        locked { $0.isInjecting = true }
         let result = Result(catching: change)
-        world.locked { $0.isInjecting = false }
+        locked { $0.isInjecting = false }
         switch result {
-        case .success(let text): if let text { world.noteFault(text) }
-        case .failure(let error): world.fail(.violation("a restart after a fault failed: \(error)"))
+        case .success(let text): if let text { noteFault(text) }
+        case .failure(let error): fail(.violation("a restart after a fault failed: \(error)"))
         }
     }
 }
@@ -113,8 +125,11 @@ extension SimulatedMachine {
         }
     }
 
+    /// In ppm.
+    package var clockRate: Int { world.locked { $0.clockRate(of: number) } }
+
     /// Begins a fault that the machine's process survives.
-    package func disturb(using random: inout SimulationRandom, for length: Duration) -> InjectedFault {
+    private func disturb(using random: inout SimulationRandom, for length: Duration) -> InjectedFault {
         switch Int.random(in: 0..<8, using: &random) {
         case 0:
             let delay = Duration.milliseconds(Int.random(in: 1...80, using: &random))
@@ -126,7 +141,7 @@ extension SimulatedMachine {
             return InjectedFault("the disk of \(name) hangs for \(length.secondsText) s")
         case 2:
             // Leases allow two clocks to differ by less than a tenth.
-            let (isFast, before) = (Bool.random(using: &random), world.locked { $0.clockRate(of: number) })
+            let (isFast, before) = (Bool.random(using: &random), clockRate)
             setClockRate(partsPerMillion: isFast ? 45_000 : -45_000)
             return InjectedFault(
                 "the clock of \(name) is 4.5 % too \(isFast ? "fast" : "slow")",

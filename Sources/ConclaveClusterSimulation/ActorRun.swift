@@ -1,81 +1,59 @@
 import ConclaveCluster
-package import ConclaveSimulation
+import ConclaveSimulation
 
-/// Runs a workload on a simulated `ActorCluster`, under faults that are drawn from a seed.
-package enum ActorRun {
-    package static func run(seed: UInt64, _ options: ActorRunOptions) throws(RaftRunFailure) -> RaftRunReport {
-        let report = try runOnce(seed: seed, options)
-        guard options.isRepeated, (try? runOnce(seed: seed, options))?.signature != report.signature else {
-            return report
-        }
-        let complaint = "\(SimulationError.notRepeatable)"
-        throw RaftRunFailure(kind: .broken, seed: seed, complaint: complaint, time: report.virtualTime, trace: "")
+extension ActorWorkload {
+    static func plan(seed: UInt64, _ options: RaftRunOptions) -> FaultPlan {
+        var random = SimulationRandom(seed: ~seed)
+        let common: [FaultKind: Int] = [.distantLinks: 1, .busyWorkers: 1, .stop: 3, .join: 2, .remove: 2]
+        let weights = [common, ownFaults].reduce(FaultKind.survivable) { $0.merging($1, uniquingKeysWith: +) }
+        let lease = ActorClusterOptions(directory: "", isNewCluster: false).lease
+        var knobs = FaultKnobs(weights.filter { $0.key.isIn(options.profile) }, lease: lease, using: &random)
+        knobs.hasChecks = true
+        // No clock is behind: a leader that has seen no majority of the clocks agree since its start takes the earliest
+        // one. Timers and request ids from that time end early.
+        if ownFaults[.wrongClock] != nil { knobs.clockShiftsSeconds = [0, 0, 1, 60, 86_400] }
+        let places = (1...kind.placeCount(founders: options.nodes)).map { NodeID(UInt64($0)) }
+        return FaultPlan(knobs, nodes: places, until: options.faultPhase, using: &random)
     }
 
-    /// How many seeds `find` tries.
-    package static let seedLimit: UInt64 = 300
-
-    /// Plants a bug, and returns the first run that shows it. Nil if the checkers miss it.
-    package static func find(_ bug: ActorBug) -> RaftRunFailure? {
-        for seed in 0..<seedLimit {
-            do { _ = try run(seed: seed, ActorRunOptions(planting: bug)) } catch {
-                if error.complaint.contains(bug.symptom) { return error }
-            }
-        }
-        return nil
-    }
-
-    private static func runOnce(seed: UInt64, _ options: ActorRunOptions) throws(RaftRunFailure) -> RaftRunReport {
-        var configuration = Simulation.Configuration()
-        // Actors do part of their work at the end of a batch, so both short and long batches matter.
-        configuration.messagesPerBatch = seed.isMultiple(of: 2) ? 1 : 16
-        let runState = RunState(Simulation(seed: seed, configuration))
-        do {
-            switch options.workload {
-            case .actors: return try play(RemoteWorkload(runState, bug: options.bug), runState, options)
-            case .durable:
-                let workload = DurableWorkload(runState, bug: options.bug)
-                return try HandlerLog.$current.withValue(workload.handlerLog) { try play(workload, runState, options) }
-            }
-        } catch {
+    static func run(_ simulation: Simulation, _ plan: FaultPlan, _ options: RaftRunOptions) throws -> RaftRunReport {
+        let runState = RunState(simulation)
+        let workload = Self(runState, bug: options.actorBug.flatMap(ActorBug.init))
+        do { return try workload.surround { try workload.play(plan, runState, options) } } catch {
             let (kind, complaint): (RaftRunFailure.Kind, String) =
                 switch error {
                 case SimulationError.violation(let complaint): (.correctness, complaint)
                 case let unsettled as Unsettled: (.liveness, "after the repair: \(unsettled)")
                 default: (.broken, "\(error)")
                 }
-            let time = runState.simulation.time
+            let (seed, time) = (simulation.seed, simulation.time)
             throw RaftRunFailure(kind: kind, seed: seed, complaint: complaint, time: time, trace: runState.journal)
         }
     }
 
-    private static func play<Workload: ActorWorkload>(
-        _ workload: Workload,
-        _ runState: RunState,
-        _ options: ActorRunOptions
-    ) throws -> RaftRunReport {
+    func surround(_ body: () throws -> RaftRunReport) rethrows -> RaftRunReport { try body() }
+
+    private func play(_ plan: FaultPlan, _ runState: RunState, _ options: RaftRunOptions) throws -> RaftRunReport {
         let simulation = runState.simulation
-        let servers = try SimulatedActorCluster(simulation, servers: options.servers, options: workload.configure) {
-            cluster in
+        let servers = try SimulatedActorCluster(simulation, servers: options.nodes, options: configure) { cluster in
             cluster.system.onLog { runState.note($0.text) }
-            return try workload.setUp(cluster, in: runState.process(on: cluster.id))
+            return try setUp(cluster, in: runState.process(on: cluster.id))
         }
         defer {
             // The running actors refer to the run state, and so to the simulation.
-            for server in servers.servers {
-                runState.noteCrash(of: server)
-                servers.kill(server)
-            }
+            for server in servers.servers { servers.kill(server) }
             try? simulation.advance(by: .seconds(1))
         }
-        let faults = try simulation.run(deadline: options.faultPhase + .seconds(3_600)) {
-            try await Rounds(workload, servers, runState, options.profile).run(for: options.faultPhase)
+        // Each check adds to the plan's time.
+        try simulation.run(deadline: options.faultPhase + .seconds(3_600 + 60 * plan.steps.count)) {
+            try await Rounds(self, servers, runState).run(plan, for: options.faultPhase)
         }
+        let faults = plan.steps.count { $0.fault != .repair && $0.fault != .check }
         return servers.report(operations: runState.operationCount, faults: faults)
     }
 }
 
-/// Alternates rounds of overlapping faults with repairs, after each of which everything must work again.
+/// Follows a plan under load. After each of its checks, and at its end, everything must work again.
 ///
 /// Idle time is cheap, and finds little. So the load is light, with a burst just before each fault and repair.
 private final class Rounds<Workload: ActorWorkload> {
@@ -86,42 +64,27 @@ private final class Rounds<Workload: ActorWorkload> {
     private let person: Operator<Workload.Program>
     private let runState: RunState
     private var random: SimulationRandom
-    private var faults: [ActorFault]
-    private var faultCount = 0
 
     private var now: Duration { runState.simulation.time }
 
-    init(
-        _ workload: Workload,
-        _ servers: SimulatedActorCluster<Workload.Program>,
-        _ runState: RunState,
-        _ profile: FaultProfile
-    ) {
+    init(_ workload: Workload, _ servers: SimulatedActorCluster<Workload.Program>, _ runState: RunState) {
         (self.workload, self.runState) = (workload, runState)
         person = Operator(servers, runState)
         random = runState.simulation.makeRandom()
-        faults = ActorFault.allCases.filter { $0.belongs(to: profile) && !Workload.irrelevantFaults.contains($0) }
     }
 
-    /// Returns the number of faults.
-    func run(for duration: Duration) async throws -> Int {
-        // Some faults hide the effects of others. So half of the seeds leave out about half of the kinds.
-        if random.oneIn(2), case let some = faults.filter({ _ in random.oneIn(2) }), !some.isEmpty { faults = some }
+    func run(_ plan: FaultPlan, for duration: Duration) async throws {
         if Workload.startUpTime > .zero { await pass(Workload.startUpTime) }
-        repeat {
-            for _ in 0..<random.number(1...8) where now < duration {
-                await burst()
-                let fault = random.pick(faults)
-                if try fault?.inject(person, runState, &random) != nil { faultCount += 1 }
-                await work(for: fault?.duration(&random) ?? ActorFault.duration(&random))
-                guard random.oneIn(2) else { continue }
-                await burst()
-                try repair()
-                await work(for: ActorFault.duration(&random))
-            }
-            try await recover()
-        } while now < duration
-        return faultCount
+        let last = FaultPlan.Step(time: max(duration, plan.steps.last?.time ?? .zero), fault: .check)
+        let (seed, steps) = (random.next(), plan.steps + [last])
+        for (before, step) in zip([.zero] + steps.map(\.time), steps) {
+            await work(for: step.time - before)
+            // The load around a fault stays the same when shrinking leaves out earlier faults.
+            random = SimulationRandom(seed: seed ^ UInt64(step.time / .milliseconds(1)))
+            if step.time > before { await burst() }
+            try person.inject(step.fault)
+            if step.fault == .check { try await recover() }
+        }
     }
 
     // MARK: Load
@@ -157,16 +120,7 @@ private final class Rounds<Workload: ActorWorkload> {
 
     // MARK: Repairs
 
-    private func repair() throws {
-        runState.note("repair")
-        person.servers.heal()
-        person.servers.setNetworkFaults(NetworkFaults())
-        for server in person.members { person.servers.machine(of: server).slowDisk(by: .zero) }
-        try person.restartAll()
-    }
-
     private func recover() async throws {
-        try repair()
         let deadline = now + Self.recoveryBound
         while true {
             await pass(.milliseconds(400))
@@ -176,7 +130,7 @@ private final class Rounds<Workload: ActorWorkload> {
             } catch {
                 guard now < deadline else { throw Unsettled(description: "\(error)") }
             }
-            try person.restartAll()
+            person.restartAll()
         }
     }
 

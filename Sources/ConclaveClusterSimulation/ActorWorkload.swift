@@ -4,17 +4,19 @@ import ConclaveSimulation
 /// A program for each server of a simulated `ActorCluster`, with its load and its checkers.
 ///
 /// Checkers report a broken guarantee with `RunState.fail`.
-protocol ActorWorkload: Sendable {
+protocol ActorWorkload: SeededWorkload {
     /// What one start of a server has set up.
     associatedtype Program: Sendable
 
-    /// The faults that this workload would not notice.
-    static var irrelevantFaults: Set<ActorFault> { get }
+    /// The weights of the faults that only this workload would notice.
+    static var ownFaults: [FaultKind: Int] { get }
     /// How long a new cluster runs without load and faults.
     static var startUpTime: Duration { get }
 
     init(_ runState: RunState, bug: ActorBug?)
     func configure(_ options: inout ActorClusterOptions)
+    /// Calls `body`, which is the whole run, with the task-local values that the actors need.
+    func surround(_ body: () throws -> RaftRunReport) rethrows -> RaftRunReport
     func setUp(_ cluster: ActorCluster, in process: SimulatedProcess) throws -> Program
     /// Starts one operation, and does not wait for it.
     func work(on program: Program, _ random: inout SimulationRandom)
@@ -46,6 +48,13 @@ extension SimulationRandom {
     mutating func oneIn(_ count: Int) -> Bool { number(1...count) == 1 }
 
     mutating func milliseconds(_ range: ClosedRange<Int>) -> Duration { .milliseconds(number(range)) }
+
+    /// A short time, one near the lease and the other time limits, or one beyond all of them.
+    mutating func hangTime() -> Duration {
+        milliseconds(
+            pick([0...20, 20...800, 20...800] + Array(repeating: 800...4_000, count: 4) + [4_000...9_000]) ?? 0...0
+        )
+    }
 
     mutating func pick<Element>(_ elements: [Element]) -> Element? { elements.randomElement(using: &self) }
 }

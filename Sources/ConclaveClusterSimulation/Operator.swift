@@ -19,8 +19,6 @@ final class Operator<Program: Sendable> {
     }
 
     let servers: SimulatedActorCluster<Program>
-    /// Includes a server that is being added or removed.
-    private(set) var members: [NodeID]
     private let runState: RunState
     private let founderCount: Int
     private var random: SimulationRandom
@@ -36,53 +34,74 @@ final class Operator<Program: Sendable> {
 
     init(_ servers: SimulatedActorCluster<Program>, _ runState: RunState) {
         (self.servers, self.runState) = (servers, runState)
-        members = servers.servers
-        founderCount = members.count
+        founderCount = servers.servers.count
         random = runState.simulation.makeRandom()
+        for server in servers.servers { watch(server) }
     }
 
-    var running: [NodeID] { members.filter { servers.cluster(on: $0) != nil } }
+    /// Includes a server that is being added or removed.
+    var members: [NodeID] { servers.members }
 
-    var leader: NodeID? { running.first { servers.cluster(on: $0)?.status.leader == $0 } }
+    private var running: [NodeID] { members.filter { servers.cluster(on: $0) != nil } }
+
+    /// Handles the faults that need operators, and passes the others to the cluster.
+    func inject(_ fault: Fault) throws {
+        runState.note("fault: \(fault)")
+        func on(_ place: NodeID, _ body: (NodeID) -> Void) { servers.member(in: place).map(body) }
+        switch fault {
+        case .stop(let place): return on(place, stop)
+        case .join(let seconds): return try addServer(clockShiftSeconds: seconds)
+        case .remove(let place): return on(place, remove)
+        case .wrongClock(let place, let seconds): return on(place) { shiftClock(of: $0, seconds: seconds) }
+        case .switchBuild(let place):
+            return on(place) {
+                install(runState.build(of: $0) == .old ? .new : .old, on: $0, isGraceful: random.oneIn(2))
+            }
+        case .rollback:
+            for server in members { install(.old, on: server, isGraceful: false) }
+            return
+        case .pause(let place, let duration), .busyWorkers(let place, let duration):
+            // With busy workers, an actor that is killed handles no more messages, but ends only when it gets a worker.
+            on(place) { if servers.machine(of: $0).isUp { runState.notePause(of: $0, for: duration) } }
+        case .rot: guard change == nil else { return }
+        default: break
+        }
+        if let text = servers.suffer(fault) { runState.note(text) }
+        if fault == .repair || fault == .check { restartAll() }
+    }
 
     // MARK: Processes
 
-    func crash(_ server: NodeID, cutsPower: Bool = false) {
-        guard servers.cluster(on: server) != nil else { return }
-        runState.note("\(cutsPower ? "cut the power of" : "kill") \(server)")
-        runState.noteCrash(of: server)
-        if cutsPower { servers.cutPower(server) } else { servers.kill(server) }
+    private func watch(_ server: NodeID) {
+        servers.onCrash(of: server) { [runState] in
+            runState.note("the process of \(server) ends")
+            runState.noteCrash(of: server)
+        }
     }
 
-    func stop(_ server: NodeID) {
+    private func stop(_ server: NodeID) {
         if let stop = attempt("the stop of \(server)", on: server, { await $0.stop() }) { stops.append(stop) }
     }
 
-    func restart(_ server: NodeID) throws {
-        guard servers.cluster(on: server) == nil else { return }
-        runState.note("restart \(server)")
-        try servers.restart(server)
-    }
-
-    func restartAll() throws {
-        for server in exchange(&removed, with: []) { crash(server) }
-        for server in members { try restart(server) }
+    func restartAll() {
+        for server in exchange(&removed, with: []) { servers.kill(server) }
+        for server in members { servers.relaunch(server) }
     }
 
     /// Ends the server's process, unless it has this build. After a graceful stop, the next repair restarts it.
-    func install(_ build: Build, on server: NodeID, isGraceful: Bool) throws {
+    private func install(_ build: Build, on server: NodeID, isGraceful: Bool) {
         guard runState.build(of: server) != build else { return }
         runState.note("install the \(build) build on \(server)")
         runState.setBuild(build, of: server)
         guard !isGraceful else { return stop(server) }
-        crash(server)
-        try restart(server)
+        servers.kill(server)
+        servers.relaunch(server)
     }
 
     // MARK: Clocks
 
     /// If one more wrong clock would be too many, shifts one that is already wrong.
-    func shiftClock(of server: NodeID, seconds: Int) {
+    private func shiftClock(of server: NodeID, seconds: Int) {
         let voterCount = members.count - (change == nil ? 0 : 1)
         let isAllowed = wrongClocks.contains(server) || wrongClocks.isEmpty && voterCount >= 3
         if let victim = isAllowed ? server : wrongClocks.first { setClockShift(of: victim, seconds: seconds) }
@@ -98,34 +117,27 @@ final class Operator<Program: Sendable> {
 
     // MARK: Membership
 
-    /// Adds or removes a server, unless a change is under way. The size stays near that of the start.
-    func changeMembers() throws {
-        guard change == nil else { return }
-        if mayGrow,
-            members.count == 1 || members.count < founderCount || members.count == founderCount && random.oneIn(2)
-                || random.oneIn(4)
-        {
-            try addServer(clockShiftSeconds: 0)
-        } else if let server = random.pick(2 * wrongClocks.count < members.count - 1 ? members : wrongClocks) {
-            change = (.remove(server), nil)
-        }
+    /// Does nothing while a change is under way, a log is damaged, or the cluster is smaller than at its start. If wrong
+    /// clocks would no longer be a minority, removes a server with a wrong clock instead.
+    private func remove(_ server: NodeID) {
+        guard change == nil, members.count >= max(2, founderCount), servers.isWhole else { return }
+        change = (.remove(2 * wrongClocks.count < members.count - 1 ? server : wrongClocks[0]), nil)
     }
 
     /// Does nothing while a change is under way. The clock stays right if wrong ones would not be a minority.
-    func addServer(clockShiftSeconds: Int) throws {
-        guard change == nil, mayGrow else { return }
+    private func addServer(clockShiftSeconds: Int) throws {
+        guard change == nil, members.count < WorkloadKind.actors.placeCount(founders: founderCount), servers.isWhole
+        else { return }
         let cluster = try servers.startJoiningServer()
-        members.append(cluster.id)
+        watch(cluster.id)
         change = (.add(cluster.id, address: cluster.address), nil)
         if wrongClocks.isEmpty, members.count >= 3 { setClockShift(of: cluster.id, seconds: clockShiftSeconds) }
     }
 
-    private var mayGrow: Bool { members.count < min(9, founderCount + 2) }
-
     /// Ends the processes that have stopped, and repeats a change that has failed.
     func tend() {
         for stop in stops where stop.hasSucceeded.withLock({ $0 != nil }) && runState.isRunning(stop.process) {
-            crash(stop.process.server)
+            servers.kill(stop.process.server)
         }
         stops.removeAll { !runState.isRunning($0.process) }
         guard let (goal, last) = change else { return }
@@ -134,7 +146,7 @@ final class Operator<Program: Sendable> {
             change = nil
             guard case .remove(let server) = goal else { return }
             runState.note("\(server) is removed")
-            members.removeAll { $0 == server }
+            servers.retire(server)
             wrongClocks.removeAll { $0 == server }
             removed.append(server)
         } else if outcome == false || last.map({ !runState.isRunning($0.process) }) ?? true {

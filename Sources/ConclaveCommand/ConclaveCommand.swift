@@ -5,6 +5,7 @@ import ConclaveProgram
 package import ConclaveRaft
 import ConclaveRecovery
 import ConclaveRedisClient
+import ConclaveSimulation
 import ConclaveSimulator
 import ConclaveStoreNode
 import ConclaveTorture
@@ -65,7 +66,7 @@ package enum ConclaveCommand {
         case .client(let options):
             return try await runClient(options)
         case .simulate(let options):
-            if options.plantsBugs, let kind = options.actorWorkload { return runPlantedBugs(of: kind) }
+            if options.plantsBugs, options.workload.isActorCluster { return runPlantedBugs(of: options.workload) }
             if options.plantsBugs { return try await runPlantedBugs(scenarios: options.scenarioDirectory) }
             if let file = options.scenario { return try playScenario(file) }
             return try await runSimulation(options)

@@ -1,3 +1,4 @@
+import ConclaveClusterSimulation
 package import ConclaveProgram
 import ConclaveSimulation
 import ConclaveText
@@ -8,7 +9,7 @@ import PlantedBugs
 package func playScenario(_ file: String) throws -> ExitCode {
     let input = InputFile(file)
     let scenario = try input.parse(.faults, ClusterScenario.init)
-    if let planted = scenario.planted, scenario.bug == nil {
+    if let planted = scenario.planted, scenario.bug == nil, scenario.actorBug == nil {
         throw CommandFailure(code: .dataError, message: "\(input.name): there is no bug \(planted.excerpt) to plant")
     }
     if let bug = scenario.bug, bug.isInStore, scenario.workload != .store {
@@ -60,13 +61,19 @@ struct PlayReport {
 
 extension ClusterScenario {
     /// Nil if the scenario names no planted bug, or an unknown one.
-    var bug: PlantedBug? { planted.flatMap { PlantedBug(rawValue: $0) } }
+    var bug: PlantedBug? { workload.isActorCluster ? nil : planted.flatMap { PlantedBug(rawValue: $0) } }
+
+    /// Nil unless the scenario names a planted bug of its workload, and that runs on an actor cluster.
+    var actorBug: ActorBug? {
+        ActorBug.allCases.first { $0.workload == workload && $0.rawValue.folded == planted?.folded }
+    }
 
     /// Runs the scenario. Returns nil if it does not fail.
     func play(traceCapacity: Int = 0) -> RaftRunFailure? {
         var options = options
         options.use(workload)
         options.traceCapacity = traceCapacity
+        options.actorBug = actorBug?.rawValue
         if let bug { options.faultInjection = bug.faultInjection }
         do throws(RaftRunFailure) {
             _ = try RaftSimulation.run(seed: seed, options)

@@ -1,5 +1,4 @@
 import Conclave
-import ConclaveClusterSimulation
 package import ConclaveProgram
 import ConclaveSimulation
 import ConclaveText
@@ -66,8 +65,7 @@ private func simulate(_ seed: UInt64, _ options: SimulateOptions, _ plan: FaultP
     do throws(RaftRunFailure) {
         let report = try CrashNotice.during("seed \(seed). To repeat it: \(options.replay(seed))") {
             () throws(RaftRunFailure) in
-            if let actors = ActorRunOptions(options) { return try ActorRun.run(seed: seed, actors) }
-            return try RaftSimulation.run(seed: seed, runOptions(options, plan))
+            try RaftSimulation.run(seed: seed, runOptions(options, plan))
         }
         return .held(report)
     } catch {
@@ -120,7 +118,6 @@ private func report(
 ) -> ExitCode {
     guard let failure else { return .success }
     StandardStreams.writeOutput("\nseed \(failure.seed) failed: \(failure.complaint)\n")
-    guard options.actorWorkload == nil else { return reportActorFailure(failure, options) }
     stop.lower()
     let replay = options.replay(failure.seed)
     let (scenario, again) = CrashNotice.during("seed \(failure.seed). To repeat it: \(replay)") {

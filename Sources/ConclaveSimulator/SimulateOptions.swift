@@ -1,4 +1,4 @@
-package import ConclaveClusterSimulation
+import ConclaveClusterSimulation
 package import ConclaveSimulation
 import ConclaveStoreSimulation
 
@@ -11,8 +11,6 @@ package struct SimulateOptions: Equatable {
     package var nodes = 3
     package var profile = FaultProfile.all
     package var workload = WorkloadKind.store
-    /// If it is set, an actor cluster runs instead of `workload`.
-    package var actorWorkload: ActorWorkloadKind?
     package var isRepeated = false
     /// A file with the faults of the run, instead of those of the seed.
     package var plan: String?
@@ -26,7 +24,7 @@ package struct SimulateOptions: Equatable {
 
     func replay(_ seed: UInt64) -> String {
         let minutes = minutes == minutes.rounded() ? "\(Int(minutes))" : "\(minutes)"
-        let name = actorWorkload?.rawValue ?? (workload == .store ? nil : workload.rawValue)
+        let name = workload == .store ? nil : workload.rawValue
         return
             "conclave sim --seed \(seed) --runs 1 --minutes \(minutes) --nodes \(nodes) --profile \(profile.rawValue)"
             + (name.map { " --workload \($0)" } ?? "") + (plan.map { " --plan \($0)" } ?? "")
@@ -35,9 +33,6 @@ package struct SimulateOptions: Equatable {
 
 extension RaftRunOptions {
     mutating func use(_ kind: WorkloadKind) {
-        switch kind {
-        case .store: workload = StoreWorkload.self
-        case .register: workload = RaftRunOptions().workload
-        }
+        workload = kind == .store ? StoreWorkload.self : kind.actorWorkload ?? RaftRunOptions().workload
     }
 }

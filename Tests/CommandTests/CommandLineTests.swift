@@ -1,5 +1,5 @@
-import ConclaveClusterSimulation
 import ConclaveNet
+import ConclaveSimulation
 import RaftCore
 import RaftLog
 import TestSupport
@@ -49,7 +49,11 @@ struct CommandLineTests {
                 ["sim", "--planted", "--scenarios", "there"],
                 .simulate(SimulateOptions(plantsBugs: true, scenarioDirectory: "there"))
             ),
-            (["sim", "--workload", "actors"], .simulate(SimulateOptions(actorWorkload: .actors))),
+            (["sim", "--workload", "actors"], .simulate(SimulateOptions(workload: .actors))),
+            (
+                ["sim", "--workload", "durable", "--plan", "p"],
+                .simulate(SimulateOptions(workload: .durable, plan: "p"))
+            ),
             (["client", "--", "-x"], .client(ClientOptions(command: ["-x"]))),
         ] as [([String], CommandLineRequest)]
     )

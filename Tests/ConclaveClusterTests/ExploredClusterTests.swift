@@ -147,6 +147,7 @@ private func exploreBug(_ program: (Simulation, _ isFixed: Bool) throws -> Void)
             }
         }
         #expect(report.contains("waiting") || report.contains("running"))
+        #expect(report.contains("test submits take to node-1"))
     }
 
     @Test("a Raft cluster applies commands on every node after its faults have healed")

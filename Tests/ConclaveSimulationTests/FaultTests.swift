@@ -253,7 +253,7 @@ import Testing
             }
         }
         // Each shape has a name of its own. Busy workers are drawn apart from the other kinds.
-        #expect(kinds.subtracting(["busy-workers"]).count == FaultKind.allCases.count - 1 + LinkShape.allCases.count)
+        #expect(kinds.subtracting(["busy-workers"]).count == FaultKind.ofRaft.count - 1 + LinkShape.allCases.count)
         #expect(kinds.contains("busy-workers"))
         let article = try Documentation.article("Faults")
         for kind in kinds { #expect(article.contains("`\(kind)"), "\(kind)") }

@@ -36,7 +36,7 @@ import Testing
             for others in 0..<30 {
                 world.crash(id, losesPower: false)
                 world.host(id)?.diskFaults.failNext(.read, after: others)
-                world.restart(id)
+                world.launch(id)
                 await simulation.sleep(for: .seconds(30))
                 #expect(world.server(id)?.status.current.role == .leader, "after \(others) reads")
             }

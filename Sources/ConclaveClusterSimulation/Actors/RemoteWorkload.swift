@@ -47,7 +47,8 @@ struct RemoteWorkload: ActorWorkload {
         fileprivate func endUsing(_ name: String) { _ = namesInUse.withLock { $0.remove(name) } }
     }
 
-    static let irrelevantFaults = ActorFault.durableOnly
+    static let kind = WorkloadKind.actors
+    static let ownFaults: [FaultKind: Int] = [:]
     static let startUpTime = Duration.zero
     private static let singletons = ["singleton-a", "singleton-b"]
     private static let names = ["name-a", "name-b", "name-c"]

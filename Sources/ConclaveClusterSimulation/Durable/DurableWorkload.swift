@@ -6,11 +6,13 @@ import Synchronization
 ///
 /// Limits are small and request ids expire soon, so that a light load reaches them.
 final class DurableWorkload: ActorWorkload {
-    static let irrelevantFaults: Set<ActorFault> = []
+    static let kind = WorkloadKind.durable
+    /// A long partition outlasts the retention of request ids.
+    static let ownFaults: [FaultKind: Int] = [.longPartition: 2, .wrongClock: 2, .switchBuild: 2, .rollback: 1]
     /// Until a new cluster has reached all its founders, durable actors give only the guarantees of release 0.2.0.
     static let startUpTime = Duration.seconds(1)
 
-    let handlerLog: HandlerLog
+    private let handlerLog: HandlerLog
     private let runState: RunState
     private let bug: ActorBug?
     private let limits: SmallLimits
@@ -41,6 +43,10 @@ final class DurableWorkload: ActorWorkload {
         options.durable.routerLimit = limits.router
         options.durable.jobDelay = { [hangs] in hangs.remainingTime(of: $1, kind: $0) }
         options.durable.plantedBug = bug.flatMap { DurableOptions.PlantedBug(rawValue: $0.rawValue) }
+    }
+
+    func surround(_ body: () throws -> RaftRunReport) rethrows -> RaftRunReport {
+        try HandlerLog.$current.withValue(handlerLog, operation: body)
     }
 
     func setUp(_ cluster: ActorCluster, in process: SimulatedProcess) throws -> DurableProgram {

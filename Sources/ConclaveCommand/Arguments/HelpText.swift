@@ -175,8 +175,8 @@ enum HelpText {
         scenario file, with a trace and, if the history is not linearizable, an HTML timeline. --scenario runs this file
         again and writes a new trace and timeline next to it. Its exit code is that of the failure.
 
-        A plan has lines such as '1000 ms kill 1'. A plan or a scenario has at most 32 MB and 1 million lines. Pass - to
-        read it from standard input.
+        A plan has lines such as '1000 ms kill 1' or '2 s isolate leader'. All workloads have plans and scenarios. Such
+        a file has at most 32 MB and 1 million lines. Pass - to read it from standard input.
 
         With --planted, known bugs of real implementations are planted in the servers, one at a time. The table shows
         how many seeds it took to catch each bug, which checker caught it, and how many lines its scenario has. The exit

@@ -1,4 +1,3 @@
-import ConclaveClusterSimulation
 import ConclaveLauncher
 import ConclaveSimulation
 import ConclaveSimulator
@@ -43,17 +42,13 @@ extension SimulateOptions {
     }
 
     private mutating func chooseWorkload(_ name: String, _ arguments: ScannedArguments) throws(UsageError) {
-        if let known = WorkloadKind(rawValue: name) { return workload = known }
-        guard let known = ActorWorkloadKind(rawValue: name) else {
-            let names = (["store", "register"] + ActorWorkloadKind.allCases.map(\.rawValue)).joined(separator: ", ")
-            throw UsageError(message: "--workload: there is no '\(name)'; choose one of: \(names)", verb: .sim)
+        guard let known = WorkloadKind(rawValue: name) else {
+            let message = "--workload: there is no '\(name)'; choose one of: \(WorkloadKind.names)"
+            throw UsageError(message: message, verb: .sim)
         }
-        if let flag = ["--plan", "--scenario", "--scenarios"].first(where: { arguments.values[$0] != nil }) {
-            throw UsageError(
-                message: "\(flag): --workload \(name) takes its faults from the seed; pass --seed",
-                verb: .sim
-            )
+        if known.isActorCluster, arguments.values["--scenarios"] != nil {
+            throw UsageError(message: "--scenarios: --workload \(name) saves no planted bugs; leave it out", verb: .sim)
         }
-        actorWorkload = known
+        workload = known
     }
 }

@@ -13,7 +13,8 @@ struct ActorWorld<Program: Sendable>: Sendable {
     let network: SimulatedNetwork
     let options: ActorClusterOptions
     let consensus: ConsensusOptions
-    let clocks: ServerClocks
+    /// The times of day, for the timers of durable actors.
+    let clocks: WrongClocks
     let setUp: @Sendable (ActorCluster) async throws -> Program
 
     init(
@@ -25,7 +26,7 @@ struct ActorWorld<Program: Sendable>: Sendable {
         // Short runs should take and send snapshots too.
         (raft.snapshotAfterEntries, raft.logTailEntries) = (100, 20)
         consensus = raft.consensus
-        clocks = ServerClocks(simulation)
+        clocks = WrongClocks(simulation, nodes: 0, start: Int64(SimulatedWorld.start / 1000))
         site = ClusterSite(simulation, linkPatience: consensus.linkPatience)
         network = SimulatedNetwork(simulation, linkPatience: options.remote.patience) { _ in false }
         var options = options
@@ -50,6 +51,7 @@ final class ActorHost<Program: Sendable>: Sendable {
         var cluster: ActorCluster?
         var task: Task<Void, Never>?
         var program: Program?
+        var onCrash: (@Sendable () -> Void)?
     }
 
     let id: NodeID
@@ -81,11 +83,13 @@ final class ActorHost<Program: Sendable>: Sendable {
                 )
             },
             makeMachine: { [weak self, clocks = world.clocks, options = world.options] in
-                let machine = ClusterMachine(options, clock: clocks.clock(of: id))
+                // The epoch leaves room for a clock that is behind.
+                let machine = ClusterMachine(options, clock: clocks.clock(of: id, epoch: 30 * 86_400_000_000))
                 self?.state.withLock { $0.replicaView = machine.replicaView }
                 return machine
             },
-            onStart: { [weak self] _, _ in try self?.startProgram() }
+            onStart: { [weak self] _, _ in try self?.startProgram() },
+            onEnd: { [weak self] in self?.endProgram() }
         )
         // The first start ran before the server was known.
         state.withLock { $0.server = server }
@@ -104,19 +108,17 @@ final class ActorHost<Program: Sendable>: Sendable {
         return machine
     }
 
-    private var server: SimulatedServer<ClusterMachine>? { state.withLock { $0.server } }
+    var server: SimulatedServer<ClusterMachine>? { state.withLock { $0.server } }
 
-    func setDisk(isFull: Bool) { server?.diskFaults.isFull = isFull }
+    func onCrash(_ handler: @escaping @Sendable () -> Void) { state.withLock { $0.onCrash = handler } }
 
-    func restart() throws { try server?.restart() }
-
-    func end(cutsPower: Bool) {
-        guard let server, server.isUp else { return }
+    /// Returns what must live until the machine is down.
+    private func endProgram() -> any Sendable {
+        state.withLock { $0.onCrash }?()
         let ended = state.withLock { ($0.cluster.take(), $0.task.take(), $0.program.take()) }
         world.network.closeConnections(of: id)
         ended.1?.cancel()
-        if cutsPower { server.cutPower() } else { server.kill() }
-        withExtendedLifetime(ended) {}
+        return ended
     }
 
     private func startProgram() throws {

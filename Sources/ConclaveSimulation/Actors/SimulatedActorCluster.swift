@@ -19,6 +19,7 @@ internal import Synchronization
 public final class SimulatedActorCluster<Program: Sendable>: Sendable {
     private let world: ActorWorld<Program>
     private let hosts = Mutex<[ActorHost<Program>]>([])
+    private let retired = Mutex<Set<NodeID>>([])
 
     /// Creates a cluster and starts its servers.
     ///
@@ -49,13 +50,13 @@ public final class SimulatedActorCluster<Program: Sendable>: Sendable {
     public var servers: [NodeID] { hosts.withLock { $0.map { $0.id } } }
 
     /// The server's cluster since its last start; nil while it is down.
-    public func cluster(on server: NodeID) -> ActorCluster? { host(server).cluster }
+    public func cluster(on server: NodeID) -> ActorCluster? { actorHost(server).cluster }
 
     /// What `setUp` returned at the server's last start; nil while it is down or `setUp` runs.
-    public func program(on server: NodeID) -> Program? { host(server).program }
+    public func program(on server: NodeID) -> Program? { actorHost(server).program }
 
     /// The machine of a server, to pause it, slow its disk or change its clock. To crash it, use `kill` or `cutPower`.
-    public func machine(of server: NodeID) -> SimulatedMachine { host(server).machine }
+    public func machine(of server: NodeID) -> SimulatedMachine { actorHost(server).machine }
 
     /// Starts a new server with the next id and an empty disk. It waits until `ActorCluster.add` adds it.
     ///
@@ -77,7 +78,7 @@ public final class SimulatedActorCluster<Program: Sendable>: Sendable {
         hosts.withLock { $0.append(host) }
     }
 
-    private func host(_ id: NodeID) -> ActorHost<Program> {
+    private func actorHost(_ id: NodeID) -> ActorHost<Program> {
         guard let host = hosts.withLock({ $0.first { $0.id == id } }) else {
             preconditionFailure("\(id) is not a server of this cluster")
         }
@@ -86,20 +87,23 @@ public final class SimulatedActorCluster<Program: Sendable>: Sendable {
 
     /// Injects random faults from now on, and returns at once. All of them have healed after `duration`.
     ///
-    /// Servers crash, lose power, pause and stop gracefully. Disks are slow, hung or full, and clocks drift. Links are
-    /// cut, thin or lossy. Most faults hit the leader or a server with a singleton, and many outlast its lease. A
-    /// repair of the network also repairs the links that you have cut.
+    /// Servers crash, lose power, pause and stop gracefully. Disks are slow, hung or full, and a minority of the logs
+    /// is damaged. Clocks drift. Links are cut, thin or lossy. Most faults hit the leader or a server with a singleton,
+    /// and many outlast its lease. A repair of the network also repairs the links that you have cut.
     ///
     /// `Simulation.explore` removes the faults that a failure does not need, and reports the others.
-    public func injectFaults(for duration: Duration) { startFaults(for: duration, scale: world.options.lease) }
+    public func injectFaults(for duration: Duration) {
+        let weights = FaultKind.survivable.merging([.stop: 3], uniquingKeysWith: +)
+        startFaults(weights, for: duration, lease: world.options.lease)
+    }
 
     // MARK: Processes
 
     /// Kills a server's process if it is running, keeping all its disk writes.
-    public func kill(_ server: NodeID) { host(server).end(cutsPower: false) }
+    public func kill(_ server: NodeID) { actorHost(server).server?.kill() }
 
     /// Cuts a server's power if it is running, which may lose any unsynced write.
-    public func cutPower(_ server: NodeID) { host(server).end(cutsPower: true) }
+    public func cutPower(_ server: NodeID) { actorHost(server).server?.cutPower() }
 
     /// Stops a running server gracefully, and then ends its process. Call this in the body of `Simulation.run`.
     public func stop(_ server: NodeID) async {
@@ -111,7 +115,7 @@ public final class SimulatedActorCluster<Program: Sendable>: Sendable {
     /// Restarts a server from its disk, unless it is already running.
     ///
     /// - Throws: any error from starting the server.
-    public func restart(_ server: NodeID) throws { try host(server).restart() }
+    public func restart(_ server: NodeID) throws { try actorHost(server).server?.restart() }
 
     /// Runs nothing on a server for this much virtual time, if it is running.
     public func pause(_ server: NodeID, for duration: Duration) {
@@ -166,12 +170,14 @@ public final class SimulatedActorCluster<Program: Sendable>: Sendable {
 extension SimulatedActorCluster: FaultTarget {
     var site: ClusterSite { world.site }
     var networks: [SimulatedNetwork] { world.networks }
-    var allServers: [NodeID] { servers }
-    var leaders: [NodeID] { servers.filter { cluster(on: $0)?.status.leader == $0 } }
+    var places: [NodeID] { members }
+    var ids: [NodeID] { servers }
 
     var leaseHolders: [NodeID] {
-        servers.filter { server in cluster(on: server)?.status.singletons.contains { $0.server == server } == true }
+        members.filter { server in cluster(on: server)?.status.singletons.contains { $0.server == server } == true }
     }
+
+    func host(_ id: NodeID) -> SimulatedServer<ClusterMachine>? { actorHost(id).server }
 
     func beginGracefulStop(of server: NodeID) -> Bool {
         guard let cluster = cluster(on: server) else { return false }
@@ -181,12 +187,35 @@ extension SimulatedActorCluster: FaultTarget {
 }
 
 extension SimulatedActorCluster {
+    /// The servers that a plan numbers: all that are not retired.
+    package var members: [NodeID] { servers.filter { id in !retired.withLock { $0.contains(id) } } }
+
+    /// Whether a change of the members is safe, because no server has a damaged log.
+    package var isWhole: Bool { site.withRecord { $0.losses.isEmpty } || hasAllData }
+
+    /// The member that a fault in this place would hit now.
+    package func member(in place: NodeID) -> NodeID? { id(place) }
+
+    /// Applies a fault that needs no operators, and returns what happened.
+    package func suffer(_ fault: Fault) -> String? { inject(fault) }
+
+    /// Restarts a member that is down, as soon as its disk allows it.
+    package func relaunch(_ server: NodeID) { launch(server) }
+
+    /// Takes a removed server out of `members`. Repairs no longer restart it.
+    package func retire(_ server: NodeID) { retired.withLock { _ = $0.insert(server) } }
+
+    /// Calls `handler` before each crash of a server, whatever its cause.
+    package func onCrash(of server: NodeID, _ handler: @escaping @Sendable () -> Void) {
+        actorHost(server).onCrash(handler)
+    }
+
     /// While a server's disk is full, its files can be neither created nor extended.
-    package func setDisk(of server: NodeID, isFull: Bool) { host(server).setDisk(isFull: isFull) }
+    package func setDisk(of server: NodeID, isFull: Bool) { actorHost(server).server?.diskFaults.isFull = isFull }
 
     /// Sets how far a server's time of day is ahead, or behind if `seconds` is negative. The shift survives restarts,
     /// and may be set before the server's first start.
-    package func setClockShift(of server: NodeID, seconds: Int) { world.clocks.setShift(of: server, seconds: seconds) }
+    package func setClockShift(of server: NodeID, seconds: Int) { world.clocks.set(server, seconds: seconds) }
 
     /// The result of a run that ends now.
     package func report(operations: Int, faults: Int) -> RaftRunReport {

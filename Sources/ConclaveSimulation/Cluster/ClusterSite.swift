@@ -14,6 +14,7 @@ final class ClusterSite: Sendable {
     let watch: RaftWatch
     let wrapDisk: @Sendable (any Disk) -> any Disk
     private let random: Mutex<SimulationRandom>
+    private let record = Mutex(FaultRecord())
 
     /// The first violation fails `simulation`. For `linkPatience`, see `SimulatedNetwork`.
     init(
@@ -31,6 +32,9 @@ final class ClusterSite: Sendable {
         }
         random = Mutex(simulation.makeRandom())
     }
+
+    /// `body` runs under a lock.
+    func withRecord<Value: Sendable>(_ body: (inout FaultRecord) -> Value) -> Value { record.withLock { body(&$0) } }
 
     /// Random decisions about servers and their faults. `body` runs under a lock.
     func draw<Value: Sendable>(_ body: (inout SimulationRandom) -> Value) -> Value { random.withLock { body(&$0) } }

@@ -20,7 +20,7 @@ public final class SimulatedCluster<Machine: StateMachine>: Sendable {
     public let nodes: [NodeID]
     let site: ClusterSite
     private let servers: [NodeID: SimulatedServer<Replica>]
-    private typealias Replica = ComparedMachine<Machine>
+    typealias Replica = ComparedMachine<Machine>
 
     /// Creates a cluster and starts its nodes.
     ///
@@ -72,7 +72,7 @@ public final class SimulatedCluster<Machine: StateMachine>: Sendable {
         self.servers = servers
     }
 
-    private func server(_ id: NodeID) -> SimulatedServer<Replica> {
+    private func member(_ id: NodeID) -> SimulatedServer<Replica> {
         guard let server = servers[id] else { preconditionFailure("\(id) is not a node of this cluster") }
         return server
     }
@@ -82,7 +82,7 @@ public final class SimulatedCluster<Machine: StateMachine>: Sendable {
 
 extension SimulatedCluster {
     /// The node's status; nil if it is down.
-    public func status(of node: NodeID) -> RaftStatus? { server(node).running?.status.current }
+    public func status(of node: NodeID) -> RaftStatus? { member(node).running?.status.current }
 
     /// Applies a command through one of the nodes. Call this in the body of `Simulation.run`.
     ///
@@ -90,10 +90,18 @@ extension SimulatedCluster {
     ///
     /// - Throws: `NotDone`, at once if the node is down; `OutcomeUnknown`.
     public func submit(_ command: [UInt8], to node: NodeID) async throws -> Machine.Response {
+        try await submit(command, to: node, shownAs: command)
+    }
+
+    /// - Parameter value: stands for the command in a story.
+    private func submit(_ command: [UInt8], to node: NodeID, shownAs value: Any) async throws -> Machine.Response {
         guard Machine.canApply(command[...]) else { throw NotDone(.unreadable) }
+        simulation.world.tellCall("submits", value, to: name(node))
         return try await withLeader(node) { server in
             await withCheckedContinuation { continuation in
-                server.propose(command, CommandCompletion<Replica> { continuation.resume(returning: $0) })
+                simulation.world.untold {
+                    server.propose(command, CommandCompletion<Replica> { continuation.resume(returning: $0) })
+                }
             }
         }
     }
@@ -117,7 +125,7 @@ extension SimulatedCluster {
     ) async throws -> Machine.Response {
         let end = site.simulation.time + .seconds(10)
         while true {
-            guard let server = server(node).running else { throw NotDone(.noLeader) }
+            guard let server = member(node).running else { throw NotDone(.noLeader) }
             let result = await attempt(server)
             let mayPass =
                 switch result {
@@ -151,7 +159,7 @@ extension SimulatedCluster where Machine: CodableStateMachine {
     /// - Throws: `NotDone` or `OutcomeUnknown`, like the overload that takes bytes; any error from encoding or decoding
     ///   the command.
     public func submit(_ command: Machine.Command, to node: NodeID) async throws -> Machine.Response {
-        try await submit(Machine.encode(command: command), to: node)
+        try await submit(Machine.encode(command: command), to: node, shownAs: command)
     }
 }
 
@@ -159,27 +167,27 @@ extension SimulatedCluster where Machine: CodableStateMachine {
 
 extension SimulatedCluster: FaultTarget {
     var networks: [SimulatedNetwork] { [site.network] }
-    var allServers: [NodeID] { nodes }
-    var leaders: [NodeID] { nodes.filter { status(of: $0)?.role == .leader } }
-    var leaseHolders: [NodeID] { [] }
+    var places: [NodeID] { nodes }
+    var ids: [NodeID] { nodes }
 
-    func setDisk(of node: NodeID, isFull: Bool) { server(node).diskFaults.isFull = isFull }
-
-    func beginGracefulStop(of node: NodeID) -> Bool { false }
+    func host(_ id: NodeID) -> SimulatedServer<Replica>? { servers[id] }
 }
 
 extension SimulatedCluster {
     /// Injects random faults from now on, and returns at once. All of them have healed after `duration`.
     ///
-    /// Nodes crash, lose power and pause. Disks are slow, hung or full, and clocks drift. Links are cut, thin or lossy.
-    /// Most faults hit the leader. A repair of the network also repairs the links that you have cut.
+    /// Nodes crash, lose power and pause. Disks are slow, hung or full, and a minority of the logs is damaged. Clocks
+    /// drift. Links are cut, thin or lossy. Most faults hit the leader. A repair of the network also repairs the links
+    /// that you have cut.
     ///
     /// `Simulation.explore` removes the faults that a failure does not need, and reports the others.
-    public func injectFaults(for duration: Duration) { startFaults(for: duration, scale: .seconds(1)) }
+    public func injectFaults(for duration: Duration) {
+        startFaults(FaultKind.survivable, for: duration, lease: .seconds(1))
+    }
 
     /// The machine of a node, to pause it, slow its disk or change its clock. To crash it, use `kill` or `cutPower`.
     public func machine(of node: NodeID) -> SimulatedMachine {
-        guard let machine = server(node).machine else { preconditionFailure("\(node) is still starting") }
+        guard let machine = member(node).machine else { preconditionFailure("\(node) is still starting") }
         return machine
     }
 
@@ -217,13 +225,13 @@ extension SimulatedCluster {
     }
 
     /// Kills a node's process if it is running, keeping all its disk writes.
-    public func kill(_ node: NodeID) { server(node).kill() }
+    public func kill(_ node: NodeID) { member(node).kill() }
 
     /// Cuts a node's power if it is running, which may lose any unsynced write.
-    public func cutPower(_ node: NodeID) { server(node).cutPower() }
+    public func cutPower(_ node: NodeID) { member(node).cutPower() }
 
     /// Restarts a node from its disk, unless it is already running.
     ///
     /// - Throws: any error from starting the node.
-    public func restart(_ node: NodeID) throws { try server(node).restart() }
+    public func restart(_ node: NodeID) throws { try member(node).restart() }
 }

@@ -36,12 +36,13 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
     private let configure: @Sendable (inout RaftServerConfiguration, _ incarnation: UInt64) -> Void
     private let makeMachine: @Sendable () -> Machine
     private let onStart: @Sendable (RaftServer<Machine>, ActorSystem) throws -> Void
+    private let onEnd: @Sendable () -> any Sendable
     private let onRefusal: (@Sendable (any Error) -> Void)?
     private let state: Mutex<State>
 
     /// Starts a server on a new machine with an empty disk. Each start uses `founders`, `configure` and an empty state
     /// machine from `makeMachine`, then calls `onStart`. A permanent startup failure calls `onRefusal`, or fails the
-    /// simulation if it is nil.
+    /// simulation if it is nil. `onEnd` runs before each crash, and its result is kept until the machine is down.
     init(
         _ id: NodeID,
         incarnation: UInt64,
@@ -52,6 +53,7 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
         configure: @escaping @Sendable (inout RaftServerConfiguration, _ incarnation: UInt64) -> Void,
         makeMachine: @escaping @Sendable () -> Machine,
         onStart: @escaping @Sendable (RaftServer<Machine>, ActorSystem) throws -> Void = { _, _ in },
+        onEnd: @escaping @Sendable () -> any Sendable = { true },
         onRefusal: (@Sendable (any Error) -> Void)? = nil
     ) throws {
         self.id = id
@@ -61,6 +63,7 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
         self.configure = configure
         self.makeMachine = makeMachine
         self.onStart = onStart
+        self.onEnd = onEnd
         self.onRefusal = onRefusal
         state = Mutex(
             State(incarnation: incarnation, disk: MemoryDisk(location: "disk of \(id)", medium: Self.medium(of: id)))
@@ -205,6 +208,8 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
 
     private func end() -> MemoryDisk? {
         guard let machine, machine.isUp else { return nil }
+        let neighbours = onEnd()
+        defer { withExtendedLifetime(neighbours) {} }
         // Retain the server until the machine is down, so that none of its parts is deinitialized earlier.
         let server = state.withLock { $0.server.take() }
         site.network.closeConnections(of: id)

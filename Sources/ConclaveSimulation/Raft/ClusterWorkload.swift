@@ -4,15 +4,35 @@ package import ConclaveRaft
 package import RaftCore
 
 /// The name of a workload in scenarios and on the command line.
-package enum WorkloadKind: String, Sendable {
+package enum WorkloadKind: String, CaseIterable, Sendable {
     case store, register
+    /// References, groups, names and singletons.
+    case actors
+    /// Durable actors, with sends, timers, request ids, overload and two builds.
+    case durable
+
+    package static var names: String { allCases.map(\.rawValue).joined(separator: ", ") }
+
+    package var isActorCluster: Bool { self == .actors || self == .durable }
+
+    /// How many places a plan may name. An actor cluster grows by up to two servers.
+    package func placeCount(founders: Int) -> Int { isActorCluster ? min(9, founders + 2) : founders }
 }
 
-/// What runs on a simulated cluster: a state machine, its clients, and the checks of their replies.
-package protocol ClusterWorkload: Sendable {
-    associatedtype Machine: StateMachine
-
+/// What `conclave sim` can run, shrink and save as a scenario.
+package protocol SeededWorkload: Sendable {
     static var kind: WorkloadKind { get }
+
+    /// The faults of a seed. They do not depend on the simulation's numbers, so a shorter plan leaves those unchanged.
+    static func plan(seed: UInt64, _ options: RaftRunOptions) -> FaultPlan
+
+    /// - Throws: `RaftRunFailure` or `SimulationError`.
+    static func run(_ simulation: Simulation, _ plan: FaultPlan, _ options: RaftRunOptions) throws -> RaftRunReport
+}
+
+/// What runs on a simulated Raft cluster: a state machine, its clients, and the checks of their replies.
+package protocol ClusterWorkload: SeededWorkload {
+    associatedtype Machine: StateMachine
 
     init(_ setting: WorkloadSetting)
 
@@ -72,8 +92,7 @@ package struct WorkloadSetting: Sendable {
 
     /// A clock for a server that starts. Its time of day counts from `epoch` microseconds.
     package func clock(of id: NodeID, epoch: Int64) -> AgreedClock {
-        let clock = (clocks ?? WrongClocks(simulation, nodes: options.nodes)).clock(of: id)
-        return AgreedClock(timeOfDay: { epoch + clock.timeOfDay() }, monotonic: clock.monotonic)
+        (clocks ?? WrongClocks(simulation, nodes: options.nodes)).clock(of: id, epoch: epoch)
     }
 
     package func replica(_ id: NodeID) -> ReplicaReporter { ReplicaReporter(id: id, watch: watch) }

@@ -18,7 +18,7 @@ package enum FaultProfile: String, CaseIterable, Sendable {
 package struct RaftRunOptions: Sendable {
     /// The number of servers, which are all voters; 3 by default.
     package var nodes = 3
-    package var workload: any ClusterWorkload.Type = RegisterWorkload.self
+    package var workload: any SeededWorkload.Type = RegisterWorkload.self
     package var profile = FaultProfile.all
     /// Overrides the faults derived from the seed.
     package var plan: FaultPlan?
@@ -49,6 +49,8 @@ package struct RaftRunOptions: Sendable {
     package var traceCapacity = 0
     package var wrapDisk: @Sendable (any Disk) -> any Disk = { $0 }
     package var faultInjection = FaultInjection()
+    /// The name of a bug to plant in an actor cluster.
+    package var actorBug: String?
 
     package init() {}
 }

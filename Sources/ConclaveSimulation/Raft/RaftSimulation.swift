@@ -1,5 +1,5 @@
 internal import Conclave
-internal import ConclaveActorSimulation
+package import ConclaveActorSimulation
 internal import ConclaveNet
 internal import ConclaveRaft
 internal import RaftCore
@@ -34,10 +34,12 @@ package enum RaftSimulation {
     private static func runOnce(seed: UInt64, _ options: RaftRunOptions) throws(RaftRunFailure) -> RaftRunReport {
         var configuration = Simulation.Configuration()
         configuration.traceCapacity = options.traceCapacity
-        configuration.messagesPerBatch = seed.isMultiple(of: oneMessageSeeds) ? 1 : 16
+        // A cluster's actors do part of their work at the end of a batch, so short batches matter more there.
+        let period = options.workload.kind.isActorCluster ? 2 : oneMessageSeeds
+        configuration.messagesPerBatch = seed.isMultiple(of: period) ? 1 : 16
         let simulation = Simulation(seed: seed, configuration)
         do {
-            return try options.workload.run(simulation, options)
+            return try options.workload.run(simulation, options.plan ?? plan(seed: seed, options), options)
         } catch let failure as RaftRunFailure {
             throw failure
         } catch {
@@ -54,7 +56,12 @@ package enum RaftSimulation {
     }
 
     package static func plan(seed: UInt64, _ options: RaftRunOptions) -> FaultPlan {
-        // Independent of the world's randomness, so that a shorter plan leaves the world unchanged.
+        options.workload.plan(seed: seed, options)
+    }
+}
+
+extension ClusterWorkload {
+    package static func plan(seed: UInt64, _ options: RaftRunOptions) -> FaultPlan {
         var random = SimulationRandom(seed: ~seed)
         let nodes = (1...options.nodes).map { NodeID(UInt64($0)) }
         var knobs = FaultKnobs(options.profile, using: &random)
@@ -72,11 +79,13 @@ package enum RaftSimulation {
         }
         return plan
     }
-}
 
-extension ClusterWorkload {
-    fileprivate static func run(_ simulation: Simulation, _ options: RaftRunOptions) throws -> RaftRunReport {
-        try ClusterRun<Self>(simulation, options).run()
+    package static func run(
+        _ simulation: Simulation,
+        _ plan: FaultPlan,
+        _ options: RaftRunOptions
+    ) throws -> RaftRunReport {
+        try ClusterRun<Self>(simulation, plan, options).run()
     }
 }
 
@@ -92,10 +101,10 @@ private struct ClusterRun<Workload: ClusterWorkload>: Sendable {
         RunningServers(ids: { [world] in world.ids }, server: { [world] in world.server($0) })
     }
 
-    init(_ simulation: Simulation, _ options: RaftRunOptions) throws {
+    init(_ simulation: Simulation, _ plan: FaultPlan, _ options: RaftRunOptions) throws {
         self.options = options
         self.simulation = simulation
-        plan = options.plan ?? RaftSimulation.plan(seed: simulation.seed, options)
+        self.plan = plan
         world = try RaftWorld(simulation, options, plan: plan)
     }
 
@@ -188,6 +197,7 @@ private struct ClusterRun<Workload: ClusterWorkload>: Sendable {
         for step in plan.steps {
             let wait = step.time - simulation.time
             if wait > .zero { await simulation.sleep(for: wait) }
+            simulation.note("fault: \(step.fault)")
             world.inject(step.fault)
         }
     }

@@ -8,10 +8,9 @@ extension RaftWorld {
     /// Moves one of a server's batches to the wrong place, and restarts the server. Never moves the last batch, because
     /// its loss looks like an interrupted write (see `TornTail`).
     func misdirectWrite(_ place: NodeID) {
-        let number = number(of: place)
-        guard let id = id(place), mayLose(number), hasRoomForTask, let host = host(id) else { return }
+        guard let id = id(place), mayLose(id), hasRoomForTask, let host = host(id) else { return }
         crash(id, losesPower: false, isFault: false)
-        defer { restart(id) }
+        defer { launch(id) }
         guard let before = host.recovery(of: host.disk), before.lost == nil else { return }
         for _ in 0..<8 {
             guard let write = drawMisdirection(on: host.disk) else { return }
@@ -25,8 +24,8 @@ extension RaftWorld {
                 if after.lost == nil { continue }
             }
             countFault()
+            noteLoss(of: id)
             withState {
-                $0.placesWithLosses.insert(number)
                 $0.misdirections += 1
                 if after == nil { $0.mustRefuseToStart.insert(id) }
             }
@@ -71,11 +70,10 @@ extension RaftWorld {
     /// can replace the snapshot. Otherwise the server finds the damage at its next start, or when it must send the
     /// snapshot.
     func rotSnapshot(_ place: NodeID) {
-        let number = number(of: place)
-        guard let id = id(place), mayLose(number), hasRoomForTask, let host = host(id) else { return }
+        guard let id = id(place), mayLose(id), hasRoomForTask, let host = host(id) else { return }
         let startsAnew = site.draw { Bool.random(using: &$0) }
         if startsAnew { crash(id, losesPower: false, isFault: false) }
-        defer { if startsAnew { restart(id) } }
+        defer { if startsAnew { launch(id) } }
         guard let before = host.recovery(of: host.disk), before.lost == nil, let snapshot = before.snapshot,
             host.disk.contents(of: snapshot.fileName) != nil
         else { return }
@@ -86,8 +84,8 @@ extension RaftWorld {
         if let difference = after?.unreportedDifference(from: before) {
             return simulation.fail("recovery: server \(id) \(difference); its snapshot is damaged at byte \(byte)")
         }
+        noteLoss(of: id)
         withState {
-            $0.placesWithLosses.insert(number)
             $0.rottenSnapshots += 1
             if after == nil { $0.mustRefuseToStart.insert(id) }
         }

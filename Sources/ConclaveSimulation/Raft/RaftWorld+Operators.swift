@@ -115,6 +115,7 @@ extension RaftWorld {
     private func takePlaces(_ newcomers: [NodeID], _ old: [NodeID]) {
         for (newcomer, old) in zip(newcomers, old) {
             retire(old)
+            if site.withRecord({ $0.losses.contains(old) }) { noteLoss(of: newcomer) }
             withState { state in
                 state.places = state.places.map { $0 == old ? newcomer : $0 }
                 state.newcomers.removeAll { $0 == newcomer }

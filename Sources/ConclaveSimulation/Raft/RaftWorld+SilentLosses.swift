@@ -31,22 +31,19 @@ extension RaftWorld {
     /// The cluster survives such a loss only if the server hears from the leader first (see `Quarantine`). So at first
     /// it exchanges messages with the leader only. If that leader fails too early, operators replace the server.
     private func lose(_ place: NodeID, _ change: (MemoryDisk) -> MemoryDisk) {
-        let number = number(of: place)
-        guard let id = id(place), mayLose(number), hasRoomForTask, let host = host(id), quarantined.isEmpty,
+        guard let id = id(place), mayLose(id), hasRoomForTask, let host = host(id), quarantined.isEmpty,
             withState({ $0.unawareOfLoss.isEmpty })
         else { return }
         crash(id, losesPower: false, isFault: false)
-        defer { restart(id) }
+        defer { launch(id) }
         let disk = change(host.disk.copy())
         guard let before = host.recovery(of: host.disk), before.missing == nil,
             let after = host.recovery(of: disk), after.missing == nil, after.last < before.last,
             let leader = leader(from: before.hardState.term), leader.id != id
         else { return }
         countFault()
-        withState { state in
-            state.placesWithLosses.insert(number)
-            state.unawareOfLoss.insert(id)
-        }
+        noteLoss(of: id)
+        withState { _ = $0.unawareOfLoss.insert(id) }
         host.restore(disk)
         watch.forgot(id, talkingOnlyTo: leader.id)
         simulation.note("\(id) has entries up to \(after.last) only, and not up to \(before.last)")

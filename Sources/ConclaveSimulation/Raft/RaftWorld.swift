@@ -9,7 +9,6 @@ internal import Synchronization
 
 /// A cluster of real Raft servers on simulated machines, networks and disks.
 final class RaftWorld<Workload: ClusterWorkload>: Sendable {
-    typealias Server = RaftServer<Workload.Machine>
     typealias Host = SimulatedServer<Workload.Machine>
 
     struct State {
@@ -22,12 +21,9 @@ final class RaftWorld<Workload: ClusterWorkload>: Sendable {
         var newcomers: [NodeID] = []
         var lastID: UInt64
         var operatorTasks: [OperatorTask] = []
-        /// Places where acknowledged data was lost during the run. Always fewer than half of all.
-        var placesWithLosses: Set<Int> = []
         var unawareOfLoss: Set<NodeID> = []
         var copies: [NodeID: MemoryDisk] = [:]
         var mustRefuseToStart: Set<NodeID> = []
-        var faults = 0
         var replacements = 0
         var swaps = 0
         var demotions = 0
@@ -79,7 +75,6 @@ final class RaftWorld<Workload: ClusterWorkload>: Sendable {
         }
     }
 
-    var simulation: Simulation { site.simulation }
     var network: SimulatedNetwork { site.network }
     var watch: RaftWatch { site.watch }
 
@@ -116,27 +111,17 @@ final class RaftWorld<Workload: ClusterWorkload>: Sendable {
         withState { $0.hosts[id] = host }
     }
 
-    func host(_ id: NodeID) -> Host? { withState { $0.hosts[id] } }
+    func host(_ id: NodeID) -> SimulatedServer<Workload.Machine>? { withState { $0.hosts[id] } }
 
     var ids: [NodeID] { withState { $0.places + $0.newcomers } }
 
-    func server(_ id: NodeID) -> Server? { host(id)?.running }
-
     // MARK: Crashes and restarts
 
-    func crash(_ id: NodeID, losesPower: Bool, isFault: Bool = true) {
-        guard let host = host(id), host.isUp else { return }
-        if isFault { countFault() }
-        if losesPower { host.cutPower() } else { host.kill() }
-    }
-
     /// Restarts a server that is down, as soon as its disk allows it.
-    func restart(_ id: NodeID) {
+    func launch(_ id: NodeID) {
         guard let host = host(id), !withState({ $0.retired.contains(id) }) else { return }
         host.launch()
     }
-
-    func countFault() { withState { $0.faults += 1 } }
 
     private func count(_ event: RaftEvent) {
         withState { state in
@@ -150,8 +135,6 @@ final class RaftWorld<Workload: ClusterWorkload>: Sendable {
 
     // MARK: Observing
 
-    var quarantined: [NodeID] { ids.filter { server($0)?.status.current.isQuarantined == true } }
-
     var replacements: Int { withState { $0.replacements } }
     var swaps: Int { withState { $0.swaps } }
     var demotions: Int { withState { $0.demotions } }
@@ -162,6 +145,6 @@ final class RaftWorld<Workload: ClusterWorkload>: Sendable {
 
     var counts: (commits: Int, elections: Int, faults: Int) {
         let counts = watch.counts
-        return (counts.commits, counts.elections, withState { $0.faults } + network.faultCount)
+        return (counts.commits, counts.elections, site.withRecord { $0.count } + network.faultCount)
     }
 }

@@ -3,21 +3,71 @@ import ConclaveSimulation
 import TestSupport
 import Testing
 
+private let workloads = WorkloadKind.allCases.filter(\.isActorCluster)
+
 @Suite struct ActorRunTests {
-    @Test("seeded runs with all faults keep the contract", arguments: ActorWorkloadKind.allCases, [1, 3, 5])
-    func seeds(workload: ActorWorkloadKind, servers: Int) throws {
-        var options = ActorRunOptions(workload)
-        (options.servers, options.faultPhase) = (servers, .seconds(10))
+    private func options(_ workload: WorkloadKind, seconds: Int) throws -> RaftRunOptions {
+        var options = RaftRunOptions()
+        options.workload = try #require(workload.actorWorkload)
+        options.faultPhase = .seconds(seconds)
+        return options
+    }
+
+    @Test("seeded runs with all faults keep the contract", arguments: workloads, [1, 3, 5])
+    func seeds(workload: WorkloadKind, servers: Int) throws {
+        var options = try options(workload, seconds: 10)
+        options.nodes = servers
         for seed in testSeeds(from: UInt64(servers), count: 1) {
-            let report = try ActorRun.run(seed: seed, options)
+            let report = try RaftSimulation.run(seed: seed, options)
             #expect(report.faults > 0)
         }
     }
 
-    @Test("the same seed gives the same steps of a workload", arguments: ActorWorkloadKind.allCases)
-    func sameSteps(workload: ActorWorkloadKind) throws {
-        var options = ActorRunOptions(workload)
-        (options.isRepeated, options.faultPhase) = (true, .seconds(5))
-        _ = try ActorRun.run(seed: 2, options)
+    @Test("the same seed gives the same steps of a workload", arguments: workloads)
+    func sameSteps(workload: WorkloadKind) throws {
+        var options = try options(workload, seconds: 5)
+        options.isRepeated = true
+        _ = try RaftSimulation.run(seed: 2, options)
+    }
+
+    @Test("the scenario of a seed survives as text, and has faults that are aimed", arguments: workloads)
+    func text(workload: WorkloadKind) throws {
+        let options = try options(workload, seconds: 120)
+        var words: Set<Substring> = []
+        for seed in 0..<20 as Range<UInt64> {
+            let scenario = ClusterScenario(seed: seed, options)
+            #expect(try ClusterScenario(text: scenario.description) == scenario)
+            words.formUnion(scenario.description.split(whereSeparator: \.isWhitespace))
+        }
+        #expect(words.isSuperset(of: ["leader", "holder", "rot", "fill-disk", "stop", "join", "repair", "check"]))
+        #expect(words.contains("rollback") == (workload == .durable))
+    }
+
+    @Test(
+        "a scenario is refused if its workload lacks a fault or a server",
+        arguments: [
+            "> workload actors\n> at 1 wipe 1", "> at 1 wipe 1\n> workload durable", "> workload store\n> at 1 stop 1",
+            "> workload actors\n> at 1 kill 6", "> at 1 kill 4", "> at 1 kill 18446744073709551615",
+        ]
+    )
+    func refusal(lines: String) throws {
+        func read(_ lines: String) throws {
+            _ = try ClusterScenario(text: "> cluster 3 seed=1 milliseconds=9\n\(lines)\n> run")
+        }
+        try read("> workload actors\n> at 1 kill 5")
+        #expect(throws: (any Error).self) { try read(lines) }
+    }
+
+    @Test("a failed run shrinks to a scenario that repeats it")
+    func shrinking() throws {
+        var options = try options(.actors, seconds: 8)
+        options.actorBug = ActorBug.earlyEviction.rawValue
+        options.plan = try FaultPlan(text: "500 ms slow-disk 1 1 ms\n1500 ms isolate holder\n7000 ms kill 2")
+        let failure = try #require(throws: RaftRunFailure.self) { try RaftSimulation.run(seed: 1, options) }
+        let scenario = try ClusterScenario(text: "\(ClusterScenario.shrunk(from: failure, options, budget: 5))")
+        #expect(scenario.workload == .actors && "\(scenario.plan)" == "   1500 ms  isolate holder")
+        (options.plan, options.faultPhase) = (scenario.plan, scenario.faultPhase)
+        let again = #expect(throws: RaftRunFailure.self) { try RaftSimulation.run(seed: scenario.seed, options) }
+        #expect(again?.verdict == scenario.verdict)
     }
 }

@@ -43,7 +43,7 @@ final class BankLoad: Sendable {
             callers.call(on: program) { try await self.pay(payment, hasRequestID: true, $0, timeout: $1) }
         case 83...86: misuseRequestID(on: program, &random)
         case 87...96: for _ in 0..<2 { send(add(from: key, sentBy: program.process, &random), program) }
-        case 97, 98: hangs.hang(key, kind: Account.kind, for: ActorFault.duration(&random))
+        case 97, 98: hangs.hang(key, kind: Account.kind, for: random.hangTime())
         case 99: fillInbox(of: key, on: program, &random)
         default: flood(key, on: program, &random)
         }
@@ -74,7 +74,7 @@ final class BankLoad: Sendable {
 
     /// Asks one key more often than a server lets it wait. Half of the time, the key also hangs.
     private func flood(_ key: String, on program: DurableProgram, _ random: inout SimulationRandom) {
-        if random.oneIn(2) { hangs.hang(key, kind: Account.kind, for: ActorFault.duration(&random)) }
+        if random.oneIn(2) { hangs.hang(key, kind: Account.kind, for: random.hangTime()) }
         for _ in 0..<limits.router + 10 {
             guard !random.oneIn(4) else {
                 startPayment(from: key, on: program, &random)

@@ -20,59 +20,62 @@ extension Fault: CustomStringConvertible {
             "network \(faults.delay.lowerBound.microseconds)-\(faults.delay.upperBound.microseconds) us "
                 + "drop \(faults.dropsPerMille) duplicate \(faults.duplicatesPerMille) reorder \(faults.reordersPerMille) "
                 + "straggle \(faults.stragglersPerMille)"
-        case .cut(let from, let to): "cut \(from.rawValue) \(to.rawValue)"
-        case .isolate(let node): "isolate \(node.rawValue)"
-        case .shape(let shape, let node): "\(shape.rawValue) \(node.rawValue)"
+        case .cut(let from, let to): "cut \(from.word) \(to.word)"
+        case .isolate(let node): "isolate \(node.word)"
+        case .shape(let shape, let node): "\(shape.rawValue) \(node.word)"
         case .slowLink(let from, let to, let delay):
-            "slow-link \(from.rawValue) \(to.rawValue) \(delay.milliseconds) ms"
-        case .thinLinks(let node, let rate): "thin-links \(node.rawValue) \(rate) kbit/s"
-        case .disconnect(let one, let other): "disconnect \(one.rawValue) \(other.rawValue)"
+            "slow-link \(from.word) \(to.word) \(delay.milliseconds) ms"
+        case .thinLinks(let node, let rate): "thin-links \(node.word) \(rate) kbit/s"
+        case .disconnect(let one, let other): "disconnect \(one.word) \(other.word)"
         case .heal: "heal"
-        case .pause(let node, let duration): "pause \(node.rawValue) \(duration.milliseconds) ms"
-        case .busyWorkers(let node, let duration): "busy-workers \(node.rawValue) \(duration.milliseconds) ms"
-        case .kill(let node): "kill \(node.rawValue)"
-        case .powerCut(let node): "power-cut \(node.rawValue)"
-        case .restart(let node): "restart \(node.rawValue)"
-        case .clockRate(let node, let rate): "clock-rate \(node.rawValue) \(rate) ppm"
-        case .clockJump(let node, let duration): "clock-jump \(node.rawValue) \(duration.milliseconds) ms"
-        case .wrongClock(let node, let seconds): "wrong-clock \(node.rawValue) \(seconds) s"
-        case .failSync(let node): "fail-sync \(node.rawValue)"
-        case .failWrite(let node): "fail-write \(node.rawValue)"
-        case .failRead(let node): "fail-read \(node.rawValue)"
-        case .slowDisk(let node, let delay): "slow-disk \(node.rawValue) \(delay.milliseconds) ms"
-        case .hangDisk(let node, let duration): "hang-disk \(node.rawValue) \(duration.milliseconds) ms"
-        case .fillDisk(let node): "fill-disk \(node.rawValue)"
-        case .freeDisk(let node): "free-disk \(node.rawValue)"
-        case .rot(let node): "rot \(node.rawValue)"
-        case .rotIdentity(let node): "rot-identity \(node.rawValue)"
-        case .rotSnapshot(let node): "rot-snapshot \(node.rawValue)"
-        case .misdirectWrite(let node): "misdirect-write \(node.rawValue)"
-        case .loseWrites(let node): "lose-writes \(node.rawValue)"
-        case .oldCopy(let node): "old-copy \(node.rawValue)"
-        case .wipe(let node): "wipe \(node.rawValue)"
-        case .replace(let node): "replace \(node.rawValue)"
-        case .swap(let one, let other): "swap \(one.rawValue) \(other.rawValue)"
-        case .demote(let node): "demote \(node.rawValue)"
-        case .transfer(let node): "transfer \(node.rawValue)"
+        case .pause(let node, let duration): "pause \(node.word) \(duration.milliseconds) ms"
+        case .busyWorkers(let node, let duration): "busy-workers \(node.word) \(duration.milliseconds) ms"
+        case .kill(let node): "kill \(node.word)"
+        case .powerCut(let node): "power-cut \(node.word)"
+        case .restart(let node): "restart \(node.word)"
+        case .clockRate(let node, let rate): "clock-rate \(node.word) \(rate) ppm"
+        case .clockJump(let node, let duration): "clock-jump \(node.word) \(duration.milliseconds) ms"
+        case .wrongClock(let node, let seconds): "wrong-clock \(node.word) \(seconds) s"
+        case .failSync(let node): "fail-sync \(node.word)"
+        case .failWrite(let node): "fail-write \(node.word)"
+        case .failRead(let node): "fail-read \(node.word)"
+        case .slowDisk(let node, let delay): "slow-disk \(node.word) \(delay.milliseconds) ms"
+        case .hangDisk(let node, let duration): "hang-disk \(node.word) \(duration.milliseconds) ms"
+        case .fillDisk(let node): "fill-disk \(node.word)"
+        case .freeDisk(let node): "free-disk \(node.word)"
+        case .rot(let node): "rot \(node.word)"
+        case .rotIdentity(let node): "rot-identity \(node.word)"
+        case .rotSnapshot(let node): "rot-snapshot \(node.word)"
+        case .misdirectWrite(let node): "misdirect-write \(node.word)"
+        case .loseWrites(let node): "lose-writes \(node.word)"
+        case .oldCopy(let node): "old-copy \(node.word)"
+        case .wipe(let node): "wipe \(node.word)"
+        case .replace(let node): "replace \(node.word)"
+        case .swap(let one, let other): "swap \(one.word) \(other.word)"
+        case .demote(let node): "demote \(node.word)"
+        case .transfer(let node): "transfer \(node.word)"
+        case .deafen(let node): "deafen \(node.word)"
+        case .reboot(let node): "reboot \(node.word)"
+        case .blackout: "blackout"
+        case .stop(let node): "stop \(node.word)"
+        case .join(let seconds): "join \(seconds) s"
+        case .remove(let node): "remove \(node.word)"
+        case .switchBuild(let node): "switch-build \(node.word)"
+        case .rollback: "rollback"
+        case .repair: "repair"
+        case .check: "check"
         }
     }
 
     init?(words: [String]) {
-        if words[0] == "wrong-clock" {
-            guard words.count == 4, words[3] == "s", let node = UInt64(words[1]), let seconds = Int32(words[2]) else {
-                return nil
-            }
-            self = .wrongClock(NodeID(node), seconds: Int(seconds))
-            return
-        }
         guard words[0] != "network" else {
             guard words.count == 11, let faults = NetworkFaults(words: words) else { return nil }
             self = .network(faults)
             return
         }
-        let isMeasured = words.count >= 3 && ["ms", "ppm", "kbit/s"].contains(words.last)
+        let isMeasured = words.count >= 3 && ["s", "ms", "ppm", "kbit/s"].contains(words.last)
         let numbers = words.dropFirst().dropLast(isMeasured ? 2 : 0)
-        let nodes = numbers.compactMap { UInt64($0) }.map { NodeID($0) }
+        let nodes = numbers.compactMap(NodeID.init(word:))
         guard nodes.count == numbers.count,
             let fault = isMeasured ? Self(words[0], nodes, measure: words.suffix(2)) : Self(words[0], nodes)
         else { return nil }
@@ -104,6 +107,15 @@ extension Fault: CustomStringConvertible {
         case ("swap", 2): self = .swap(nodes[0], nodes[1])
         case ("demote", 1): self = .demote(nodes[0])
         case ("transfer", 1): self = .transfer(to: nodes[0])
+        case ("deafen", 1): self = .deafen(nodes[0])
+        case ("reboot", 1): self = .reboot(nodes[0])
+        case ("blackout", 0): self = .blackout
+        case ("stop", 1): self = .stop(nodes[0])
+        case ("remove", 1): self = .remove(nodes[0])
+        case ("switch-build", 1): self = .switchBuild(nodes[0])
+        case ("rollback", 0): self = .rollback
+        case ("repair", 0): self = .repair
+        case ("check", 0): self = .check
         default:
             guard nodes.count == 1, let shape = LinkShape(rawValue: name) else { return nil }
             self = .shape(shape, nodes[0])
@@ -112,6 +124,14 @@ extension Fault: CustomStringConvertible {
 
     private init?(_ name: String, _ nodes: [NodeID], measure: ArraySlice<String>) {
         guard let unit = measure.last, let number = measure.first.flatMap({ Int64($0) }) else { return nil }
+        if unit == "s", let seconds = Int32(exactly: number).map(Int.init) {
+            switch (name, nodes.count) {
+            case ("wrong-clock", 1): self = .wrongClock(nodes[0], seconds: seconds)
+            case ("join", 0): self = .join(seconds: seconds)
+            default: return nil
+            }
+            return
+        }
         if name == "clock-rate", nodes.count == 1, unit == "ppm" {
             guard (-100_000...100_000).contains(number) else { return nil }
             self = .clockRate(nodes[0], partsPerMillion: Int(number))
@@ -132,6 +152,16 @@ extension Fault: CustomStringConvertible {
         case ("hang-disk", 1): self = .hangDisk(nodes[0], .milliseconds(number))
         default: return nil
         }
+    }
+}
+
+extension NodeID {
+    fileprivate var word: String { self == .leader ? "leader" : self == .holder ? "holder" : "\(rawValue)" }
+
+    fileprivate init?(word: String) {
+        let numbered = UInt64(word).map { NodeID($0) }.flatMap { $0.isAim ? nil : $0 }
+        guard let place = numbered ?? [.leader, .holder].first(where: { $0.word == word }) else { return nil }
+        self = place
     }
 }
 

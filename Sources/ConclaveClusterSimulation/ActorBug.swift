@@ -1,22 +1,12 @@
 package import ConclaveSimulation
 
-/// The programs that `ActorRun` runs on a simulated `ActorCluster`.
-package enum ActorWorkloadKind: String, CaseIterable, Sendable {
-    /// References, groups, names and singletons.
-    case actors
-    /// Durable actors, with sends, timers, request ids, overload and two builds.
-    case durable
-
-    package var bugs: [ActorBug] { ActorBug.allCases.filter { $0.workload == self } }
-}
-
 /// Known bugs of an actor cluster, which the workloads' checkers must catch.
 package enum ActorBug: String, CaseIterable, Sendable {
     case twiceAfterReconnect, lostMonitor, earlyEviction, ignoredGap
     case noEpochCheck, earlyReply, uncheckedRead, sendOutsideCommit
     case lateCall, ownClock, timerFirst, sharedRoom
 
-    package var workload: ActorWorkloadKind {
+    package var workload: WorkloadKind {
         switch self {
         case .twiceAfterReconnect, .lostMonitor, .earlyEviction, .ignoredGap: .actors
         case .noEpochCheck, .earlyReply, .uncheckedRead, .sendOutsideCommit: .durable
@@ -39,23 +29,26 @@ package enum ActorBug: String, CaseIterable, Sendable {
         case .sharedRoom: "while another key hangs"
         }
     }
+
+    /// How many seeds `find` tries.
+    package static let seedLimit: UInt64 = 300
+
+    /// Plants the bug, and returns the first run that shows it. Nil if the checkers miss it.
+    package func find() -> RaftRunFailure? {
+        var options = RaftRunOptions()
+        (options.workload, options.actorBug) = (workload.actorWorkload ?? options.workload, rawValue)
+        for seed in 0..<Self.seedLimit {
+            do { _ = try RaftSimulation.run(seed: seed, options) } catch {
+                if error.complaint.contains(symptom) { return error }
+            }
+        }
+        return nil
+    }
 }
 
-package struct ActorRunOptions: Sendable {
-    package var workload: ActorWorkloadKind
-    /// The number of founders. With the profile `all`, servers join and leave.
-    package var servers = 3
-    package var profile = FaultProfile.all
-    /// How long faults and repairs alternate, in virtual time.
-    package var faultPhase = Duration.seconds(30)
-    /// Whether each seed runs twice, and fails if the steps differ.
-    package var isRepeated = false
-    package var bug: ActorBug?
-
-    package init(_ workload: ActorWorkloadKind) { self.workload = workload }
-
-    package init(planting bug: ActorBug) {
-        workload = bug.workload
-        self.bug = bug
+extension WorkloadKind {
+    /// Nil for the store and the registers.
+    package var actorWorkload: (any SeededWorkload.Type)? {
+        self == .actors ? RemoteWorkload.self : self == .durable ? DurableWorkload.self : nil
     }
 }

@@ -1,8 +1,9 @@
 internal import Conclave
-internal import ConclaveActorSimulation
+package import ConclaveActorSimulation
 package import RaftCore
 
 /// A fault or a repair. A `NodeID` names a slot in the cluster, counted from 1, and refers to its current server.
+/// The slots `leader` and `holder` find their server when the fault happens.
 package enum Fault: Hashable, Sendable {
     // Network
 
@@ -10,6 +11,8 @@ package enum Fault: Hashable, Sendable {
     /// Discards traffic from one server to another. Neither notices: the connection is half open.
     case cut(from: NodeID, to: NodeID)
     case isolate(NodeID)
+    /// Discards all traffic to a server, which can still send.
+    case deafen(NodeID)
     /// Leaves only the links of the shape, which starts at this server.
     case shape(LinkShape, NodeID)
     case slowLink(from: NodeID, to: NodeID, Duration)
@@ -29,6 +32,10 @@ package enum Fault: Hashable, Sendable {
     /// Cuts a server's power, which may lose any unsynced write.
     case powerCut(NodeID)
     case restart(NodeID)
+    /// Cuts a server's power, and restarts it at once.
+    case reboot(NodeID)
+    /// Cuts the power of all servers.
+    case blackout
     case clockRate(NodeID, partsPerMillion: Int)
     case clockJump(NodeID, Duration)
     /// Sets a server's time of day ahead of the true time, or behind it. 0 corrects it.
@@ -68,6 +75,34 @@ package enum Fault: Hashable, Sendable {
     /// Operators demote a server and promote it again up to 3 s later.
     case demote(NodeID)
     case transfer(to: NodeID)
+
+    // Actor clusters
+
+    /// Begins a graceful stop, which moves the server's actors.
+    case stop(NodeID)
+    /// Operators add a server, whose time of day is this far ahead.
+    case join(seconds: Int)
+    case remove(NodeID)
+    /// Restarts a server with the other build of its program.
+    case switchBuild(NodeID)
+    /// Restarts all servers with the old build.
+    case rollback
+
+    // Repairs
+
+    /// Ends the earlier faults of links, disks and clock rates, and restarts the servers that faults have ended.
+    case repair
+    /// Repairs, and waits until the workload finds that everything works. The plan's time stands still meanwhile.
+    case check
+}
+
+extension NodeID {
+    /// In a fault: the leader, or else any running server.
+    static let leader = NodeID(.max)
+    /// In a fault: a server that runs a singleton under its lease, or else the leader.
+    static let holder = NodeID(.max - 1)
+
+    var isAim: Bool { self == .leader || self == .holder }
 }
 
 /// The links that are left in a partition. The shape starts at one server, and the others follow in order.
@@ -125,15 +160,17 @@ package struct FaultPlan: Hashable, Sendable {
         using random: inout SimulationRandom
     ) {
         steps = []
-        if knobs.weights[.network] != nil { steps.append(Step(time: .zero, fault: .network(.swarm(using: &random)))) }
+        if knobs.weights[.network] != nil, knobs.lease == nil {
+            steps.append(Step(time: .zero, fault: .network(.swarm(using: &random))))
+        }
         let kinds = FaultKind.allCases.flatMap { Array(repeating: $0, count: knobs.weights[$0] ?? 0) }
         guard !kinds.isEmpty else { return }
-        var time = Duration.zero
+        var (time, last) = (Duration.zero, FaultKind.check)
         while true {
-            time += knobs.interval.draw(&random)
+            time += knobs.wait(after: last, &random)
             guard time < end else { return }
-            let kind = kinds.randomElement(using: &random) ?? .heal
-            steps.append(Step(time: time, fault: Self.draw(kind, knobs, nodes, using: &random)))
+            last = knobs.repair(after: last, &random) ?? kinds.randomElement(using: &random) ?? .heal
+            steps.append(Step(time: time, fault: Self.draw(last, knobs, nodes, left: end - time, using: &random)))
         }
     }
 
@@ -141,20 +178,25 @@ package struct FaultPlan: Hashable, Sendable {
         _ kind: FaultKind,
         _ knobs: FaultKnobs,
         _ nodes: [NodeID],
+        left: Duration,
         using random: inout SimulationRandom
     ) -> Fault {
-        let node = nodes.randomElement(using: &random) ?? nodes[0]
+        let node = knobs.aim(&random) ?? nodes.randomElement(using: &random) ?? nodes[0]
         let other = nodes.filter { $0 != node }.randomElement(using: &random) ?? node
+        func length(_ range: ClosedRange<Duration>) -> Duration {
+            knobs.span(&random).map { min($0, .milliseconds(left.milliseconds)) } ?? range.draw(&random)
+        }
+        func shift() -> Int { knobs.clockShiftsSeconds.randomElement(using: &random) ?? 0 }
         switch kind {
         case .network: return .network(.swarm(using: &random))
         case .cut: return .cut(from: node, to: other)
-        case .isolate: return .isolate(node)
+        case .isolate, .longPartition: return .isolate(node)
         case .shape: return .shape(LinkShape.allCases.randomElement(using: &random) ?? .hub, node)
         case .slowLink: return .slowLink(from: node, to: other, knobs.slowLink.draw(&random))
         case .thinLinks: return .thinLinks(node, kilobitsPerSecond: knobs.thinLinks.randomElement(using: &random) ?? 64)
         case .disconnect: return .disconnect(node, other)
         case .heal: return .heal
-        case .pause: return .pause(node, knobs.pause.draw(&random))
+        case .pause: return .pause(node, length(knobs.pause))
         case .kill: return .kill(node)
         case .powerCut: return .powerCut(node)
         case .restart: return .restart(node)
@@ -165,7 +207,7 @@ package struct FaultPlan: Hashable, Sendable {
         case .failWrite: return .failWrite(node)
         case .failRead: return .failRead(node)
         case .slowDisk: return .slowDisk(node, knobs.slowDisk.draw(&random))
-        case .hangDisk: return .hangDisk(node, knobs.hangDisk.draw(&random))
+        case .hangDisk: return .hangDisk(node, length(knobs.hangDisk))
         case .fillDisk: return .fillDisk(node)
         case .freeDisk: return .freeDisk(node)
         case .rot: return .rot(node)
@@ -179,6 +221,19 @@ package struct FaultPlan: Hashable, Sendable {
         case .swap: return .swap(node, other)
         case .demote: return .demote(node)
         case .transfer: return .transfer(to: node)
+        case .deafen: return .deafen(node)
+        case .distantLinks: return .network(.distant)
+        case .busyWorkers: return .busyWorkers(node, length(knobs.pause))
+        case .wrongClock: return .wrongClock(node, seconds: shift())
+        case .reboot: return .reboot(node)
+        case .blackout: return .blackout
+        case .stop: return .stop(node)
+        case .join: return .join(seconds: shift())
+        case .remove: return .remove(node)
+        case .switchBuild: return .switchBuild(node)
+        case .rollback: return .rollback
+        case .repair: return .repair
+        case .check: return .check
         }
     }
 }

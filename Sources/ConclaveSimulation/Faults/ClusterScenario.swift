@@ -92,12 +92,15 @@ extension ClusterScenario: CustomStringConvertible {
         case ("cluster", _): try readCluster(words.dropFirst(), line: line)
         case ("workload", 2) where workload == .register:
             guard let kind = WorkloadKind(rawValue: words[1]) else {
-                throw TextError(line: line, "there is no workload '\(words[1].excerpt)'; use store or register")
+                throw TextError(line: line, "there is no workload '\(words[1].excerpt)'; use \(WorkloadKind.names)")
+            }
+            guard plan.steps.allSatisfy({ $0.fault.isPossible(in: kind) }) else {
+                throw TextError(line: line, "the workload \(kind.rawValue) lacks a fault above it; remove that fault")
             }
             workload = kind
         case ("plant", 2) where planted == nil:
             planted = PlantedBug.allCases.first { $0.rawValue.folded == words[1] }?.rawValue ?? words[1]
-        case ("at", 2...): try plan.append(Array(words.dropFirst()), line: line, for: options)
+        case ("at", 2...): try plan.append(Array(words.dropFirst()), line: line, for: options, workload)
         case ("run", 1): break
         default:
             let command = words.joined(separator: " ").excerpt

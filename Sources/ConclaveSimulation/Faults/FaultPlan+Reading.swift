@@ -15,12 +15,17 @@ extension FaultPlan {
             guard words[0].utf8.first != UInt8(ascii: ">") else {
                 throw line.error("this is a command of a scenario, not a line of a plan such as '1000 ms kill 1'")
             }
-            try append(words, line: line.number, for: options)
+            try append(words, line: line.number, for: options, options?.workload.kind ?? .register)
         }
     }
 
     /// Adds a time and a fault: `1250 ms kill 1`, `1.25s kill 1` or `1250 kill 1`.
-    mutating func append(_ words: [String], line: Int, for options: RaftRunOptions?) throws(TextError) {
+    mutating func append(
+        _ words: [String],
+        line: Int,
+        for options: RaftRunOptions?,
+        _ workload: WorkloadKind
+    ) throws(TextError) {
         let words = words.flatMap(Self.separatingUnit)
         let timeWords = words.prefix(words.count > 1 && Quantity.isUnit(words[1]) ? 2 : 1)
         let timeText = timeWords.joined(separator: " ")
@@ -41,11 +46,12 @@ extension FaultPlan {
             throw TextError(line: line, "\(timeText) is earlier than the fault above it; sort the faults by time")
         }
         if let options {
-            if let place = fault.places.first(where: { $0.rawValue == 0 || $0.rawValue > options.nodes }) {
-                throw TextError(
-                    line: line,
-                    "there is no server \(place.rawValue); the servers are 1 to \(options.nodes)"
-                )
+            guard fault.isPossible(in: workload) else {
+                throw TextError(line: line, "the workload \(workload.rawValue) has no fault '\(fault)'; remove it")
+            }
+            let count = workload.placeCount(founders: options.nodes)
+            if let place = fault.places.first(where: { !$0.isAim && ($0.rawValue == 0 || $0.rawValue > count) }) {
+                throw TextError(line: line, "there is no server \(place.rawValue); the servers are 1 to \(count)")
             }
             // The seed of a single server has no other one to choose.
             guard options.nodes == 1 || Set(fault.places).count == fault.places.count else {
@@ -78,10 +84,21 @@ extension RaftRunOptions {
 }
 
 extension Fault {
-    /// The servers that the fault names.
-    fileprivate var places: [NodeID] {
+    /// An actor cluster has other operators. They replace no servers, and its leases allow no jump of a clock.
+    func isPossible(in workload: WorkloadKind) -> Bool {
         switch self {
-        case .network, .heal: []
+        case .stop, .join, .remove, .switchBuild, .rollback, .check: workload.isActorCluster
+        case .clockJump, .failSync, .failWrite, .failRead, .rotSnapshot, .misdirectWrite, .loseWrites, .oldCopy, .wipe,
+            .replace, .swap, .demote, .transfer:
+            !workload.isActorCluster
+        default: true
+        }
+    }
+
+    /// The servers that the fault names.
+    var places: [NodeID] {
+        switch self {
+        case .network, .heal, .blackout, .join, .rollback, .repair, .check: []
         case .cut(let one, let other), .slowLink(let one, let other, _), .disconnect(let one, let other),
             .swap(let one, let other):
             [one, other]
@@ -91,7 +108,8 @@ extension Fault {
             .failRead(let place), .slowDisk(let place, _), .hangDisk(let place, _), .fillDisk(let place),
             .freeDisk(let place), .rot(let place), .rotIdentity(let place), .rotSnapshot(let place),
             .misdirectWrite(let place), .loseWrites(let place), .oldCopy(let place), .wipe(let place),
-            .replace(let place), .demote(let place), .transfer(let place), .busyWorkers(let place, _):
+            .replace(let place), .demote(let place), .transfer(let place), .busyWorkers(let place, _),
+            .deafen(let place), .reboot(let place), .stop(let place), .remove(let place), .switchBuild(let place):
             [place]
         }
     }

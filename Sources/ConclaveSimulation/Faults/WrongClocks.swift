@@ -15,9 +15,10 @@ final class WrongClocks: Sendable {
     /// Has every server whose clock was ever wrong, because others may still remember that clock.
     private let shifts = Mutex<[NodeID: Int64]>([:])
 
-    init(_ simulation: Simulation, nodes: Int) {
+    /// - Parameter start: the true time at which the simulation starts.
+    init(_ simulation: Simulation, nodes: Int, start: Int64 = 0) {
         bound = (nodes - 1) / 2
-        trueTime = { [weak simulation] in Int64(simulation?.time.microseconds ?? 0) }
+        trueTime = { [weak simulation] in start + Int64(simulation?.time.microseconds ?? 0) }
         fail = { [weak simulation] in simulation?.fail($0) }
     }
 
@@ -30,9 +31,15 @@ final class WrongClocks: Sendable {
         }
     }
 
-    /// A clock for a server that starts. Its monotonic clock is exact.
-    func clock(of id: NodeID) -> AgreedClock {
-        AgreedClock(timeOfDay: { [self] in trueTime() + (shifts.withLock { $0[id] } ?? 0) }, monotonic: trueTime)
+    /// Like `shift`, but the caller keeps the wrong clocks a minority.
+    func set(_ id: NodeID, seconds: Int) { shifts.withLock { $0[id] = Int64(seconds) * 1_000_000 } }
+
+    /// A clock for a server that starts. Its time of day counts from `epoch`, and its monotonic clock is exact.
+    func clock(of id: NodeID, epoch: Int64 = 0) -> AgreedClock {
+        AgreedClock(
+            timeOfDay: { [self] in epoch + trueTime() + (shifts.withLock { $0[id] } ?? 0) },
+            monotonic: trueTime
+        )
     }
 
     func check(stamp: Int64, of id: NodeID) {
