@@ -94,7 +94,7 @@ let package = Package(
                 "PlantedBugs", "RaftCore",
             ]
         ),
-        // Programs for a simulated actor cluster, with their faults and checkers.
+        // Programs for a simulated actor cluster, with their operators and checkers.
         .target(name: "ConclaveClusterSimulation", dependencies: ["ConclaveCluster", "ConclaveSimulation"]),
         // The HTML, CSS and JavaScript of the live page, embedded by the C compiler.
         .target(name: "PageAssets", exclude: ["Web"]),

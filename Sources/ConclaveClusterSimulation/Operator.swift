@@ -117,8 +117,8 @@ final class Operator<Program: Sendable> {
 
     // MARK: Membership
 
-    /// Does nothing while a change is under way, a log is damaged, or the cluster is smaller than at its start. If wrong
-    /// clocks would no longer be a minority, removes a server with a wrong clock instead.
+    /// Does nothing while a change is under way, a log is damaged, or the cluster is smaller than at its start.
+    /// If wrong clocks would no longer be a minority, removes a server with a wrong clock instead.
     private func remove(_ server: NodeID) {
         guard change == nil, members.count >= max(2, founderCount), servers.isWhole else { return }
         change = (.remove(2 * wrongClocks.count < members.count - 1 ? server : wrongClocks[0]), nil)

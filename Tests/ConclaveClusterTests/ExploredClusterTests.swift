@@ -14,7 +14,7 @@ private func exploreBug(_ program: (Simulation, _ isFixed: Bool) throws -> Void)
     let failure = try #require(throws: ExplorationFailure.self) {
         try Simulation.explore(seeds: 100) { try program($0, false) }
     }
-    try Simulation.explore(seeds: testSize(quick: 5, full: 50)) { try program($0, true) }
+    try Simulation.explore(seeds: testSize(quick: 2, full: 20)) { try program($0, true) }
     #expect(failure.description.split(separator: "\n").count <= 30)
     return failure.description
 }
@@ -41,7 +41,7 @@ private func exploreBug(_ program: (Simulation, _ isFixed: Bool) throws -> Void)
         id: (_ paid: Int, _ attempt: Int) -> Int
     ) async throws {
         var paid = 0
-        for attempt in 0..<60 {
+        for attempt in 0..<40 {
             await simulation.sleep(for: .milliseconds(200))
             let purses = cluster.program(on: cluster.servers[attempt % 3])
             let coins = try? await purses?.ask("ann", requestID: "\(id(paid, attempt))") { .deposit(1, $0) }

@@ -77,8 +77,9 @@ extension FaultTarget {
         guard fault == .repair || fault == .check else {
             var servers = fault.places.compactMap(id)
             guard servers.count == fault.places.count else { return nil }
-            if servers.count == 2, servers[0] == servers[1], fault.places[0].isAim {
-                servers[1] = places.first { $0 != servers[0] } ?? servers[0]
+            // Two places can mean one server. An aim then keeps it, and the other place gets another server.
+            if Set(servers).count < Set(fault.places).count, let other = places.first(where: { $0 != servers[0] }) {
+                servers[fault.places[1].isAim ? 0 : 1] = other
             }
             return apply(fault, to: servers)
         }

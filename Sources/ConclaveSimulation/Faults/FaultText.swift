@@ -82,44 +82,23 @@ extension Fault: CustomStringConvertible {
         self = fault
     }
 
+    /// Each fault without a measure, for the given places.
+    private static func plain(_ one: NodeID, _ other: NodeID) -> [Fault] {
+        [
+            .heal, .blackout, .rollback, .repair, .check, .cut(from: one, to: other), .disconnect(one, other),
+            .swap(one, other), .isolate(one), .deafen(one), .kill(one), .powerCut(one), .restart(one), .reboot(one),
+            .failSync(one), .failWrite(one), .failRead(one), .fillDisk(one), .freeDisk(one), .rot(one),
+            .rotIdentity(one), .rotSnapshot(one), .misdirectWrite(one), .loseWrites(one), .oldCopy(one), .wipe(one),
+            .replace(one), .demote(one), .transfer(to: one), .stop(one), .remove(one), .switchBuild(one),
+        ] + LinkShape.allCases.map { .shape($0, one) }
+    }
+
+    private static let plainNames = plain(.leader, .leader).map { String($0.description.prefix { $0 != " " }) }
+
     private init?(_ name: String, _ nodes: [NodeID]) {
-        switch (name, nodes.count) {
-        case ("heal", 0): self = .heal
-        case ("cut", 2): self = .cut(from: nodes[0], to: nodes[1])
-        case ("disconnect", 2): self = .disconnect(nodes[0], nodes[1])
-        case ("isolate", 1): self = .isolate(nodes[0])
-        case ("kill", 1): self = .kill(nodes[0])
-        case ("power-cut", 1): self = .powerCut(nodes[0])
-        case ("restart", 1): self = .restart(nodes[0])
-        case ("fail-sync", 1): self = .failSync(nodes[0])
-        case ("fail-write", 1): self = .failWrite(nodes[0])
-        case ("fail-read", 1): self = .failRead(nodes[0])
-        case ("fill-disk", 1): self = .fillDisk(nodes[0])
-        case ("free-disk", 1): self = .freeDisk(nodes[0])
-        case ("rot", 1): self = .rot(nodes[0])
-        case ("rot-identity", 1): self = .rotIdentity(nodes[0])
-        case ("rot-snapshot", 1): self = .rotSnapshot(nodes[0])
-        case ("misdirect-write", 1): self = .misdirectWrite(nodes[0])
-        case ("lose-writes", 1): self = .loseWrites(nodes[0])
-        case ("old-copy", 1): self = .oldCopy(nodes[0])
-        case ("wipe", 1): self = .wipe(nodes[0])
-        case ("replace", 1): self = .replace(nodes[0])
-        case ("swap", 2): self = .swap(nodes[0], nodes[1])
-        case ("demote", 1): self = .demote(nodes[0])
-        case ("transfer", 1): self = .transfer(to: nodes[0])
-        case ("deafen", 1): self = .deafen(nodes[0])
-        case ("reboot", 1): self = .reboot(nodes[0])
-        case ("blackout", 0): self = .blackout
-        case ("stop", 1): self = .stop(nodes[0])
-        case ("remove", 1): self = .remove(nodes[0])
-        case ("switch-build", 1): self = .switchBuild(nodes[0])
-        case ("rollback", 0): self = .rollback
-        case ("repair", 0): self = .repair
-        case ("check", 0): self = .check
-        default:
-            guard nodes.count == 1, let shape = LinkShape(rawValue: name) else { return nil }
-            self = .shape(shape, nodes[0])
-        }
+        guard let index = Self.plainNames.firstIndex(of: name) else { return nil }
+        self = Self.plain(nodes.first ?? .leader, nodes.last ?? .leader)[index]
+        guard places == nodes else { return nil }
     }
 
     private init?(_ name: String, _ nodes: [NodeID], measure: ArraySlice<String>) {

@@ -43,7 +43,7 @@ extension RaftWorld: FaultTarget {
         }
     }
 
-    /// The zero-based place; -1 if there is none.
+    /// The zero-based place; -1 if an aimed fault finds no running server.
     func number(of place: NodeID) -> Int { id(place).flatMap(places.firstIndex) ?? -1 }
 
     // MARK: Losing acknowledged data
