@@ -5,9 +5,9 @@ internal import Conclave
 extension SimulatedWorld {
     /// Adds a line such as `test submits add(1) to node-2` to the story of an explored run.
     package func tellCall(_ verb: String, _ argument: Any, to target: String) {
-        guard locked({ $0.isTelling }) else { return }
+        guard locked({ $0.recordsStory }) else { return }
         let text = "\(verb) \(messageText(argument)) to \(target)"
-        locked { $0.tell(.event(of: $0.explored?.running ?? Cast.test), text, isVisible: true) }
+        locked { $0.addToStory(.event(of: $0.explored?.running ?? Participants.test), text) }
     }
 
     /// Keeps what `body` sends out of the story. No other step runs between these sends.
