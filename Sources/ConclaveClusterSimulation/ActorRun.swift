@@ -45,10 +45,9 @@ extension ActorWorkload {
             try? simulation.advance(by: .seconds(1))
         }
         // Each check adds to the plan's time.
-        try simulation.run(deadline: options.faultPhase + .seconds(3_600 + 60 * plan.steps.count)) {
+        let faults = try simulation.run(deadline: options.faultPhase + .seconds(3_600 + 60 * plan.steps.count)) {
             try await Rounds(self, servers, runState).run(plan, for: options.faultPhase)
         }
-        let faults = plan.steps.count { $0.fault != .repair && $0.fault != .check }
         return servers.report(operations: runState.operationCount, faults: faults)
     }
 }
@@ -73,7 +72,8 @@ private final class Rounds<Workload: ActorWorkload> {
         random = runState.simulation.makeRandom()
     }
 
-    func run(_ plan: FaultPlan, for duration: Duration) async throws {
+    /// Returns the number of faults that had an effect.
+    func run(_ plan: FaultPlan, for duration: Duration) async throws -> Int {
         if Workload.startUpTime > .zero { await pass(Workload.startUpTime) }
         let last = FaultPlan.Step(time: max(duration, plan.steps.last?.time ?? .zero), fault: .check)
         let (seed, steps) = (random.next(), plan.steps + [last])
@@ -85,6 +85,7 @@ private final class Rounds<Workload: ActorWorkload> {
             try person.inject(step.fault)
             if step.fault == .check { try await recover() }
         }
+        return person.faultCount
     }
 
     // MARK: Load

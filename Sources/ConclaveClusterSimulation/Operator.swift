@@ -31,6 +31,8 @@ final class Operator<Program: Sendable> {
     ///
     /// Invariant: they are a minority of the voters. So there is at most one, because the voters can shrink to three.
     private var wrongClocks: [NodeID] = []
+    /// The faults that had an effect on the cluster, without the operators' own changes.
+    private(set) var faultCount = 0
 
     init(_ servers: SimulatedActorCluster<Program>, _ runState: RunState) {
         (self.servers, self.runState) = (servers, runState)
@@ -66,8 +68,9 @@ final class Operator<Program: Sendable> {
         case .rot: guard change == nil else { return }
         default: break
         }
-        if let text = servers.suffer(fault) { runState.note(text) }
-        if fault == .repair || fault == .check { restartAll() }
+        let text = servers.suffer(fault)
+        if let text { runState.note(text) }
+        if fault == .repair || fault == .check { restartAll() } else if text != nil { faultCount += 1 }
     }
 
     // MARK: Processes

@@ -85,7 +85,7 @@ public final class SimulatedActorCluster<Program: Sendable>: Sendable {
         return host
     }
 
-    /// Injects random faults from now on, and returns at once. All of them have healed after `duration`.
+    /// Injects random faults from now on, and returns at once. All have healed after `duration`, at most a day.
     ///
     /// Servers crash, lose power, pause and stop gracefully. Disks are slow, hung or full, and a minority of the logs
     /// is damaged. Clocks drift. Links are cut, thin or lossy. Most faults hit the leader or a server with a singleton,
@@ -100,10 +100,16 @@ public final class SimulatedActorCluster<Program: Sendable>: Sendable {
     // MARK: Processes
 
     /// Kills a server's process if it is running, keeping all its disk writes.
-    public func kill(_ server: NodeID) { actorHost(server).server?.kill() }
+    public func kill(_ server: NodeID) {
+        keepDown(server)
+        actorHost(server).server?.kill()
+    }
 
     /// Cuts a server's power if it is running, which may lose any unsynced write.
-    public func cutPower(_ server: NodeID) { actorHost(server).server?.cutPower() }
+    public func cutPower(_ server: NodeID) {
+        keepDown(server)
+        actorHost(server).server?.cutPower()
+    }
 
     /// Stops a running server gracefully, and then ends its process. Call this in the body of `Simulation.run`.
     public func stop(_ server: NodeID) async {

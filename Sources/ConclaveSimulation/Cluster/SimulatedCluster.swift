@@ -19,6 +19,7 @@ public final class SimulatedCluster<Machine: StateMachine>: Sendable {
     /// All nodes, each of which is a voter.
     public let nodes: [NodeID]
     let site: ClusterSite
+    private let usesLeaseReads: Bool
     private let servers: [NodeID: SimulatedServer<Replica>]
     typealias Replica = ComparedMachine<Machine>
 
@@ -55,6 +56,7 @@ public final class SimulatedCluster<Machine: StateMachine>: Sendable {
         nodes = (1...count).map { NodeID(UInt64($0)) }
         var options = ConsensusOptions()
         configure(&options)
+        usesLeaseReads = options.timing.leaseDriftPercent != nil
         site = ClusterSite(simulation, linkPatience: options.linkPatience)
         let comparison = ReplicaComparison<Machine>(site)
         var servers: [NodeID: SimulatedServer<Replica>] = [:]
@@ -174,7 +176,7 @@ extension SimulatedCluster: FaultTarget {
 }
 
 extension SimulatedCluster {
-    /// Injects random faults from now on, and returns at once. All of them have healed after `duration`.
+    /// Injects random faults from now on, and returns at once. All have healed after `duration`, at most a day.
     ///
     /// Nodes crash, lose power and pause. Disks are slow, hung or full, and a minority of the logs is damaged. Clocks
     /// drift. Links are cut, thin or lossy. Most faults hit the leader. A repair of the network also repairs the links
@@ -182,7 +184,9 @@ extension SimulatedCluster {
     ///
     /// `Simulation.explore` removes the faults that a failure does not need, and reports the others.
     public func injectFaults(for duration: Duration) {
-        startFaults(FaultKind.survivable, for: duration, lease: .seconds(1))
+        // The options may promise a smaller drift than that of the faults.
+        let weights = FaultKind.survivable.filter { $0.key != .clockRate || !usesLeaseReads }
+        startFaults(weights, for: duration, lease: .seconds(1))
     }
 
     /// The machine of a node, to pause it, slow its disk or change its clock. To crash it, use `kill` or `cutPower`.
@@ -225,10 +229,16 @@ extension SimulatedCluster {
     }
 
     /// Kills a node's process if it is running, keeping all its disk writes.
-    public func kill(_ node: NodeID) { member(node).kill() }
+    public func kill(_ node: NodeID) {
+        keepDown(node)
+        member(node).kill()
+    }
 
     /// Cuts a node's power if it is running, which may lose any unsynced write.
-    public func cutPower(_ node: NodeID) { member(node).cutPower() }
+    public func cutPower(_ node: NodeID) {
+        keepDown(node)
+        member(node).cutPower()
+    }
 
     /// Restarts a node from its disk, unless it is already running.
     ///

@@ -65,6 +65,9 @@ package struct FaultKnobs: Hashable, Sendable {
     /// intervals, half of the faults are followed by a repair, and most hit the leader or the holder of a lease.
     private(set) var lease: Duration?
 
+    /// The largest error of a clock's rate under leases, in millionths. Two clocks then differ by less than a tenth.
+    static let leaseDrift = 45_000
+
     package init() {}
 
     package init(_ profile: FaultProfile, using random: inout SimulationRandom) {
@@ -77,8 +80,6 @@ package struct FaultKnobs: Hashable, Sendable {
     /// half of the kinds.
     package init(_ weights: [FaultKind: Int], lease: Duration, using random: inout SimulationRandom) {
         (self.weights, self.lease) = (weights, lease)
-        // Leases allow two clocks to differ by less than a tenth.
-        clockRate = -45_000...45_000
         thinLinks = (0...7).map { 20 << $0 }
         guard Bool.random(using: &random) else { return }
         let some = Set(FaultKind.allCases.filter { _ in Bool.random(using: &random) })

@@ -84,10 +84,16 @@ extension RaftRunOptions {
 }
 
 extension Fault {
-    /// An actor cluster has other operators. They replace no servers, and its leases allow no jump of a clock.
+    /// An actor cluster has other operators, which replace no servers. Its clocks must keep the cluster's contract,
+    /// and a stall must end well before a check gives up.
     func isPossible(in workload: WorkloadKind) -> Bool {
         switch self {
-        case .stop, .join, .remove, .switchBuild, .rollback, .check: workload.isActorCluster
+        case .join(let seconds): workload.isActorCluster && seconds >= 0
+        case .wrongClock(_, let seconds): !workload.isActorCluster || seconds >= 0
+        case .clockRate(_, let rate): !workload.isActorCluster || abs(rate) <= FaultKnobs.leaseDrift
+        case .pause(_, let length), .busyWorkers(_, let length), .hangDisk(_, let length):
+            !workload.isActorCluster || length <= .seconds(30)
+        case .stop, .remove, .switchBuild, .rollback, .check: workload.isActorCluster
         case .clockJump, .failSync, .failWrite, .failRead, .rotSnapshot, .misdirectWrite, .loseWrites, .oldCopy, .wipe,
             .replace, .swap, .demote, .transfer:
             !workload.isActorCluster

@@ -164,13 +164,18 @@ package struct FaultPlan: Hashable, Sendable {
             steps.append(Step(time: .zero, fault: .network(.swarm(using: &random))))
         }
         let kinds = FaultKind.allCases.flatMap { Array(repeating: $0, count: knobs.weights[$0] ?? 0) }
-        guard !kinds.isEmpty else { return }
+        guard !kinds.isEmpty || knobs.hasChecks else { return }
         var (time, last) = (Duration.zero, FaultKind.check)
         while true {
             time += knobs.wait(after: last, &random)
             guard time < end else { return }
             last = knobs.repair(after: last, &random) ?? kinds.randomElement(using: &random) ?? .heal
-            steps.append(Step(time: time, fault: Self.draw(last, knobs, nodes, left: end - time, using: &random)))
+            let fault = Self.draw(last, knobs, nodes, left: end - time, using: &random)
+            // Only the largest difference between clocks tests the margin of a lease.
+            if knobs.lease != nil, case .clockRate(_, let rate) = fault {
+                steps += nodes.map { Step(time: time, fault: .clockRate($0, partsPerMillion: -rate)) }
+            }
+            steps.append(Step(time: time, fault: fault))
         }
     }
 
@@ -200,6 +205,8 @@ package struct FaultPlan: Hashable, Sendable {
         case .kill: return .kill(node)
         case .powerCut: return .powerCut(node)
         case .restart: return .restart(node)
+        case .clockRate where knobs.lease != nil:
+            return .clockRate(node, partsPerMillion: (Bool.random(using: &random) ? 1 : -1) * FaultKnobs.leaseDrift)
         case .clockRate:
             return .clockRate(node, partsPerMillion: Int.random(in: knobs.clockRate, using: &random))
         case .clockJump: return .clockJump(node, knobs.clockJump.draw(&random))

@@ -70,6 +70,9 @@ extension FaultTarget {
         if losesPower { host.cutPower() } else { host.kill() }
     }
 
+    /// Called when the test ends a server's process. No repair restarts it then.
+    func keepDown(_ id: NodeID) { site.withRecord { $0.repairs.removeAll { $0 == .restart(id) } } }
+
     /// Applies a fault, unless it is impossible or the cluster could not survive it.
     /// - Returns: what happened, for a story; nil if nothing did or if operators handle the fault.
     @discardableResult
@@ -89,7 +92,7 @@ extension FaultTarget {
         for repair in repairs.reversed() {
             if let text = apply(repair, to: repair.places, isRepair: true), !texts.contains(text) { texts.append(text) }
         }
-        for id in places where host(id)?.hasFailed == true {
+        for id in places where host(id)?.hasFailed == true && host(id)?.isUp == true {
             crash(id, losesPower: false, isFault: false)
             launch(id)
         }
@@ -101,6 +104,7 @@ extension FaultTarget {
     ///
     /// - Parameter lease: the time after which the cluster replaces a silent server.
     func startFaults(_ weights: [FaultKind: Int], for duration: Duration, lease: Duration) {
+        precondition(duration <= .seconds(86_400), "faults can last for at most a day, not \(duration)")
         let (world, start) = (simulation.world, simulation.world.now)
         let lane = world.addFaultLane(for: duration)
         var random = simulation.makeRandom()

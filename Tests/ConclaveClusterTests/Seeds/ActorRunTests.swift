@@ -48,6 +48,8 @@ private let workloads = WorkloadKind.allCases.filter(\.isActorCluster)
         arguments: [
             "> workload actors\n> at 1 wipe 1", "> at 1 wipe 1\n> workload durable", "> workload store\n> at 1 stop 1",
             "> workload actors\n> at 1 kill 6", "> at 1 kill 4", "> at 1 kill 18446744073709551615",
+            "> workload durable\n> at 1 wrong-clock 1 -60 s", "> workload actors\n> at 1 pause 1 31000 ms",
+            "> workload actors\n> at 1 clock-rate 1 46000 ppm",
         ]
     )
     func refusal(lines: String) throws {

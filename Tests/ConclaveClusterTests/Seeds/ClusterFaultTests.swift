@@ -39,6 +39,15 @@ import Testing
         #expect(cluster.suffer(.repair) == nil)
     }
 
+    @Test("a repair does not restart a server that the test has killed after a fault")
+    func keptDown() throws {
+        let cluster = try start()
+        #expect(try cluster.suffer(fault("kill 1")) != nil)
+        cluster.kill(NodeID(1))
+        #expect(cluster.suffer(.repair) == nil)
+        #expect(cluster.cluster(on: NodeID(1)) == nil)
+    }
+
     @Test("only a minority of the logs is damaged, and the cluster repairs them")
     func damage() throws {
         let cluster = try start()
