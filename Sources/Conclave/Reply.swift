@@ -27,6 +27,8 @@ public struct Reply<Value>: Sendable {
     /// Fails the ask: the asker gets `error` instead of a value.
     public func callAsFunction(throwing error: any Error) {
         ThreadState.current.noteSend()
+        SimulatedEffect.note(.shares)
+        defer { SimulatedEffect.note(.shares) }
         let isDiscarded = ThreadState.sender == nil && ThreadState.current.isDiscarding
         if isDiscarded || !token.promise.end(throwing: error) { token.promise.noteLateReply() }
     }

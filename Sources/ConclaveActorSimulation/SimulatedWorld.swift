@@ -163,14 +163,15 @@ package final class SimulatedWorld: @unchecked Sendable {
         return try body()
     }
 
-    private typealias Step = (running: Int?, isFiring: Bool)
+    private typealias Step = (running: Int?, isFiring: Bool, waiting: [Interruption])
 
     /// Called when a step calls into the simulation, which may run other steps. Returns the calling step.
     private func beginNestedCall() -> Step? {
         locked { state in
             guard let run = state.explored else { return nil }
             run.nesting += 1
-            return (run.running.take(), run.isFiring)
+            // The steps that wait for this one must not continue inside it.
+            return (run.running.take(), run.isFiring, exchange(&run.waiting, with: []))
         }
     }
 
@@ -178,7 +179,7 @@ package final class SimulatedWorld: @unchecked Sendable {
         locked { state in
             guard let run = state.explored else { return }
             run.nesting -= 1
-            (run.running, run.isFiring) = step
+            (run.running, run.isFiring, run.waiting) = step
         }
     }
 

@@ -14,7 +14,8 @@ extension Simulation {
     /// Without a limit, the search ends after 10,000 seeds or 10 s. Progress goes to standard error every 15 s.
     ///
     /// - Parameters:
-    ///   - seeds: the maximum number of runs, at least 1. With only this limit, the result is the same on any machine.
+    ///   - seeds: the maximum number of runs, at least 1. With only this limit, the result is the same on any machine,
+    ///     unless a single step takes half a second.
     ///   - time: the real time after which no further seed begins.
     ///   - body: sets up and runs one simulation. It must start from the same state each time. All machines crash when
     ///     it returns, so actors and closures may hold the simulation.
@@ -55,7 +56,9 @@ extension Simulation {
     public static func explore(repeating seed: UInt64, _ body: (Simulation) throws -> Void) throws(ExplorationFailure) {
         _ = try explore(body) { (exploration) throws(ExplorationFailure) in
             if seed != 0 { exploration.measure() }
-            return try exploration.search(seed: seed, earlierRuns: 0) ? 1 : 0
+            if try exploration.search(seed: seed, earlierRuns: 0) { return 1 }
+            printNotice("seed \(seed) has no result, because a step waited for a lock or took too long")
+            return 0
         }
     }
 

@@ -32,18 +32,22 @@ extension Simulation {
         if faultsEnd > world.now { try advance(by: .nanoseconds(faultsEnd - world.now)) }
         world.locked { $0.isFair = true }
         defer { world.locked { $0.isFair = false } }
-        let end = self.time + time
+        let limit = timeWithoutLateness + time
         try run(deadline: time + .seconds(3600)) { [self] in
             var pause = Duration.milliseconds(1)
             while true {
                 var detail = ""
                 do { if try await condition() { return } } catch { detail = ": \(error)" }
-                guard self.time < end else { return fail("\"\(name)\" does not hold within \(time)\(detail)") }
-                await sleep(for: min(pause, end - self.time))
+                let left = limit - timeWithoutLateness
+                guard left > .zero else { return fail("\"\(name)\" does not hold within \(time)\(detail)") }
+                await sleep(for: min(pause, left))
                 pause = min(pause * 2, max(time / 20, .milliseconds(1)))
             }
         }
     }
+
+    /// Leaves out the time that an exploration lets pass while actors have work, so that they can finish it.
+    private var timeWithoutLateness: Duration { time - .nanoseconds(world.locked { $0.explored?.lateness ?? 0 }) }
 
     /// A copy of an actor's behaviour, for the conditions of ``always(_:_:)`` and ``eventually(_:within:_:)``.
     ///

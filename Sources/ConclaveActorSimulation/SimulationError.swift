@@ -4,7 +4,7 @@ public enum SimulationError: Error, Sendable, CustomStringConvertible {
     case stalled
     /// The body did not return before its deadline of virtual time.
     case deadline(Duration)
-    /// This many steps ran without time passing, for example because actors send each other messages forever.
+    /// This many steps ran without an idle moment, for example because actors send each other messages forever.
     case livelock(steps: Int)
     /// Code ran on a thread outside the simulation, as with `Task { }` or a socket, so the run is not repeatable.
     case outsideInterference
@@ -19,7 +19,7 @@ public enum SimulationError: Error, Sendable, CustomStringConvertible {
         case .stalled: "stalled: the body waits, but nothing is ready or pending. Does it wait for real time?"
         case .deadline(let deadline):
             "the body did not return within \(deadline) of virtual time. Does it wait for real time?"
-        case .livelock(let steps): "livelock: \(steps) steps without time passing"
+        case .livelock(let steps): "livelock: \(steps) steps without an idle moment"
         case .outsideInterference:
             "outside interference: something in the simulation uses a thread outside of it. Look for Task { }, "
                 + "Task.sleep, dispatch queues, sockets and threads. Instead, actors can set timers, and bodies of "

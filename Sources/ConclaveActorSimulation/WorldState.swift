@@ -291,7 +291,10 @@ extension WorldState {
     }
 
     /// Advances the clock to `moment`. No event or alarm may be due before then.
-    mutating func passTime(to moment: UInt64) { if moment > clock { setClock(moment) } }
+    mutating func passTime(to moment: UInt64) {
+        if moment > clock { setClock(moment) }
+        explored?.busySince = clock
+    }
 
     private mutating func takeReady() -> Runnable {
         let index: Int

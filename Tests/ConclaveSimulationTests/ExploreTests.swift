@@ -188,6 +188,24 @@ private func failure(seeds: Int = 300, _ body: (Simulation) throws -> Void) thro
         }
     }
 
+    @Test("two tasks may call into the simulation while one of them is interrupted")
+    func twoNestedCalls() throws {
+        try Simulation.explore(seeds: 200) { simulation in
+            let office = try Office(simulation)
+            try simulation.run {
+                try await withThrowingTaskGroup { group in
+                    for _ in 0..<2 {
+                        group.addTask {
+                            office.journal.send(.add("a"))
+                            try simulation.settle()
+                        }
+                    }
+                    try await group.waitForAll()
+                }
+            }
+        }
+    }
+
     @Test("a crash lets an interrupted handler end first")
     func crashWhileInterrupted() throws {
         try Simulation.explore(seeds: 150) { simulation in
@@ -239,10 +257,20 @@ private func failure(seeds: Int = 300, _ body: (Simulation) throws -> Void) thro
         for seed in 0..<10 as Range<UInt64> { try Self.poll(Simulation(seed: seed, configuration)) }
     }
 
-    @Test("time passes for an actor that polls for a timer")
-    func pollingForTimer() throws {
+    @Test("a backlog of messages does not use up the time of eventually")
+    func backlog() throws {
+        try Simulation.explore(seeds: 1) { simulation in
+            let (office, count) = (try Office(simulation), Shared(0))
+            for _ in 0..<8_000 { office.one.perform { count.value.withLock { $0 += 1 } } }
+            try simulation.eventually("all are handled", within: .milliseconds(5)) { count.current == 8_000 }
+        }
+    }
+
+    @Test("time passes for an actor that polls for a timer", arguments: [0, 60])
+    func pollingForTimer(idleSeconds: Int) throws {
         try Simulation.explore(seeds: 2) { simulation in
             let (system, isDone) = (try simulation.machine("app") { _ in }.system, Shared(false))
+            try simulation.advance(by: .seconds(idleSeconds))
             try simulation.run {
                 try system.spawn { Poller(isDone: isDone) }.send(true)
                 try await system.clock.sleep(for: .milliseconds(10))

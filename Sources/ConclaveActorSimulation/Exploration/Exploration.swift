@@ -1,4 +1,5 @@
 internal import Conclave
+internal import Dispatch
 import ConclaveText
 
 /// Runs one body under many strategies, and reduces a failure to the decisions that it needs.
@@ -174,6 +175,8 @@ struct Exploration {
         } catch {
             thrown = error
         }
+        // After a stuck step, helper threads may still run the user's code.
+        simulation.world.helpers.wait()
         let recorded = simulation.world.currentFailure
         return simulation.world.locked { state in
             let isFromLateness = recorded == nil && run.hasTimeoutFromLateness && thrown?.isAskTimeout == true
