@@ -50,15 +50,25 @@ struct FaultLane: Sendable {
     }
 
     private consuming func scheduleNext() {
-        let start = world.now + UInt64.random(in: 1...2 * scale, using: &random)
-        guard start < end else { return }
+        var now = world.now
+        while let (start, length, dice) = drawNext(after: now) {
+            now = start + length
+            // The faults before a moved one are left out, and must not delay it.
+            if let moved = world.movedFault(in: lane), number < moved.number { continue }
+            let next = copy self
+            return world.at(world.timeOfFault(lane: lane, number: number, planned: start)) {
+                next.begin(dice, length: length)
+            }
+        }
+    }
+
+    private mutating func drawNext(after now: UInt64) -> (start: UInt64, length: UInt64, dice: SimulationRandom)? {
+        let start = now + UInt64.random(in: 1...2 * scale, using: &random)
+        guard start < end else { return nil }
         let longest = [scale / 100, scale / 2, 2 * scale, 4 * scale, 4 * scale][Int(random.next() % 5)]
         let drawn = UInt64.random(in: longest / 4...longest, using: &random)
-        let length = min(max(1, drawn / 1_000_000) * 1_000_000, end - start)
-        let dice = random.split()
         number += 1
-        let next = copy self
-        world.at(start) { next.begin(dice, length: length) }
+        return (start, min(max(1, drawn / 1_000_000) * 1_000_000, end - start), random.split())
     }
 
     private func begin(_ dice: SimulationRandom, length: UInt64) {
@@ -92,14 +102,34 @@ extension SimulatedWorld {
         }
     }
 
+    fileprivate func movedFault(in lane: Int) -> (number: Int, time: UInt64)? {
+        locked { $0.explored?.schedule.movedFault(in: lane) }
+    }
+
+    /// The planned time, or an earlier one if `explore` tries whether this fault is enough then.
+    package func timeOfFault(lane: Int, number: Int, planned: UInt64) -> UInt64 {
+        guard let moved = movedFault(in: lane), moved.number == number else { return planned }
+        return min(planned, max(now, moved.time))
+    }
+
     /// Returns false if `explore` leaves out this fault, to find out whether a failure needs it.
     package func admitsFault(lane: Int, number: Int) -> Bool {
-        locked { $0.explored?.schedule.admitsFault(lane: lane, number: number) ?? true }
+        locked { state in
+            guard let run = state.explored else { return true }
+            guard run.schedule.admitsFault(lane: lane, number: number) else { return false }
+            run.lastFaultStep = state.stepCount
+            run.story?.faultTimes.insert(.nanoseconds(state.clock - WorldState.start))
+            return true
+        }
     }
 
     /// Tells the text that `change` returns, instead of the lines of the single calls that it makes.
     package func tellFault(_ change: () throws -> String?) {
-        locked { $0.isInjecting = true }
+        locked { state in
+            state.isInjecting = true
+            state.explored?.story?.beginFault()
+        }
+        defer { locked { $0.explored?.story?.endFault() } }
         let result = Result(catching: change)
         locked { $0.isInjecting = false }
         switch result {

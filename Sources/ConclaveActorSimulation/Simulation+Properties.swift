@@ -32,14 +32,17 @@ extension Simulation {
         if faultsEnd > world.now { try advance(by: .nanoseconds(faultsEnd - world.now)) }
         world.locked { $0.isFair = true }
         defer { world.locked { $0.isFair = false } }
-        let limit = timeWithoutLateness + time
+        let (limit, firstStep) = (timeWithoutLateness + time, world.steps)
         try run(deadline: time + .seconds(3600)) { [self] in
             var pause = Duration.milliseconds(1)
             while true {
                 var detail = ""
                 do { if try await condition() { return } } catch { detail = ": \(error)" }
                 let left = limit - timeWithoutLateness
-                guard left > .zero else { return fail("\"\(name)\" does not hold within \(time)\(detail)") }
+                let givesUp = world.locked {
+                    $0.explored?.givesUp(on: name, after: firstStep..<$0.stepCount, isOverdue: left <= .zero)
+                }
+                if givesUp ?? (left <= .zero) { return fail("\"\(name)\" does not hold within \(time)\(detail)") }
                 await sleep(for: min(pause, left))
                 pause = min(pause * 2, max(time / 20, .milliseconds(1)))
             }

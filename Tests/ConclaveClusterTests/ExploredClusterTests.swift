@@ -2,6 +2,7 @@ import Conclave
 import ConclaveCluster
 import ConclaveRaft
 import ConclaveSimulation
+import Synchronization
 import TestSupport
 import Testing
 
@@ -10,12 +11,29 @@ private struct Mismatch: Error, CustomStringConvertible {
 }
 
 /// Explores a program with a planted bug and its corrected version. Returns the report on the bug.
-private func exploreBug(_ program: (Simulation, _ isFixed: Bool) throws -> Void) throws -> String {
-    let failure = try #require(throws: ExplorationFailure.self) {
+///
+/// `CONCLAVE_MEASURE` prints the report and a row of a table. `CONCLAVE_STRESS_SECONDS` or `CONCLAVE_SEEDS` sets for
+/// how long the corrected version runs.
+private func exploreBug(
+    name: String = #function,
+    sourceLocation: SourceLocation = #_sourceLocation,
+    _ program: (Simulation, _ isFixed: Bool) throws -> Void
+) throws -> String {
+    let start = ContinuousClock.now
+    let failure = try #require(throws: ExplorationFailure.self, sourceLocation: sourceLocation) {
         try Simulation.explore(seeds: 100) { try program($0, false) }
     }
-    try Simulation.explore(seeds: testSize(quick: 2, full: 20)) { try program($0, true) }
-    #expect(failure.description.split(separator: "\n").count <= 30)
+    let (elapsed, lines) = (start.duration(to: .now), failure.description.split(separator: "\n").count)
+    #expect(lines <= 30, sourceLocation: sourceLocation)
+    let (time, seeds) = (stressDuration(0), Int(TestSettings.seedCount ?? testSize(quick: 2, full: 20)))
+    let runs = try Simulation.explore(seeds: time > .zero ? nil : seeds, for: time > .zero ? time : nil) {
+        try program($0, true)
+    }
+    if TestSettings.measures {
+        let seconds = (elapsed / .milliseconds(10)).rounded() / 100
+        print(failure)
+        print("| \(name) | run \(failure.seed + 1) | \(seconds) s | \(lines) lines | \(runs) corrected runs |")
+    }
     return failure.description
 }
 
@@ -60,9 +78,94 @@ private func exploreBug(_ program: (Simulation, _ isFixed: Bool) throws -> Void)
                 try await Self.deposit(cluster, simulation) { paid, attempt in isFixed ? paid : attempt }
             }
         }
-        #expect(
-            report.contains("deposit(1) to \"ann\"") && report.contains("the ask fails") && report.contains("FAULT")
-        )
+        #expect(report.contains("test -> Purse@server-1: deposit(1) to \"ann\""), "\(report)")
+        #expect(report.ranges(of: "FAULT").count <= 2, "one fault and its repair: \(report)")
+        #expect(report.split(separator: "FAULT").dropFirst().joined().contains("the ask fails"), "\(report)")
+    }
+
+    /// Unless it is fixed, it tells the singleton only once, although such a message may be lost.
+    private struct Purchase: DurableBehavior {
+        static let kind = "purchase"
+        enum Message: Codable { case place(isFixed: Bool, Reply<Bool>), remind, shipped }
+        var isShipped = false
+
+        mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
+            switch message {
+            case .place(let isFixed, let reply):
+                try ship(&turn, reminds: isFixed)
+                reply(true)
+            case .remind: try ship(&turn, reminds: true)
+            case .shipped: isShipped = true
+            }
+        }
+
+        private func ship(_ turn: inout Turn<Self>, reminds: Bool) throws {
+            if isShipped { return }
+            try turn.send(turn.key, toSingleton: "shipping")
+            if reminds { try turn.startTimer("remind", after: .seconds(1), send: .remind) }
+        }
+    }
+
+    private typealias Purchases = ActorRef<KeyedMessage<String, Purchase.Message>>
+
+    private final class Warehouse: Sendable {
+        let shipped = Mutex<Set<String>>([])
+        var count: Int { shipped.withLock { $0.count } }
+    }
+
+    private struct Shipping: Behavior {
+        let purchases: Purchases
+        let warehouse: Warehouse
+
+        mutating func receive(_ message: consuming String, _ context: borrowing Context<String>) {
+            let key = message
+            warehouse.shipped.withLock { _ = $0.insert(key) }
+            purchases.send(.shipped, to: key)
+        }
+    }
+
+    /// Places one purchase a second, and retries each through the next server until it is acknowledged.
+    private static func place(
+        _ count: Int,
+        on cluster: SimulatedActorCluster<Purchases>,
+        _ simulation: Simulation,
+        isFixed: Bool
+    ) async {
+        var (placed, attempt) = (0, 0)
+        while placed < count {
+            await simulation.sleep(for: .seconds(1))
+            attempt += 1
+            let purchases = cluster.program(on: cluster.servers[attempt % 3])
+            let isPlaced = try? await purchases?.ask("purchase-\(placed)") { .place(isFixed: isFixed, $0) }
+            if isPlaced == true { placed += 1 }
+        }
+    }
+
+    @Test("a purchase that tells a singleton only once is found")
+    func unconfirmedShipment() throws {
+        let report = try exploreBug { simulation, isFixed in
+            let warehouse = Warehouse()
+            let cluster = try SimulatedActorCluster<Purchases>(simulation, servers: 3) { cluster in
+                let purchases = try cluster.host(Purchase.self)
+                _ = try cluster.singleton("shipping") { _ in Shipping(purchases: purchases, warehouse: warehouse) }
+                return purchases
+            }
+            cluster.injectFaults(for: .seconds(10))
+            try simulation.run { await Self.place(8, on: cluster, simulation, isFixed: isFixed) }
+            try simulation.eventually("all is shipped", within: .seconds(20)) { warehouse.count == 8 }
+        }
+        Self.expectLostPurchase(in: report)
+    }
+
+    private static func expectLostPurchase(in report: String) {
+        let lines = report.split(separator: "\n")
+        let lost = (0..<8).filter { number in
+            let own = lines.filter { $0.contains("\"purchase-\(number)\"") }
+            return own.contains { $0.contains("test -> Purchase@server-") } && !own.contains { $0.contains("Shipping") }
+        }
+        #expect(!lost.isEmpty && report.contains("-> Shipping@server-"), "\(report)")
+        #expect((1...2).contains(report.ranges(of: "FAULT").count), "one fault and its repair: \(report)")
+        #expect(!["/cluster", "Front", "outer"].contains { report.contains($0) }, "\(report)")
     }
 
     private struct Ledger: Behavior {

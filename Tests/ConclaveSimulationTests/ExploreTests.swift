@@ -486,6 +486,37 @@ private func failure(seeds: Int = 300, _ body: (Simulation) throws -> Void) thro
         #expect(failure.description.contains("FAULT: app crashes and restarts"))
     }
 
+    @Test("a failure that is noticed late keeps the lines around its fault")
+    func lateFailure() throws {
+        let failure = try failure { simulation in
+            let (office, starts) = (try Office(simulation), Shared(0))
+            let machine = try simulation.machine("app") { _ in starts.value.withLock { $0 += 1 } }
+            machine.injectFaults(for: .seconds(30))
+            try simulation.run {
+                for number in 0..<400 {
+                    office.journal.send(.add(String(repeating: "x", count: number % 11)))
+                    await simulation.sleep(for: .milliseconds(100))
+                }
+            }
+            try simulation.eventually("one start", within: .seconds(1)) { starts.current == 1 }
+        }
+        #expect(failure.description.tells("add(", "FAULT: app crashes", "add(", "messages from", "left out", "add("))
+    }
+
+    @Test("shrinking keeps a fault without which a slow condition holds in time")
+    func slowCondition() throws {
+        let failure = try failure { simulation in
+            let starts = Shared(0)
+            let machine = try simulation.machine("app") { _ in starts.value.withLock { $0 += 1 } }
+            machine.injectFaults(for: .seconds(30))
+            try simulation.eventually("one start", within: .seconds(20)) {
+                for _ in 0..<500 { await simulation.sleep(for: .milliseconds(1)) }
+                return starts.current == 1 && simulation.time > .seconds(45)
+            }
+        }
+        #expect(failure.description.tells("FAULT: app crashes and restarts", "To repeat it"))
+    }
+
     @Test("a machine's faults have healed at the end of their time")
     func healing() throws {
         try Simulation.explore(seeds: 100) { simulation in

@@ -15,13 +15,37 @@ struct Exploration {
         var stuckStep: Int?
         var lockHolder: Participant?
         var hasSkippedInterruption: Bool
+        var lastFaultStep: Int?
+        var userMoments: [ExploredRun.Moment]
+        var unmetCondition: ExploredRun.UnmetCondition?
         var story: Story?
+
+        var faults: [Decision] { decisions.filter(\.isFault) }
     }
 
-    /// Shrinking takes at most this many runs, and about this many steps in all.
-    private static let shrinkingLimit = (runs: 1_500, steps: 500_000)
+    /// The best failing run so far, and what shrinking may still spend.
+    private struct Shrinking {
+        let seed: UInt64
+        let found: Outcome
+        /// The condition of `eventually` for which these runs wait only briefly.
+        let hurriedCondition: String?
+        var best: Outcome
+        /// Those of the latest run, even if it has passed.
+        var userMoments: [ExploredRun.Moment] = []
+        var runsLeft = shrinkingLimit.runs
+        var stepsLeft: Int
+
+        var canRun: Bool { runsLeft > 0 && stepsLeft > 0 }
+    }
+
+    /// Shrinking takes at most this many runs, and about this many steps in all. A cluster's steps are slower.
+    private static let shrinkingLimit = (runs: 1_500, steps: 500_000, clusterSteps: 300_000)
     /// Of these, a cluster gets at most this many after its faults and interruptions have been removed.
     private static let clusterReorderingRuns = 4
+    /// A fault is tried alone at no more than this many other times.
+    private static let moveLimit = 200
+    /// Such a run is given up if it does not fail soon, but it gets at least this many steps for that.
+    private static let leastStepsToFail = 3_000
     /// With more decisions than this, shrinking first looks for another strategy that fails with fewer.
     private static let manyDecisions = 30
     /// After this many runs that a lock has stopped, no more steps are interrupted.
@@ -57,23 +81,34 @@ struct Exploration {
         if outcome.stuckStep != nil || outcome.hasSkippedInterruption { return false }
         guard let failure = outcome.failure else { return true }
 
-        // A livelock is too slow to shrink, and the start of its loop explains it.
-        var shrunk = outcome
-        let story: Story
-        if case .livelock = failure as? SimulationError {
-            story = Story(livelockFrom: outcome.lastIdleStep)
-        } else {
-            shrunk = shrink(outcome, kind: Self.kind(of: failure), seed: seed, strategy)
-            story = Story(steps: shrunk.steps, hasCluster: shrunk.hasCluster)
+        func replay(_ outcome: Outcome, _ story: Story) -> Outcome {
+            run(seed: seed, batch: outcome.batch, ExploredSchedule(replaying: outcome.decisions), story)
         }
-        let replay = run(seed: seed, batch: shrunk.batch, ExploredSchedule(replaying: shrunk.decisions), story)
-        throw ExplorationFailure(
-            seed: seed,
-            cause: replay.failure ?? shrunk.failure ?? failure,
-            runs: earlierRuns + 1,
-            story: replay.failure == nil ? nil : replay.story,
-            isRepeatable: replay.failure != nil && (replay.steps == shrunk.steps || story.livelockStep != nil)
-        )
+        func tell(_ shrunk: Outcome) -> Outcome {
+            replay(shrunk, Story(focusStep: shrunk.lastFaultStep ?? shrunk.steps, hasCluster: shrunk.hasCluster))
+        }
+        func report(_ told: Outcome, of shrunk: Outcome, isSame: Bool) -> ExplorationFailure {
+            ExplorationFailure(
+                seed: seed,
+                cause: told.failure ?? shrunk.failure ?? failure,
+                runs: earlierRuns + 1,
+                story: told.failure == nil ? nil : told.story,
+                isRepeatable: told.failure != nil && isSame
+            )
+        }
+        // A livelock is too slow to shrink, and the start of its loop explains it.
+        if case .livelock = failure as? SimulationError {
+            throw report(replay(outcome, Story(livelockFrom: outcome.lastIdleStep)), of: outcome, isSame: true)
+        }
+        if let condition = outcome.unmetCondition, condition.isSlow {
+            // The replay waits for the full time. If the condition then holds, the hurried runs were misleading.
+            let shrunk = shrink(outcome, seed: seed, strategy, hurrying: condition.name)
+            let told = tell(shrunk)
+            if Self.failAlike(told, outcome) { throw report(told, of: shrunk, isSame: true) }
+        }
+        let shrunk = shrink(outcome, seed: seed, strategy, hurrying: nil)
+        let told = tell(shrunk)
+        throw report(told, of: shrunk, isSame: told.steps == shrunk.steps)
     }
 
     private mutating func noteStuckRun(_ holder: Participant?) {
@@ -87,41 +122,92 @@ struct Exploration {
         }
     }
 
-    private func shrink(_ found: Outcome, kind: String, seed: UInt64, _ strategy: Strategy) -> Outcome {
-        var best = found
-        var runsLeft = min(Self.shrinkingLimit.runs, Self.shrinkingLimit.steps / max(1, found.steps))
-        var attempts = 1..<UInt64(1 + min(200, runsLeft / 3))
-        /// Keeps the run if it fails in the same way with at most `limit` decisions.
+    /// Keeps the run if it fails in the same way with at most `limit` decisions.
+    private func fails(_ schedule: ExploredSchedule, batch: Int? = nil, limit: Int = .max, _ state: inout Shrinking)
+        -> Bool
+    {
+        guard state.canRun else { return false }
+        let outcome = run(
+            seed: state.seed,
+            batch: batch ?? state.best.batch,
+            schedule,
+            hurrying: state.hurriedCondition
+        )
+        state.userMoments = outcome.userMoments
+        // A stuck run has waited for half a second.
+        let cost =
+            outcome.stuckStep == nil ? (runs: 1, steps: outcome.steps) : (runs: 200, steps: 200 * state.found.steps)
+        state.runsLeft -= cost.runs
+        state.stepsLeft -= cost.steps
+        guard Self.failAlike(outcome, state.found), outcome.decisions.count <= limit else { return false }
+        state.best = outcome
+        return true
+    }
+
+    /// Without one of its faults, a run can differ so much that few of its decisions apply. Its strategy still does.
+    private func removeFaults(_ strategy: Strategy, _ state: inout Shrinking) {
+        var best: Outcome { state.best }
+        func fails(with faults: some Sequence<Decision>) -> Bool {
+            self.fails(ExploredSchedule(strategy, faults: Array(faults)), &state)
+        }
+        // Leaving out later faults changes nothing before them. So the shortest failing prefix ends with a cause.
+        var tooFew = -1
+        while case let enough = best.faults.count, enough - tooFew > 1 {
+            let count = (tooFew + enough + 1) / 2
+            if !fails(with: best.faults.prefix(count)) || best.faults.count >= enough { tooFew = count }
+        }
+        let earlier = Array(best.faults.dropLast())
+        guard let cause = best.faults.last, !earlier.isEmpty, !fails(with: [cause]) else { return }
+        // The reserve is for removing the earlier faults one by one.
+        if failsSooner(with: cause, strategy, reserve: earlier.count * best.steps, &state) { return }
+        withoutActuallyEscaping({ (faults: [Decision]) in fails(with: faults + [cause]) }) { fails in
+            var shrinker = StepShrinker(budget: Self.shrinkingLimit.runs, fails: fails)
+            _ = shrinker.shrink(earlier)
+        }
+    }
+
+    /// Tries a fault alone at earlier times, because other faults often only shift the timing so that it hits.
+    ///
+    /// The latest run must have had no other fault, so that its moments are those of these runs.
+    ///
+    /// - Parameter reserve: the steps that must remain.
+    private func failsSooner(with fault: Decision, _ strategy: Strategy, reserve: Int, _ state: inout Shrinking) -> Bool
+    {
+        guard case .fault(let lane, let number, _) = fault else { return false }
+        let gaps = Array(zip(state.userMoments, state.userMoments.dropFirst()))
+        let stepsToFail = max(Self.leastStepsToFail, 2 * (state.best.steps - (state.best.lastFaultStep ?? 0)))
+        var random = SimulationRandom(seed: state.seed)
+        for attempt in 0..<Self.moveLimit where !gaps.isEmpty && state.stepsLeft > reserve {
+            // Early gaps make short runs. In a short gap, a message is probably on its way.
+            let drawn = (0..<2).map { _ in gaps[Int.random(in: 0..<min(gaps.count, 12 + attempt), using: &random)] }
+            guard let (start, end) = drawn.min(by: { $0.1.time - $0.0.time < $1.1.time - $1.0.time }) else { break }
+            let time = UInt64.random(in: start.time + 1...end.time, using: &random)
+            var schedule = ExploredSchedule(strategy, faults: [.fault(lane: lane, number: number, movedTo: time)])
+            schedule.stepLimit = end.step + stepsToFail
+            if fails(schedule, &state) { return true }
+        }
+        return false
+    }
+
+    private func shrink(_ found: Outcome, seed: UInt64, _ strategy: Strategy, hurrying condition: String?) -> Outcome {
+        let steps = found.hasCluster ? Self.shrinkingLimit.clusterSteps : Self.shrinkingLimit.steps
+        var state = Shrinking(seed: seed, found: found, hurriedCondition: condition, best: found, stepsLeft: steps)
+        var attempts = 1..<UInt64(1 + min(200, steps / max(1, found.steps) / 3))
+        var best: Outcome { state.best }
+        var faults: [Decision] { best.faults }
         @discardableResult
         func fails(_ schedule: ExploredSchedule, batch: Int? = nil, limit: Int = .max) -> Bool {
-            guard runsLeft > 0 else { return false }
-            let outcome = run(seed: seed, batch: batch ?? best.batch, schedule)
-            // A stuck run has waited for half a second.
-            runsLeft -= outcome.stuckStep == nil ? max(1, outcome.steps / max(1, found.steps)) : 200
-            guard outcome.failure.map(Self.kind) == kind, outcome.decisions.count <= limit else { return false }
-            best = outcome
-            return true
+            self.fails(schedule, batch: batch, limit: limit, &state)
         }
-        func reduce(_ decisions: [Decision], _ schedule: ([Decision]) -> ExploredSchedule) {
-            withoutActuallyEscaping(schedule) { schedule in
-                var shrinker = StepShrinker<Decision>(budget: runsLeft) { fails(schedule($0)) }
-                _ = shrinker.shrink(decisions)
-            }
-        }
-        var faults: [Decision] { best.decisions.filter(\.isFault) }
 
-        // Without one of its faults, a run can differ so much that few of its decisions apply. Its strategy still does.
-        // Most failures need only one of the last faults.
-        if faults.count > 1, !faults.suffix(3).reversed().contains(where: { fails(.init(strategy, faults: [$0])) }) {
-            reduce(faults) { ExploredSchedule(strategy, faults: $0) }
-        }
+        removeFaults(strategy, &state)
         if best.batch > 1, !best.hasCluster { fails(ExploredSchedule(replaying: best.decisions), batch: 1) }
         if faults.count < best.decisions.count { fails(ExploredSchedule(replaying: faults)) }
         if best.decisions.contains(where: \.isInterruption) {
             fails(ExploredSchedule(replaying: best.decisions.filter { !$0.isInterruption }))
         }
         // A cluster's runs are slow, and its story shows few of the remaining decisions.
-        if best.hasCluster { runsLeft = min(runsLeft, Self.clusterReorderingRuns) }
+        if best.hasCluster { state.runsLeft = min(state.runsLeft, Self.clusterReorderingRuns) }
         /// Keeps a run of one of the next strategies if it fails with at most `limit` decisions.
         func findAgain(limit: Int) -> Bool {
             while let attempt = attempts.popFirst() {
@@ -132,9 +218,10 @@ struct Exploration {
         }
         func removeDecisions() {
             // A cluster's network draws its delays in the order of the sends, so a decision changes all later ones.
-            while runsLeft > 0, !best.hasCluster || best.decisions.count <= Self.manyDecisions {
+            while state.canRun, !best.hasCluster || best.decisions.count <= Self.manyDecisions {
                 let before = best.decisions.count
-                reduce(best.decisions) { ExploredSchedule(replaying: $0) }
+                var shrinker = StepShrinker<Decision>(budget: state.runsLeft) { fails(ExploredSchedule(replaying: $0)) }
+                _ = shrinker.shrink(best.decisions)
                 if best.decisions.count >= before { break }
             }
         }
@@ -150,13 +237,23 @@ struct Exploration {
         return shortest
     }
 
-    /// Failures of the same kind differ only in their numbers.
-    private static func kind(of failure: any Error) -> String { "\(failure)".filter { !$0.isNumber && $0 != "-" } }
+    /// Whether the failures differ only in their numbers.
+    private static func failAlike(_ one: Outcome, _ other: Outcome) -> Bool {
+        func kind(of failure: any Error) -> String { "\(failure)".filter { !$0.isNumber && $0 != "-" } }
+        return one.failure.map(kind) == other.failure.map(kind)
+    }
 
-    private func run(seed: UInt64, batch: Int, _ schedule: ExploredSchedule, _ story: Story? = nil) -> Outcome {
+    private func run(
+        seed: UInt64,
+        batch: Int,
+        _ schedule: ExploredSchedule,
+        _ story: Story? = nil,
+        hurrying condition: String? = nil
+    ) -> Outcome {
         var (timeouts, stuckStep) = (Self.stepTimeoutsMilliseconds[...], Int?.none)
         while true {
             let run = ExploredRun(schedule, story: story, stepTimeoutMilliseconds: timeouts.removeFirst())
+            run.hurriedCondition = condition
             let outcome = runOnce(seed: seed, batch: batch, run)
             if outcome.stuckStep == nil || outcome.stuckStep == stuckStep || timeouts.isEmpty { return outcome }
             stuckStep = outcome.stuckStep
@@ -192,6 +289,9 @@ struct Exploration {
                 stuckStep: run.stuckStep,
                 lockHolder: run.lockHolder,
                 hasSkippedInterruption: run.schedule.hasSkippedInterruption,
+                lastFaultStep: run.lastFaultStep,
+                userMoments: run.userMoments,
+                unmetCondition: run.unmetCondition,
                 story: run.story
             )
         }

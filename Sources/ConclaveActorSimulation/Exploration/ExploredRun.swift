@@ -8,6 +8,20 @@ final class ExploredRun {
         let asker: Int
         let start: UInt64
         let latenessAtStart: UInt64
+        /// The actor that got the request. Only a story needs it.
+        var asked: Int?
+    }
+
+    struct Moment {
+        let time: UInt64
+        let step: Int
+    }
+
+    /// A condition of `eventually` that has failed the run.
+    struct UnmetCondition {
+        let name: String
+        /// Whether a hurried run would have given up on it sooner.
+        let isSlow: Bool
     }
 
     /// How much time may pass in a run while actors are ready. It is well below the default timeout of an ask.
@@ -16,6 +30,9 @@ final class ExploredRun {
     static let livelockSteps = 250_000
     /// After this many such steps, the timeout of an ask counts as the program's failure.
     private static let slowAskSteps = 100_000
+    /// A wait of `eventually` is slow after this many steps, if they are also a quarter of those before it.
+    private static let briefWaitSteps = 2_000
+    private static let userMomentLimit = 200
 
     var schedule: ExploredSchedule
     /// Nil unless the run is for a report.
@@ -49,10 +66,18 @@ final class ExploredRun {
     /// The end of the test's current `sleep` or `advance`, and the lateness when it was first seen.
     private var testWait: (end: UInt64, latenessAtStart: UInt64) = (0, 0)
     var asks: [ObjectIdentifier: Ask] = [:]
+    /// For each participant, the ask whose request it sends next.
+    var unsentAsks: [Int: ObjectIdentifier] = [:]
     /// Whether an ask has timed out that might have been answered without the lateness.
     var hasTimeoutFromLateness = false
-    /// Whether an actor has failed with such a timeout, which ends the run without a verdict.
+    /// Whether the run ends without a verdict: an actor has failed with such a timeout, or the step limit is reached.
     var isFailureIgnored = false
+    var lastFaultStep: Int?
+    /// The first times at which the user's participants sent or were sent something, before any injected fault.
+    private(set) var userMoments: [Moment] = []
+    /// The condition of `eventually` that fails as soon as the wait for it is slow. Only shrinking sets it.
+    var hurriedCondition: String?
+    var unmetCondition: UnmetCondition?
 
     init(_ schedule: ExploredSchedule, story: Story?, stepTimeoutMilliseconds: Int) {
         (self.schedule, self.story) = (schedule, story)
@@ -70,15 +95,32 @@ final class ExploredRun {
         return lateness - testWait.latenessAtStart
     }
 
-    /// Returns the asker, if it is known.
-    func endAsk(_ id: ObjectIdentifier, isTimeout: Bool, at now: UInt64) -> Int? {
+    func noteMessage(from sender: Int?, to receiver: Int?, at time: UInt64, step: Int) {
+        guard lastFaultStep == nil, userMoments.count < Self.userMomentLimit, time > userMoments.last?.time ?? 0
+        else { return }
+        func isUser(_ number: Int?) -> Bool { number.map { schedule.participants.all[$0].role } == .user }
+        if isUser(sender) || isUser(receiver) { userMoments.append(Moment(time: time, step: step)) }
+    }
+
+    /// Returns whether `eventually` gives up on a condition that is still false.
+    ///
+    /// - Parameter steps: those of the wait so far.
+    func givesUp(on name: String, after steps: Range<Int>, isOverdue: Bool) -> Bool {
+        let isSlow = steps.count > max(Self.briefWaitSteps, steps.lowerBound / 4)
+        guard isOverdue || isSlow && name == hurriedCondition else { return false }
+        unmetCondition = UnmetCondition(name: name, isSlow: isSlow)
+        story?.isNoticedLate = true
+        return true
+    }
+
+    func endAsk(_ id: ObjectIdentifier, isTimeout: Bool, at now: UInt64) -> Ask? {
         guard let ask = asks.removeValue(forKey: id) else { return nil }
         let late = lateness - ask.latenessAtStart
         // Lateness does not explain the timeout if the ask has also waited for three seconds with nothing ready.
         if isTimeout, late > 0, now - ask.start < late + 3 * Self.latenessLimit, busySteps < Self.slowAskSteps {
             hasTimeoutFromLateness = true
         }
-        return ask.asker
+        return ask
     }
 }
 

@@ -16,7 +16,8 @@ enum Decision: Hashable {
     case timerFirst(Moment)
     /// `point` counts the participant's interruption points.
     case interrupt(participant: UInt64, point: Int)
-    case fault(lane: Int, number: Int)
+    /// `movedTo` is a time in nanoseconds at which the fault begins instead, unless it is due before that.
+    case fault(lane: Int, number: Int, movedTo: UInt64?)
 
     var isFault: Bool { if case .fault = self { true } else { false } }
     var isInterruption: Bool { if case .interrupt = self { true } else { false } }
@@ -61,6 +62,8 @@ struct ExploredSchedule {
     var lockHolders: Set<UInt64> = []
     /// Whether one of them should have been interrupted. The run then differs from the one that its seed stands for.
     private(set) var hasSkippedInterruption = false
+    /// The run ends without a verdict after this many steps.
+    var stepLimit = Int.max
     /// Nil in a replay.
     private var strategy: Strategy?
     private var script: Set<Decision> = []
@@ -134,8 +137,14 @@ struct ExploredSchedule {
         return true
     }
 
+    /// A run moves at most one fault.
+    func movedFault(in lane: Int) -> (number: Int, time: UInt64)? {
+        for case .fault(lane, let number, let time?) in script { return (number, time) }
+        return nil
+    }
+
     mutating func admitsFault(lane: Int, number: Int) -> Bool {
-        let fault = Decision.fault(lane: lane, number: number)
+        let fault = Decision.fault(lane: lane, number: number, movedTo: movedFault(in: lane)?.time)
         guard admitsAllFaults || script.contains(fault) else { return false }
         decisions.append(fault)
         return true

@@ -19,6 +19,24 @@ struct Participant: Sendable {
     /// Empty for the tasks of the test.
     let machine: String
     let role: Role
+    /// The behaviour and the messages of a cluster's actor.
+    var types: (behavior: Any.Type, message: Any.Type)?
+
+    /// The name in a story, without the path. Nil for a cluster's actor for which the story names the server.
+    var title: String? {
+        let last = String(name.split(separator: "/").last ?? "/")
+        guard let types else { return last }
+        // An actor such as `DurableFront<Purchase>` stands for the user's type, unless that is only its message.
+        let behavior = "\(types.behavior)"
+        let argument = String(behavior.drop { $0 != "<" }.dropFirst().dropLast())
+        guard String(reflecting: types.behavior).hasPrefix("ConclaveCluster."), !argument.isEmpty,
+            argument != "\(types.message)"
+        else { return nil }
+        return last == behavior ? argument : last
+    }
+
+    /// Whether a cluster has chosen the path, as for a singleton. It then means nothing to the user.
+    var hasClusterPath: Bool { name.hasPrefix("/cluster/steward/") }
 }
 
 /// Numbers the actors and tasks of a run in the order in which they appear.
@@ -44,6 +62,7 @@ struct Participants {
         hasCluster = hasCluster || role == .cluster
         let isNumbered = role == .user && path.hasSuffix("/" + actor.behaviorName)
         actors[actor] = add(path, on: actor.systemName, role, isNumbered: isNumbered)
+        if role == .cluster { all[all.count - 1].types = (actor.behaviorType, actor.messageType) }
         return all.count - 1
     }
 

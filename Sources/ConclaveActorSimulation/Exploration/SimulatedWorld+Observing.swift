@@ -12,24 +12,38 @@ extension SimulatedWorld {
             let (receiver, isNeeded) = locked {
                 ($0.explored?.schedule.participants.number(of: target), $0.recordsStory)
             }
-            if isNeeded { addToStory(from: sender, to: receiver) { messageText(message) } }
+            noteMessage(from: sender, to: receiver)
+            guard isNeeded, let sender else { return }
+            locked { state in
+                guard let run = state.explored, let id = run.unsentAsks.removeValue(forKey: sender) else { return }
+                run.asks[id]?.asked = receiver
+            }
+            addToStory(from: sender, to: receiver) { messageText(message) }
         case .willSendToChannel(let value):
             offerInterruption()
             addEvent { "sends to a channel: " + messageText(value) }
         case .shares: offerInterruption()
-        case .receivesTimer(let message): addEvent { "gets from its timer: " + messageText(message) }
+        case .receivesTimer(let message):
+            noteMessage(from: nil, to: source())
+            addEvent { "gets from its timer: " + messageText(message) }
         case .asks(let id):
             let asker = source()
             locked { state in
                 let (now, lateness) = (state.clock, state.explored?.lateness ?? 0)
                 state.explored?.asks[id] = asker.map { .init(asker: $0, start: now, latenessAtStart: lateness) }
+                if state.recordsStory, let asker { state.explored?.unsentAsks[asker] = id }
             }
         case .willReply(let value, let id):
             offerInterruption()
-            addToStory(from: source(), to: endAsk(id, isTimeout: false)) { "reply " + messageText(value) }
+            let (sender, ask) = (source(), endAsk(id, isTimeout: false))
+            noteMessage(from: sender, to: ask?.asker)
+            // A cluster only passes the reply on, so the story has it from the actor that was asked.
+            let role = locked { state in sender.flatMap { state.explored?.schedule.participants.all[$0].role } }
+            let replier = role == .cluster ? ask?.asked ?? sender : sender
+            addToStory(from: replier, to: ask?.asker) { "reply " + messageText(value) }
         case .askFailed(let error, let id, let asked):
             let (asker, target) = (
-                endAsk(id, isTimeout: error.isAskTimeout),
+                endAsk(id, isTimeout: error.isAskTimeout)?.asker,
                 locked { $0.explored?.schedule.participants.number(of: asked) }
             )
             addToStory(from: target, to: asker) { "the ask fails: \(error)" }
@@ -106,7 +120,11 @@ extension SimulatedWorld {
         }
     }
 
-    private func endAsk(_ id: ObjectIdentifier, isTimeout: Bool) -> Int? {
+    private func noteMessage(from sender: Int?, to receiver: Int?) {
+        locked { $0.explored?.noteMessage(from: sender, to: receiver, at: $0.clock, step: $0.stepCount) }
+    }
+
+    private func endAsk(_ id: ObjectIdentifier, isTimeout: Bool) -> ExploredRun.Ask? {
         locked { state in
             let now = state.clock
             return state.explored?.endAsk(id, isTimeout: isTimeout, at: now)

@@ -41,6 +41,10 @@ extension WorldState {
     }
 
     private mutating func chooseNext(in run: ExploredRun, until deadline: UInt64) -> Next {
+        if failure == nil, stepCount > run.schedule.stepLimit {
+            run.isFailureIgnored = true
+            fail(.stalled)
+        }
         if failure != nil || !run.waiting.isEmpty { return finishInterruptedStep(in: run) }
         guard !ready.isEmpty else {
             let next = nextAlarm(until: deadline)

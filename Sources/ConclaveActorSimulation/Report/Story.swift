@@ -32,7 +32,7 @@ struct Story: Sendable {
 
     /// The story keeps between this many lines and twice as many.
     private static let capacity = 1_000
-    /// Only this many of the last steps are described, because that is slow. Few of a cluster's steps are the user's.
+    /// Describing steps is slow, so it begins this many before the focus. Few of a cluster's steps are the user's.
     private static let describedSteps = (plain: 5_000, cluster: 100_000)
     /// The replay of a livelock ends this many steps after participants were last idle.
     private static let livelockSteps = 1_000
@@ -47,11 +47,17 @@ struct Story: Sendable {
     var failedActors: Set<Int> = []
     /// The actors whose state the test has read.
     var inspected: Set<Int> = []
+    /// When the injected faults began. Their repairs do not count.
+    var faultTimes: Set<Duration> = []
+    /// Whether the run ends with a time limit, so that its last lines say little about the cause.
+    var isNoticedLate = false
     private var lines: [Line] = []
+    /// Where the line of the current fault belongs. Its text is known only after its first effects have been added.
+    private var faultIndex: Int?
 
-    /// - Parameter steps: the length of the run.
-    init(steps: Int, hasCluster: Bool) {
-        firstStep = steps - (hasCluster ? Self.describedSteps.cluster : Self.describedSteps.plain)
+    /// - Parameter focusStep: the step of the last injected fault, or else the last step of the run.
+    init(focusStep: Int, hasCluster: Bool) {
+        firstStep = focusStep - (hasCluster ? Self.describedSteps.cluster : Self.describedSteps.plain)
     }
 
     /// - Parameter step: the last step before which no participant was ready.
@@ -65,23 +71,27 @@ struct Story: Sendable {
         line.text = line.text.printable(limitBytes: 160)
         if case .turn(let participant) = lines.last?.kind, line.kind.subject == participant { lines.removeLast() }
         if case .turn(let participant) = line.kind, lines.last?.kind.subject == participant { return }
-        lines.append(line)
-        if lines.count > 2 * Self.capacity { lines = Self.cut(lines, to: Self.capacity) }
+        lines.insert(line, at: line.kind == .fault ? min(faultIndex ?? .max, lines.count) : lines.count)
+        if lines.count > 2 * Self.capacity, faultIndex == nil { lines = cut(lines, to: Self.capacity) }
     }
+
+    mutating func beginFault() { faultIndex = lines.count }
+
+    mutating func endFault() { faultIndex = nil }
 
     mutating func removeLast() { _ = lines.popLast() }
 
     /// At most `limit` lines.
     ///
     /// Folds repetitions. As far as needed, it then drops unrelated lines, folds lines that differ only in numbers, and
-    /// drops early lines.
+    /// drops those that are far from the faults and the end.
     func abridged(to limit: Int) -> [Line] {
         var lines = Self.fold(lines, keepingLast: 0, "") { $0.text }
         if lines.count > limit, let related { lines = Self.fold(related, keepingLast: 0, "") { $0.text } }
         if lines.count > limit {
             lines = Self.fold(lines, keepingLast: 2, ", with other numbers") { $0.text.filter { !$0.isNumber } }
         }
-        return Self.cut(lines, to: limit)
+        return cut(lines, to: limit)
     }
 
     /// The lines of the participants from which a chain of messages leads to `failedActors`, with faults and notes.
@@ -131,41 +141,82 @@ struct Story: Sendable {
         return result
     }
 
-    /// Keeps the last lines, and before them the last faults.
-    private static func cut(_ lines: [Line], to limit: Int) -> [Line] {
+    /// Keeps the last faults, and as many lines as fit around the injected ones and at the end.
+    private func cut(_ lines: [Line], to limit: Int) -> [Line] {
         guard lines.count > limit else { return lines }
-        var (tail, faults) = (limit - 1, [Line]())
-        while true {
-            faults = lines.dropLast(tail).filter { $0.kind == .fault }.suffix(limit / 3)
-            if faults.count + 1 + tail <= limit { break }
-            tail -= 1
+        let faults = lines.indices.filter { lines[$0].kind == .fault }
+        let injected = faults.filter { faultTimes.contains(lines[$0].time) }.suffix(limit / 6)
+        /// The start of at most `count` lines before a fault. It does not divide the lines of one moment needlessly.
+        func start(_ count: Int, before fault: Int) -> Int {
+            let first = max(0, fault - count)
+            return (first..<fault).first { $0 == 0 || lines[$0 - 1].time != lines[$0].time } ?? first
         }
-        let gap = Line(time: faults.last?.time ?? .zero, kind: .gap, text: "earlier messages are left out")
-        // A fold must not refer to lines that are left out.
-        var end = lines.suffix(tail)
-        if let fold = end.prefix(longestPeriod).firstIndex(where: { $0.period > 0 }),
-            fold - end.startIndex < end[fold].period
-        {
-            end = end[(fold + 1)...]
+        func excerpt(reach: Int) -> [Line] {
+            var kept = Set(faults.suffix(limit / 3))
+            var endStart = lines.count - (isNoticedLate && !injected.isEmpty ? min(reach, limit / 7) : reach)
+            for fault in injected {
+                // Shrinking has shown that the failure needs the last fault. Earlier ones may only shift the timing.
+                let reach = fault == injected.last ? reach : reach / 3
+                let first = start(min(reach, limit / 3), before: fault)
+                kept.formUnion(first...fault + reach)
+                if fault == injected.last { endStart = max(endStart, first) }
+            }
+            return Self.keep(kept.union(endStart..<lines.count), of: lines)
         }
-        return faults + [gap] + end
+        var (fitting, tooFar) = (0, limit)
+        while tooFar - fitting > 1 {
+            let reach = (fitting + tooFar) / 2
+            if excerpt(reach: reach).count <= limit { fitting = reach } else { tooFar = reach }
+        }
+        return excerpt(reach: fitting)
+    }
+
+    /// The lines at these indices. A gap stands for the others, after the faults that are kept from among them.
+    private static func keep(_ kept: Set<Int>, of lines: [Line]) -> [Line] {
+        var (result, gap, adjacent) = ([Line](), (first: Duration, last: Duration)?.none, 0)
+        for (index, line) in lines.enumerated() {
+            // A fold must not refer to lines that are left out.
+            guard kept.contains(index), line.period <= adjacent else {
+                gap = (gap?.first ?? line.time, line.time)
+                adjacent = 0
+                continue
+            }
+            if line.kind != .fault, let (first, last) = gap.take() {
+                let isStart = result.allSatisfy { $0.kind == .fault }
+                let span = first == last ? "at" : "from \(first.secondsText) s to"
+                let text = isStart ? "earlier messages" : "messages \(span) \(last.secondsText) s"
+                result.append(Line(time: first, kind: .gap, text: text + " are left out"))
+            }
+            result.append(line)
+            adjacent += 1
+        }
+        return result
     }
 
     /// The shortest name that tells each participant in `lines` from the others.
+    ///
+    /// A cluster's own actors have the name of the user's type that they stand for, or that of their server.
     func names(in lines: [Line]) -> [Int: String] {
-        let used = Set(lines.flatMap(involved))
-        let machines = Set(used.map { participants[$0].machine }).subtracting([""])
-        func short(_ participant: Participant) -> Substring { participant.name.split(separator: "/").last ?? "/" }
-        return Dictionary(
-            uniqueKeysWithValues: used.map { number in
-                let participant = participants[number]
-                let isAmbiguous = used.lazy.map { participants[$0] }.contains {
-                    $0.machine == participant.machine && $0.name != participant.name && short($0) == short(participant)
+        let used = Set(lines.flatMap(involved)).sorted().map { (number: $0, title: participants[$0].title) }
+        let machines = Set(used.map { participants[$0.number].machine }).subtracting([""])
+        func name(_ participant: Participant, _ title: String?) -> String {
+            guard var name = title else { return participant.machine }
+            var namesakes: [String] = []
+            for (number, otherTitle) in used where otherTitle == title {
+                let other = participants[number]
+                if other.machine == participant.machine, !namesakes.contains(other.name) {
+                    namesakes.append(other.name)
                 }
-                let name = isAmbiguous ? participant.name : String(short(participant))
-                let place = machines.count > 1 && !participant.machine.isEmpty ? "@" + participant.machine : ""
-                return (number, (name + place).printable(limitBytes: 60))
             }
+            if participant.hasClusterPath {
+                if let index = namesakes.firstIndex(of: participant.name), index > 0 { name += "#\(index + 1)" }
+            } else if namesakes.count > 1 {
+                name = participant.name
+            }
+            return name + (machines.count > 1 && !participant.machine.isEmpty ? "@" + participant.machine : "")
+        }
+        return Dictionary(
+            uniqueKeysWithValues: used.map { ($0, name(participants[$0], $1).printable(limitBytes: 60)) }
         )
     }
 

@@ -111,7 +111,7 @@ extension FaultTarget {
         let knobs = FaultKnobs(weights, lease: max(.milliseconds(10), min(lease, duration / 8)), using: &random)
         let plan = FaultPlan(knobs, nodes: places, until: duration, using: &random)
         for (number, step) in (plan.steps + [FaultPlan.Step(time: duration, fault: .repair)]).enumerated() {
-            world.at(start + step.time.nanoseconds) {
+            world.at(world.timeOfFault(lane: lane, number: number, planned: start + step.time.nanoseconds)) {
                 // Repairs always happen, so that a fault keeps its length when `explore` leaves out others.
                 guard step.fault == .repair || world.admitsFault(lane: lane, number: number) else { return }
                 // Damage would restart a server that the test has killed.
