@@ -27,6 +27,8 @@ private func currentThread() -> UInt { UInt(bitPattern: pthread_self().hashValue
         let actor = try system.spawn { Puppet() }
         let threads = Journal<[UInt]>()
         for round in 1...100 {
+            // An actor that still runs, after its start or its last message, would take this one on its own thread.
+            try await waitUntil { system.awakeCount == 0 }
             events.add {
                 let notified = currentThread()
                 actor.act { _ in threads.note([notified, currentThread()]) }
