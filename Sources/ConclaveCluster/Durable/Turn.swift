@@ -1,6 +1,12 @@
-import Conclave
+public import Conclave
 import ConclaveCoding
 import ConclaveRemote
+
+#if canImport(FoundationEssentials)
+    public import FoundationEssentials
+#else
+    public import Foundation
+#endif
 
 /// What a durable actor does besides changing its value. Nothing takes effect until the turn is committed.
 ///
@@ -9,13 +15,23 @@ public struct Turn<Actor: DurableBehavior>: ~Copyable {
     /// This actor's key.
     public let key: String
 
+    /// When this turn began, by the time of day that a majority agrees on. In a simulation, the time is virtual.
+    ///
+    /// In a timer's turn, it is not before the timer's due time. If the actor has moved to another server, it may be
+    /// up to a second earlier than in the previous turn.
+    public var now: Date { Date(microseconds: time) }
+
+    let time: Microseconds
     private(set) var steps: [CommitStep] = []
     private(set) var notices: [Notice] = []
+    private(set) var lines: [TurnLine] = []
     private(set) var isDeleted = false
     private var sizeBytes = 0
     private let cluster: ActorCluster
 
-    init(key: String, in cluster: ActorCluster) { (self.key, self.cluster) = (key, cluster) }
+    init(key: String, at time: Microseconds, in cluster: ActorCluster) {
+        (self.key, self.time, self.cluster) = (key, time, cluster)
+    }
 
     /// Sends a message to a durable actor. It takes effect exactly once, after this actor's earlier sends to that one.
     ///
@@ -48,6 +64,20 @@ public struct Turn<Actor: DurableBehavior>: ~Copyable {
         try add(.startTimer(timerName(name), delay: delay.microseconds, interval: 0, encodeStored(message)))
     }
 
+    /// Sends this actor a message once, at a time of day. Replaces the timer with this name.
+    ///
+    /// If that time has passed, the timer is due at the commit.
+    public mutating func startTimer(_ name: String, at date: Date, send message: Actor.Message) throws {
+        guard let due = date.microseconds else {
+            throw ClusterError(.invalid, "a timer's date is a finite time before the year 38,000")
+        }
+        let name = try timerName(name)
+        let start = CommitStep.startTimer(name, delay: due - min(due, time), interval: 0, try encodeStored(message))
+        let move = CommitStep.moveTimer(name, due: due)
+        try reserve(start.sizeBytes + move.sizeBytes)
+        steps += [start, move]
+    }
+
     /// Sends this actor a message after each `interval`, of at least 1 ms. Replaces the timer with this name.
     ///
     /// If several intervals pass while the actor cannot run, it gets one message for all of them.
@@ -64,6 +94,16 @@ public struct Turn<Actor: DurableBehavior>: ~Copyable {
 
     /// Removes this actor's state and timers at the end of the turn. The next message finds the value of `init()`.
     public mutating func delete() { isDeleted = true }
+
+    /// Writes a line to the owner's log once the turn is committed, with this actor's kind and key.
+    ///
+    /// A run of the handler that does not count writes nothing. If the owner fails during the commit, the line may be
+    /// lost. The text is escaped, and shortened to 1,000 bytes. `ActorSystem.onLog` receives the line.
+    public mutating func log(_ text: String, level: LogLine.Level = .info) throws {
+        let line = TurnLine(level: level, text: text.shortened)
+        try reserve(line.sizeBytes)
+        lines.append(line)
+    }
 
     private func timerName(_ name: String) throws -> ClusterName { try ClusterName(name, as: "a timer's name") }
 
@@ -97,6 +137,15 @@ public struct Turn<Actor: DurableBehavior>: ~Copyable {
         }
         sizeBytes += bytes
     }
+}
+
+/// A line for the log, which waits for its turn's commit.
+struct TurnLine: Sendable {
+    let level: LogLine.Level
+    /// UTF-8, not escaped.
+    let text: [UInt8]
+
+    var sizeBytes: Int { 32 + text.count }
 }
 
 /// Encodes a durable actor's message, answer or state. Only `context` can take a `Reply`.

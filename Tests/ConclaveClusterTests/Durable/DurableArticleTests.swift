@@ -1,6 +1,7 @@
 import ConclaveCluster
 import ConclaveSimulation
 import Foundation
+import Synchronization
 import Testing
 
 private struct Account: DurableBehavior {
@@ -35,6 +36,17 @@ private struct Session: DurableBehavior {
             try turn.startTimer("idle", after: .seconds(1800), send: .expire)
         case .expire: turn.delete()
         }
+    }
+}
+
+private struct Report: DurableBehavior {
+    static let kind = "report"
+    enum Message: Codable { case begin, midnight }
+
+    mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
+        if case .midnight = message { try turn.log("a day has ended") }
+        let day = (turn.now.timeIntervalSince1970 / 86_400).rounded(.down)
+        try turn.startTimer("daily", at: Date(timeIntervalSince1970: (day + 1) * 86_400), send: .midnight)
     }
 }
 
@@ -79,6 +91,20 @@ private struct Session: DurableBehavior {
             for message in try await directory.setAsideMessages() { try await directory.retry(message) }
             #expect(keys == ["ann"])
             #expect(ann.stateJSON == #"{"balance":15}"#)
+        }
+    }
+
+    @Test("the article's daily timer fires once at midnight")
+    func midnight() throws {
+        let (simulation, ledger) = (Simulation(seed: 7), CounterLedger())
+        let servers = try SimulatedActorCluster(simulation, servers: 1) { cluster in
+            cluster.system.onLog { line in ledger.content.withLock { $0.lines.append(line.text) } }
+            try cluster.host(Report.self).send(.begin, to: "sales")
+        }
+        servers.setClockShift(of: NodeID(1), seconds: 86_385)
+        for expected in [0, 1, 1] {
+            try simulation.advance(by: .seconds(9))
+            #expect(ledger.now.lines.count { $0.hasSuffix("a day has ended") } == expected)
         }
     }
 

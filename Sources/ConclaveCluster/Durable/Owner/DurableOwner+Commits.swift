@@ -107,11 +107,11 @@ extension DurableOwner {
             notice.releasedAt = parts.now
             noticeSender.send(notice)
         }
+        for line in turn.lines { parts.log(line, of: gates.id(of: slot).actor) }
         guard let warning = turn.warning else { return }
         let actor = gates.id(of: slot).actor
         let isSetAside = if case .setAside? = turn.steps.first { true } else { false }
-        let text = String(decoding: warning.shortened, as: UTF8.self).jsonQuoted.dropFirst().dropLast()
-        parts.log(isSetAside ? .error : .warning, about: actor, String(text))
+        parts.log(isSetAside ? .error : .warning, about: actor, String(forLog: warning.shortened))
     }
 
     // MARK: Turns that wait
@@ -159,6 +159,20 @@ extension DurableOwner {
 extension ClusterParts {
     func log(_ level: LogLine.Level, about actor: ActorKey, _ text: String) {
         log(level, "the durable actor \(actor) \(text)", ["kind": actor.kind.text, "key": actor.key.text])
+    }
+
+    fileprivate func log(_ line: TurnLine, of actor: ActorKey) {
+        let fields = ["node": "\(id)", "kind": actor.kind.text, "key": actor.key.text]
+        system.logLines.publish(LogLine(line.level, "\(actor): \(String(forLog: line.text))", event: "turn", fields))
+    }
+}
+
+extension String {
+    /// Escapes UTF-8 that may come from strangers, so that it is one line without control characters.
+    init(forLog bytes: [UInt8]) {
+        let quoted = String(decoding: bytes, as: UTF8.self).jsonQuoted
+        // By bytes, because a combining character at the start forms one `Character` with the quote.
+        self.init(decoding: quoted.utf8.dropFirst().dropLast(), as: UTF8.self)
     }
 }
 

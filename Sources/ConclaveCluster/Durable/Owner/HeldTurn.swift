@@ -14,7 +14,7 @@ enum TurnInput: Sendable {
     }
 }
 
-/// A turn that has run. Its outcome and notices wait for its commit.
+/// A turn that has run. Its outcome, notices and lines wait for its commit.
 struct HeldTurn: Sendable {
     /// What a failure needs to know about an inbox item.
     struct Item {
@@ -29,6 +29,7 @@ struct HeldTurn: Sendable {
     var outcome: CallOutcome?
     var steps: [CommitStep] = []
     var notices: [Notice] = []
+    var lines: [TurnLine] = []
     /// For the log, once the steps are committed.
     var warning: String?
 }
@@ -37,11 +38,12 @@ extension HeldTurn {
     /// Without the state: a commit has only one.
     var sizeBytes: Int { steps.reduce(0) { $0 + ($1.changesState ? 0 : $1.sizeBytes) } }
 
-    /// With the state, the answers and the notices.
+    /// With the state, the answers, the notices and the lines.
     var memoryBytes: Int {
         var bytes = 0
         for index in steps.indices { bytes += steps[index].sizeBytes }
         for index in notices.indices { bytes += notices[index].sizeBytes }
+        for index in lines.indices { bytes += lines[index].sizeBytes }
         if case .done(let answers)? = outcome { for case .value(let value) in answers { bytes += value.count } }
         return bytes
     }

@@ -16,6 +16,8 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
     private let fieldsOfVersion: Set<UInt64>
     /// How many items have run since the last call.
     @exclusivity(unchecked) private var itemStreak = 0
+    /// `Turn.now` of the latest turn.
+    @exclusivity(unchecked) private var time: Microseconds = 0
     /// Nil before the first turn, during a turn, and after a failure or a deletion.
     @exclusivity(unchecked) private var opened: OpenedState<Actor>?
 
@@ -59,10 +61,14 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
     private func run(_ input: TurnInput, _ replies: TurnReplies) -> HeldTurn {
         var turn: HeldTurn
         let message: [UInt8]
+        time = max(time, cluster.parts.replicaView.timeOfDay)
         switch input {
         case .decided(let turn): return turn
         case .call(let call): (turn, message) = (HeldTurn(call: call), call.message)
-        case .item(let item): (turn, message) = (HeldTurn(item: .init(item), steps: [.consume(item.id)]), item.message)
+        case .item(let item):
+            (turn, message) = (HeldTurn(item: .init(item), steps: [.consume(item.id)]), item.message)
+            // A later send can prove that a timer is due before this server's clock says so.
+            time = max(time, item.due)
         }
         do {
             try handle(message, &turn, replies)
@@ -80,7 +86,7 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
         let state = try opened.take() ?? OpenedState<Actor>(stored, of: key, fieldsOfVersion: fieldsOfVersion)
         defer { replies.discard() }
         let message = try decode(bytes, replies)
-        var turn = Turn<Actor>(key: keyText, in: cluster)
+        var turn = Turn<Actor>(key: keyText, at: time, in: cluster)
         let sends = SimulatedThread.sendCount
         defer { if SimulatedThread.sendCount != sends { cluster.parts.durable.onDirectSend?(key.description) } }
         try state.value.receive(message, &turn)
@@ -94,7 +100,7 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
             let deadline = cluster.parts.commitDeadline(of: request)
             held.steps.append(.remember(request.id, answer: outcome.stored, digest: request.digest, deadline: deadline))
         }
-        (held.outcome, held.notices) = (outcome, turn.notices)
+        (held.outcome, held.notices, held.lines) = (outcome, turn.notices, turn.lines)
         if turn.isDeleted || saved != nil { stored = saved }
         if !turn.isDeleted { opened = state }
     }

@@ -9,6 +9,8 @@ enum CommitStep: Equatable, Sendable {
     /// Replaces the timer with this name. An interval of 0 means once.
     case startTimer(ClusterName, delay: Microseconds, interval: Microseconds, [UInt8])
     case cancelTimer(ClusterName)
+    /// Gives the timer that the previous step has started a due time that does not depend on the time of the commit.
+    case moveTimer(ClusterName, due: Microseconds)
     /// An empty answer is one that is too large to keep. Unless `deadline` is 0, the commit is refused from then on.
     case remember(ClusterName, answer: [UInt8], digest: MessageDigest = .init(), deadline: Microseconds = 0)
     /// Adds to the item's failures, and delivers it again after `pause`.
@@ -49,7 +51,7 @@ extension CommitStep {
     var beforeUpgrade: CommitStep? {
         switch self {
         case .remember(let id, let answer, _, _): .remember(id, answer: answer)
-        case .mayWait: nil
+        case .mayWait, .moveTimer: nil
         default: self
         }
     }
@@ -70,7 +72,7 @@ extension CommitStep {
         case .send(let actor, let message): 32 + actor.kind.count + actor.key.count + message.count
         case .startTimer(let name, _, _, let message): 32 + name.count + message.count
         case .remember(let id, let answer, _, _): 32 + id.count + answer.count
-        case .cancelTimer(let name): 32 + name.count
+        case .cancelTimer(let name), .moveTimer(let name, _): 32 + name.count
         case .setAside(_, let reason): 32 + reason.count
         case .delete, .consume, .postpone, .attempt, .mayWait: 32
         }

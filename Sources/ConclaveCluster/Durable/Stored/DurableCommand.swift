@@ -241,6 +241,10 @@ extension FieldWriter {
             put(byte: 10)
             put(short: item)
         case .mayWait: put(byte: 12)
+        case .moveTimer(let name, let due):
+            put(byte: 13)
+            put(name)
+            put(short: due)
         }
     }
 }
@@ -299,6 +303,7 @@ extension FieldReader {
                 deadline: short()
             )
         case 12: .mayWait
+        case 13: try .moveTimer(name(), due: short())
         default: throw UnreadableClusterData()
         }
     }

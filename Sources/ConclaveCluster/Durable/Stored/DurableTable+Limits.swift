@@ -93,7 +93,7 @@ extension DurableTable {
                 bytes += InboxItem.overheadBytes + name.count + message.count
                 bytes -= inbox?.timer(named: name)?.sizeBytes ?? 0
             case .remember(_, let answer, _, _): bytes += RequestLog.overheadBytes + answer.count
-            case .delete, .cancelTimer, .postpone, .setAside, .attempt, .mayWait: break
+            case .delete, .cancelTimer, .moveTimer, .postpone, .setAside, .attempt, .mayWait: break
             }
         }
         return bytes > 0

@@ -170,6 +170,11 @@ struct DurableTable: Sendable {
                 if let id = $0.timer(named: name)?.id { $0.remove(id) }
                 if isUpgraded { $0.removeSetAsideTimers(named: name) }
             }
+        case .moveTimer(let name, let due):
+            changeInbox(of: actor) { inbox in
+                // A timer must not overtake the sends that were committed before it.
+                if let id = inbox.timer(named: name)?.id { inbox.change(id) { $0.due = max(due, now) } }
+            }
         case .remember(let id, let answer, let digest, _):
             remember(RequestLog.Entry(id: id, time: now, digest: digest), answer: answer, of: actor)
         case .postpone(let id, let failures, let pause): postpone(id, of: actor, failures, pause: pause, at: now)
