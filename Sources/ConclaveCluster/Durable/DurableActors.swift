@@ -21,6 +21,8 @@ package struct DurableOptions: Sendable {
         case timerFirst
         /// One key can take all of a router's room.
         case sharedRoom
+        /// A slow reader keeps the oldest state that it has not taken, not the latest.
+        case staleWatch
     }
 
     static let defaultRouterLimit = 10_000

@@ -142,6 +142,7 @@ struct MembershipActor: Behavior {
             $0.isStopped = true
             $0.lease.end(through: .max)
         }
+        parts.replicaView.watches.close()
         singletons.closeRoutes()
         parts.remote.stop()
     }
@@ -161,6 +162,10 @@ struct MembershipActor: Behavior {
         if !proposed.isEmpty { proposed = proposed.filter { $0.value > now } }
         if now >= renewsAt || lease.epoch == nil { renew(at: now, context) }
         log.tick(raft, at: now)
+        // Each renewal proves that the replica is current. Without them, a watch would be silent and out of date.
+        if !parts.hasMajority, now >= parts.times.lease {
+            parts.replicaView.watches.fail(openedBy: now - parts.times.lease, with: .noMajority)
+        }
         if raft.role == .leader { parts.server.reportSilence { myself.send(.silence($0)) } }
     }
 

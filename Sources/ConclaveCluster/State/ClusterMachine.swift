@@ -55,6 +55,10 @@ package struct ClusterMachine: StateMachine, CommandStamper {
         replicaView.publish(state, durable.map, isOnlyNames: isOnlyNames.take() ?? false, hasReleases: hasReleases)
         hasReleases = false
         if !durable.wakes.isEmpty { replicaView.wakes.publish(exchange(&durable.wakes, with: [])) }
+        if !durable.changed.isEmpty {
+            replicaView.watches.publish(durable.changed, in: durable)
+            durable.changed.removeAll(keepingCapacity: true)
+        }
     }
 
     package func answer(_ query: ClusterQuery) -> ClusterAnswer {
@@ -76,6 +80,7 @@ package struct ClusterMachine: StateMachine, CommandStamper {
         try read { try splitter.take($0) }
         (state, durable) = try splitter.finish()
         replicaView.publish(state, durable.map, isOnlyNames: false, isRestored: true)
+        replicaView.watches.publishAll(in: durable)
     }
 
     package var memoryBytes: Int { state.nameBytes + durable.sizeBytes }

@@ -19,6 +19,7 @@ package final class ReplicaView: Sendable {
     let changes = Topic<Void>()
     /// Published after `changes`, for the inboxes that a batch has changed.
     let wakes = Topic<[DurableTable.Wake]>()
+    let watches = StateWatches()
     let clock: AgreedClock
     private let latest = Guarded(Content())
 

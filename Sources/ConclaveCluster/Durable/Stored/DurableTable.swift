@@ -43,6 +43,8 @@ struct DurableTable: Sendable {
     private(set) var sizeBytes = 0
     /// Not replicated: the machine takes them after each batch.
     var wakes: [Wake] = []
+    /// The actors whose state was saved or deleted, perhaps repeatedly. Not replicated, like `wakes`.
+    var changed: [ActorKey] = []
     var settings = Settings()
     /// Has each actor no later than the next expiry of its request ids.
     private var expiries = DueQueue()
@@ -144,9 +146,12 @@ struct DurableTable: Sendable {
     private mutating func apply(_ step: CommitStep, to actor: ActorKey, at now: Microseconds, _ ownership: Ownership) {
         let isUpgraded = map.isUpgraded
         switch step {
-        case .save(let state): setState(state, of: actor)
+        case .save(let state):
+            setState(state, of: actor)
+            changed.append(actor)
         case .delete:
             setState(nil, of: actor)
+            changed.append(actor)
             changeInbox(of: actor) {
                 $0.removeTimers()
                 if isUpgraded { $0.removeSetAsideTimers(named: nil) }
