@@ -36,6 +36,7 @@ public final class ActorCluster: Sendable {
     let offered = Guarded<Set<ClusterName>>([])
     private let removals = RunningCalls()
     let kinds = Mutex<[ClusterName: (type: Any.Type, front: ActorHandle, isHosted: Bool)]>([:])
+    let jobKinds = Mutex<[RunningJobKind]>([])
 
     /// Starts the cluster's actors on a running Raft server.
     ///
@@ -167,6 +168,7 @@ public final class ActorCluster: Sendable {
     }
 
     private func stopActors() async {
+        await stopJobs()
         actors.supervisor.stop()
         _ = await actors.supervisor.terminatedRegardless()
     }

@@ -3,6 +3,7 @@ import ConclaveCoding
 import ConclaveRaft
 import ConclaveRemote
 import RaftCore
+import Synchronization
 
 /// What the actors of one server share.
 final class ClusterParts: Sendable {
@@ -40,6 +41,10 @@ final class ClusterParts: Sendable {
     let groups = Guarded(GroupTable())
     /// An actor may have joined or left the group with this name.
     let groupChanges = Topic<(ClusterName, any AnyGroupCandidate)>()
+    /// Counts the jobs that this process has started. Relaxed: the numbers need only be unique.
+    let lastJob = Atomic<UInt64>(0)
+    /// Whether a job runs that has lost two servers: see `JobStatus`. Relaxed: it guards no data.
+    let runsJobAlone = Atomic(false)
 
     init(
         _ options: ActorClusterOptions,
@@ -87,6 +92,12 @@ final class ClusterParts: Sendable {
     /// Whether `remote` can resolve an address of this process to a live reference.
     func reaches(_ server: NodeID, process: UInt64) -> Bool {
         process == (server == id ? self.process : shared.withLock { $0.peers[server] })
+    }
+
+    func memberStatus(_ ownership: Ownership) -> MemberStatus {
+        let all = server.status.current.configuration.members
+        let isAnyAbsent = all.contains { ownership.membership(of: $0)?.phase ?? .suspended == .suspended }
+        return MemberStatus(all: all, isAnyAbsent: isAnyAbsent, ownership: ownership)
     }
 
     /// The form in which a durable actor's error travels and is stored. Release 0.2.0 reads only its description.

@@ -23,6 +23,10 @@ package struct DurableOptions: Sendable {
         case sharedRoom
         /// A slow reader keeps the oldest state that it has not taken, not the latest.
         case staleWatch
+        /// A job's work begins before its turn is committed.
+        case earlyJob
+        /// The turn that sends a job's outcome does not delete the job.
+        case secondOutcome
     }
 
     static let defaultRouterLimit = 10_000

@@ -22,12 +22,12 @@ public struct Turn<Actor: DurableBehavior>: ~Copyable {
     public var now: Date { Date(microseconds: time) }
 
     let time: Microseconds
+    let cluster: ActorCluster
     private(set) var steps: [CommitStep] = []
     private(set) var notices: [Notice] = []
     private(set) var lines: [TurnLine] = []
     private(set) var isDeleted = false
     private var sizeBytes = 0
-    private let cluster: ActorCluster
 
     init(key: String, at time: Microseconds, in cluster: ActorCluster) {
         (self.key, self.time, self.cluster) = (key, time, cluster)
@@ -107,16 +107,7 @@ public struct Turn<Actor: DurableBehavior>: ~Copyable {
 
     private func timerName(_ name: String) throws -> ClusterName { try ClusterName(name, as: "a timer's name") }
 
-    /// A message that no build can read would wait in its inbox for ever.
-    private func encodeStored<Message: Codable>(_ message: Message) throws -> [UInt8] {
-        let bytes = try encodeDurable(message)
-        do { _ = try bytes.withUnsafeBytes { try WireFormat.decode(Message.self, from: $0, context: nil) } } catch {
-            throw ClusterError(.invalid, "a durable actor's message cannot be decoded again: \(error)")
-        }
-        return bytes
-    }
-
-    private mutating func add(_ step: CommitStep) throws {
+    mutating func add(_ step: CommitStep) throws {
         try reserve(step.sizeBytes)
         steps.append(step)
     }
@@ -146,6 +137,19 @@ struct TurnLine: Sendable {
     let text: [UInt8]
 
     var sizeBytes: Int { 32 + text.count }
+}
+
+/// Encodes a message for an inbox. One that no build can read would wait there for ever.
+func encodeStored<Message: Codable>(
+    _ message: Message,
+    as role: String = "a durable actor's message",
+    limit: Int = DurableLimit.messageBytes
+) throws -> [UInt8] {
+    let bytes = try encodeDurable(message, as: role, limit: limit)
+    do { _ = try bytes.withUnsafeBytes { try WireFormat.decode(Message.self, from: $0, context: nil) } } catch {
+        throw ClusterError(.invalid, "\(role) cannot be decoded again: \(error)")
+    }
+    return bytes
 }
 
 /// Encodes a durable actor's message, answer or state. Only `context` can take a `Reply`.

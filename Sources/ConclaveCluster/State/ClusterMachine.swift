@@ -57,6 +57,10 @@ package struct ClusterMachine: StateMachine, CommandStamper {
         if !durable.wakes.isEmpty { replicaView.wakes.publish(exchange(&durable.wakes, with: [])) }
         if !durable.changed.isEmpty {
             replicaView.watches.publish(durable.changed, in: durable)
+            let jobs = durable.changed.filter(\.kind.isKindOfJob).map {
+                JobChange(job: $0, state: durable.state(of: $0))
+            }
+            if !jobs.isEmpty { replicaView.jobChanges.publish(jobs) }
             durable.changed.removeAll(keepingCapacity: true)
         }
     }

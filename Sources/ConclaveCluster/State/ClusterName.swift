@@ -53,6 +53,11 @@ struct ClusterName: Hashable, Comparable, Sendable, CustomStringConvertible {
         return withUnsafeBytes(of: (high.bigEndian, low.bigEndian)) { String(decoding: $0[..<count], as: UTF8.self) }
     }
 
+    /// - Parameter prefix: has 8 to 15 bytes.
+    func starts(with prefix: ClusterName) -> Bool {
+        count >= prefix.count && high == prefix.high && (low ^ prefix.low) >> (8 * (16 - prefix.count)) == 0
+    }
+
     /// Quoted and escaped, for logs and errors.
     var description: String { text.jsonQuoted }
 

@@ -19,6 +19,8 @@ package final class ReplicaView: Sendable {
     let changes = Topic<Void>()
     /// Published after `changes`, for the inboxes that a batch has changed.
     let wakes = Topic<[DurableTable.Wake]>()
+    /// Published after `changes`, for the jobs that a batch has changed.
+    let jobChanges = Topic<[JobChange]>()
     let watches = StateWatches()
     let clock: AgreedClock
     private let latest = Guarded(Content())

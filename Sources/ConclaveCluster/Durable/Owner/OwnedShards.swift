@@ -46,11 +46,7 @@ struct OwnedShards {
     /// Returns whether shards may have moved.
     mutating func follow(_ owner: ActorRef<DurableOwner.Message>) -> Bool {
         let old = exchange(&content, with: parts.replicaView.content)
-        members.all = parts.server.status.current.configuration.members
-        members.ownership = content.ownership
-        members.isAnyAbsent = members.all.contains {
-            content.ownership.membership(of: $0)?.phase ?? .suspended == .suspended
-        }
+        members = parts.memberStatus(content.ownership)
         for kind in kinds { offer(kind, owner) }
         // A snapshot brings inbox items that no wake has announced.
         let isRestored = old.restores != content.restores

@@ -143,7 +143,7 @@ struct TurnRunners {
     {
         let (runnerState, owner) = (RunnerState(isGuarded: isGuarded, in: parts.root), context.myself)
         let (options, delay) = (SpawnOptions(restart: .temporary), parts.durable.jobDelay)
-        if isGuarded, guardedSystem == nil { guardedSystem = try startGuardedSystem(context) }
+        if isGuarded, guardedSystem == nil { guardedSystem = try context.startGuardedSystem(parts) }
         let runner =
             if isGuarded, let guardedSystem {
                 try guardedSystem.spawn(options: options) { TurnRunner(runnerState, owner, delay) }
@@ -154,13 +154,16 @@ struct TurnRunners {
         runnerStates[ObjectIdentifier(runnerState)] = runnerState
         return (runner, runnerState)
     }
+}
 
-    private func startGuardedSystem(_ context: borrowing Context<DurableOwner.Message>) throws -> ActorSystem {
-        let system = context.system.makeTwin(with: .upTo(Self.survivedTraps))
+extension Context {
+    /// Starts a second system, which has trap isolation and ends with this actor.
+    func startGuardedSystem(_ parts: ClusterParts) throws -> ActorSystem {
+        let twin = system.makeTwin(with: .upTo(TurnRunners.survivedTraps))
         // A killed step does not run, and neither does one that fails to start.
-        ActorHandle(context.myself).watch { _ in Task { await system.shutdown() } }
-        try context.spawn(nil) { [parts] in StopStep(parts: parts) { _ in await system.shutdown() } }
-        return system
+        ActorHandle(myself).watch { _ in Task { await twin.shutdown() } }
+        try spawn(nil) { StopStep(parts: parts) { _ in await twin.shutdown() } }
+        return twin
     }
 }
 

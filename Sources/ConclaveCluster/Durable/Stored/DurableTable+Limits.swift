@@ -79,7 +79,10 @@ extension DurableTable {
     }
 
     /// An estimate. A commit that ends with a deletion counts as freeing space.
+    ///
+    /// So does each commit of a job, which adds at most 4 KiB. Otherwise jobs that have filled the memory could not end.
     func grows(_ commit: Commit) -> Bool {
+        if map.isUpgraded, commit.actor.kind.isKindOfJob { return false }
         let (actor, inbox) = (commit.actor, inbox(of: commit.actor))
         let before = state(of: actor).map { Self.sizeBytes($0, actor) } ?? 0
         if before > 0, commit.steps.last(where: \.changesState) == .delete { return false }
