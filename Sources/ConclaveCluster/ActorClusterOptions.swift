@@ -72,6 +72,12 @@ public struct ActorClusterOptions: Sendable {
     /// the same value on all servers.
     public var requestIDRetention = Duration.seconds(600)
 
+    /// Observes this server's turns and jobs, for metrics and traces; nil by default.
+    public var durableInstrument: (any DurableInstrument)? {
+        get { durable.instrument }
+        set { durable.instrument = newValue }
+    }
+
     /// Its `patience` follows the lease.
     package var remote: RemoteOptions {
         get {

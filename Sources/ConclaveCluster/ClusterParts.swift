@@ -41,6 +41,8 @@ final class ClusterParts: Sendable {
     let groups = Guarded(GroupTable())
     /// An actor may have joined or left the group with this name.
     let groupChanges = Topic<(ClusterName, any AnyGroupCandidate)>()
+    /// By the kinds of actors and of jobs.
+    let counters = Guarded<(turns: [String: WorkCounter], attempts: [String: WorkCounter])>(([:], [:]))
     /// Counts the jobs that this process has started. Relaxed: the numbers need only be unique.
     let lastJob = Atomic<UInt64>(0)
     /// Whether a job runs that has lost two servers: see `JobStatus`. Relaxed: it guards no data.

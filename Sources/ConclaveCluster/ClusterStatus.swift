@@ -38,6 +38,14 @@ public struct ClusterStatus: Hashable, Sendable {
         public let token: UInt64
     }
 
+    /// The turns or the attempts of one kind that have ended on this server since its start.
+    public struct Count: Hashable, Sendable {
+        /// All of them.
+        public let total: Int
+        /// Those that threw, trapped or were refused, and attempts that timed out.
+        public let failed: Int
+    }
+
     /// The server that reports.
     public let id: NodeID
     /// Whether a majority has answered this server within the last lease. If not, names and singletons do not work.
@@ -52,10 +60,14 @@ public struct ClusterStatus: Hashable, Sendable {
     public let nameCount: Int
     /// The registered names, sorted. If there are more than 100, any 100 of them.
     public let names: [Name]
+    /// For each kind of durable actor that this server hosts, its turns. A turn that has run again counts once.
+    public let turns: [String: Count]
+    /// For each kind of job that this server runs, its attempts. One that was cancelled or lost does not count.
+    public let jobAttempts: [String: Count]
 }
 
 extension ClusterStatus: CustomStringConvertible {
-    /// One line for the cluster, and one for each member, singleton and listed name.
+    /// One line for the cluster, and one for each member, singleton, listed name, and kind of durable actor or job.
     public var description: String {
         let majority = hasMajority ? "has a majority" : "has NO majority"
         var lines = ["cluster: \(id) \(majority), leader \(leader?.description ?? "unknown"), names: \(nameCount)"]
@@ -67,6 +79,11 @@ extension ClusterStatus: CustomStringConvertible {
         for (kind, entry) in singletons.map({ ("singleton", $0) }) + names.map({ ("name", $0) }) {
             let place = entry.server?.description ?? "no server"
             lines.append("  \(kind) \(entry.name.jsonQuoted)  on \(place), token \(entry.token)")
+        }
+        for (what, counts) in [("turns", turns), ("job attempts", jobAttempts)] {
+            for (kind, count) in counts.sorted(by: { $0.key < $1.key }) {
+                lines.append("  \(what) \(kind.jsonQuoted)  \(count.total), of which \(count.failed) failed")
+            }
         }
         return lines.joined(separator: "\n")
     }
@@ -114,6 +131,7 @@ extension ClusterParts {
             )
         }
         let singletons = content.ownership.singletons.sorted { $0.key < $1.key }
+        let counters = counters.withLock { $0 }
         return ClusterStatus(
             id: id,
             hasMajority: hasMajority,
@@ -121,7 +139,9 @@ extension ClusterParts {
             members: members,
             singletons: singletons.map { entry($0.key, $0.value.owner, $0.value.token) },
             nameCount: content.nameCount,
-            names: content.someNames.sorted { $0.key < $1.key }.map { entry($0.key, $0.value.epoch, $0.value.token) }
+            names: content.someNames.sorted { $0.key < $1.key }.map { entry($0.key, $0.value.epoch, $0.value.token) },
+            turns: counters.turns.mapValues(\.count),
+            jobAttempts: counters.attempts.mapValues(\.count)
         )
     }
 }

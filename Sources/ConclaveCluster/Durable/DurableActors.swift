@@ -44,8 +44,12 @@ package struct DurableOptions: Sendable {
     var gateLimit = 4096
     /// Lets the next turns of an actor hang for a time. A handler cannot do that in a simulation.
     package var jobDelay: (@Sendable (_ kind: String, _ key: String) -> Duration?)?
+    var instrument: (any DurableInstrument)?
     /// Of a caller's message, and of its answers.
     var messageLimitBytes = DurableLimit.messageBytes
+
+    /// The turns that store a job are the library's own.
+    func instrument(forTurnsOf kind: ClusterName) -> (any DurableInstrument)? { kind.isKindOfJob ? nil : instrument }
 
     func fitting(_ remote: RemoteOptions) -> DurableOptions {
         var options = self

@@ -11,9 +11,9 @@ extension ActorCluster {
     /// The work begins only after the job's turn is committed. It may run more than once, also after it has returned,
     /// and always gets the same key. If it throws, another attempt follows, unless the error is a ``JobFailure``.
     ///
-    /// The work runs like the handler of an `AsyncBehavior`, so it must not block. Its task is cancelled at the timeout,
-    /// by ``Turn/cancel(_:)``, and when this server stops or loses its lease. The parameters are not stored, so they
-    /// also apply to jobs that were started earlier.
+    /// The work runs like the handler of an `AsyncBehavior`, so it must not block. Its task is cancelled at the
+    /// timeout, by ``Turn/cancel(_:)``, and when this server stops or loses its lease. The parameters are not stored,
+    /// so they also apply to jobs that were started earlier.
     ///
     /// - Parameters:
     ///   - type: takes one of the cluster's 256 durable kinds.

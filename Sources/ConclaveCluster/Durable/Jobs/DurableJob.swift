@@ -26,7 +26,7 @@ public protocol DurableJob: Codable, Sendable {
 public enum JobOutcome<Value: Sendable>: Sendable {
     /// An attempt has returned this value.
     case done(Value)
-    /// An attempt has thrown ``JobFailure``, or the last allowed attempt has failed. Has up to 1,000 bytes of the error.
+    /// An attempt has thrown ``JobFailure``, or the last allowed attempt has failed. The text is the error's.
     case failed(String)
     /// The job was cancelled, and no attempt has reported a value.
     case cancelled
@@ -73,7 +73,8 @@ extension Turn {
     public mutating func start<Job: DurableJob>(_ job: Job) throws -> JobID where Job.Message == Actor.Message {
         let parts = cluster.parts
         let id = JobID(key: parts.nextJobKey(), kind: Job.kind)
-        let order = JobOrder(job: job, starterKind: Actor.kind, starterKey: key)
+        let trace = parts.durable.instrument?.boundedTrace
+        let order = JobOrder(job: job, starterKind: Actor.kind, starterKey: key, trace: trace)
         let bytes = try encodeStored(JobActor<Job>.Message.start(order), as: "a job", limit: parts.jobLimitBytes)
         try add(.send(id.actor, bytes))
         if parts.durable.plantedBug == .earlyJob { cluster.startBeforeCommit(job, id) }

@@ -8,6 +8,8 @@ struct JobOrder<Job: DurableJob>: Codable, Sendable {
     let job: Job
     let starterKind: String
     let starterKey: String
+    /// See `DurableWork.trace`.
+    let trace: String?
 }
 
 /// The durable actor that stores one job, from its start to its outcome. Its key is the idempotency key.

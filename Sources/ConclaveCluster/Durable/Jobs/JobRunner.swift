@@ -60,6 +60,7 @@ struct JobRunner<Job: DurableJob>: Behavior {
     private let work: JobWork<Job>
     private let jobs: Jobs
     private let parts: ClusterParts
+    private let counter = WorkCounter()
     private var placement = JobPlacement()
     private var queue = DueQueue()
     private var slots: [ActorKey: Slot] = [:]
@@ -77,6 +78,7 @@ struct JobRunner<Job: DurableJob>: Behavior {
 
     func started(_ context: borrowing Context<Message>) {
         context.runAfterReadyActors()
+        parts.counters.withLock { [counter, name = Job.kind] in $0.attempts[name] = counter }
         parts.replicaView.changes.subscribe(context.myself) { .check }
         parts.replicaView.jobChanges.subscribe(context.myself) { [kind] changes in
             let own = changes.filter { $0.job.kind == kind }
@@ -216,6 +218,11 @@ struct JobRunner<Job: DurableJob>: Behavior {
 
     private mutating func report(_ job: ActorKey, _ report: JobReport, _ context: borrowing Context<Message>) {
         if case .failed(let text, _?) = report { warn(job, "has failed, and will be tried again: \(text)") }
+        switch report {
+        case .done: counter.add(hasFailed: false)
+        case .failed, .trapped: counter.add(hasFailed: true)
+        case .released: break
+        }
         slots[job]?.phase = .reporting(report)
         call(job, context)
     }

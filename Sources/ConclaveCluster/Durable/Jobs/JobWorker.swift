@@ -26,7 +26,16 @@ struct JobWorker<Job: DurableJob>: AsyncBehavior {
     let parts: ClusterParts
 
     func receive(_ message: consuming Begin, _ context: borrowing Context<Begin>) async {
-        do { running.end(.success(try await run())) } catch { running.end(.failure(error)) }
+        do {
+            if let instrument = parts.durable.instrument {
+                let observed = DurableWork(kind: Job.kind, key: attempt.key, trace: order.trace)
+                running.end(.success(try await instrument.observeAttempt(observed, run)))
+            } else {
+                running.end(.success(try await run()))
+            }
+        } catch {
+            running.end(.failure(error))
+        }
         context.stop()
     }
 

@@ -65,7 +65,9 @@ extension DurableOwner {
             }
             // If the batch was repeated, the replica's own wake came while these turns still hid their items.
             var mayHaveMail = !isolatedRetries.isEmpty && isolatedRetries[0] == gates.id(of: slot)
+            let counter = kinds[actor.kind]?.turns
             for turn in turns {
+                if let counter { count(turn, of: actor, in: counter) }
                 release(turn, in: slot)
                 guard turn.steps.contains(where: \.changesOwnInbox) else { continue }
                 mayHaveMail = true
@@ -99,6 +101,23 @@ extension DurableOwner {
     private mutating func refuse(_ slot: Gates.Slot, _ error: ClusterError, _ failure: HeldTurn.Failure) {
         gates[slot].refuse { HeldTurn(call: $0.call, item: $0.item, failed: .failed(error), failure) }
         gates.passivate(slot)
+    }
+
+    /// Also logs the failure of a caller's message. That of an inbox item has its own warning.
+    private mutating func count(_ turn: HeldTurn, of actor: ActorKey, in counter: WorkCounter) {
+        let failure: String?
+        switch turn.outcome {
+        case .done?: failure = nil
+        case .thrown(let error)?: failure = error.description
+        case .failed(let error)? where error.reason != .timeout && error.reason != .alreadyDone:
+            failure = error.description
+        // No turn has run.
+        case .failed?, .moved?, nil: return
+        }
+        counter.add(hasFailed: failure != nil)
+        guard let failure, turn.call != nil else { return }
+        let level: LogLine.Level = mayReport(.failedCall(actor.kind)) ? .warning : .debug
+        parts.log(level, about: actor, "has failed a caller's message: " + String(forLog: failure.shortened))
     }
 
     private mutating func release(_ turn: HeldTurn, in slot: Gates.Slot) {
@@ -146,13 +165,20 @@ extension DurableOwner {
     }
 
     /// What may affect many actors at once, or one for a long time.
-    enum Trouble { case fullInbox, cycle, failedServer }
+    enum Trouble: Hashable {
+        case fullInbox, cycle, failedServer
+        case failedCall(ClusterName)
+    }
 
     /// Logs each kind of trouble at most once in 15 leases.
     mutating func report(_ trouble: Trouble, about actor: ActorKey, _ text: @autoclosure () -> String) {
-        guard parts.now >= reportsAt[trouble] ?? 0 else { return }
+        if mayReport(trouble) { parts.log(.warning, about: actor, text()) }
+    }
+
+    private mutating func mayReport(_ trouble: Trouble) -> Bool {
+        guard parts.now >= reportsAt[trouble] ?? 0 else { return false }
         reportsAt[trouble] = parts.now + 15 * parts.times.lease
-        parts.log(.warning, about: actor, text())
+        return true
     }
 }
 

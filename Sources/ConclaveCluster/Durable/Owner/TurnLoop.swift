@@ -2,8 +2,6 @@ import Conclave
 import ConclaveCoding
 import ConclaveRemote
 
-private struct Unreadable: Error { let error: ClusterError }
-
 /// Calls the user's code.
 final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
     // SAFETY: see `Activation`.
@@ -14,6 +12,7 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
     private let key: ActorKey
     private let keyText: String
     private let fieldsOfVersion: Set<UInt64>
+    private let instrument: (any DurableInstrument)?
     /// How many items have run since the last call.
     @exclusivity(unchecked) private var itemStreak = 0
     /// `Turn.now` of the latest turn.
@@ -23,6 +22,7 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
 
     init(_ key: ActorKey, stored: StoredState?, fieldsOfVersion: Set<UInt64>, in cluster: ActorCluster) {
         (self.cluster, self.key, keyText, self.fieldsOfVersion) = (cluster, key, key.key.text, fieldsOfVersion)
+        instrument = cluster.parts.durable.instrument(forTurnsOf: key.kind)
         super.init(stored: stored)
     }
 
@@ -70,11 +70,17 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
             // A later send can prove that a timer is due before this server's clock says so.
             time = max(time, item.due)
         }
+        var isUnreadable = false
         do {
-            try handle(message, &turn, replies)
+            if let instrument {
+                let work = DurableWork(kind: Actor.kind, key: keyText, trace: input.call?.trace)
+                try instrument.observeTurn(work) { try handle(message, &turn, replies, &isUnreadable) }
+            } else {
+                try handle(message, &turn, replies, &isUnreadable)
+            }
             return turn
-        } catch let unreadable as Unreadable {
-            return HeldTurn(input, failed: .failed(unreadable.error), .unreadable)
+        } catch let error as ClusterError where isUnreadable {
+            return HeldTurn(input, failed: .failed(error), .unreadable)
         } catch let error as ClusterError {
             return HeldTurn(input, failed: .failed(error), error.reason == .incompatible ? .obstacle : .ordinary)
         } catch {
@@ -82,10 +88,12 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
         }
     }
 
-    private func handle(_ bytes: [UInt8], _ held: inout HeldTurn, _ replies: TurnReplies) throws {
+    private func handle(_ bytes: [UInt8], _ held: inout HeldTurn, _ replies: TurnReplies, _ isUnreadable: inout Bool)
+        throws
+    {
         let state = try opened.take() ?? OpenedState<Actor>(stored, of: key, fieldsOfVersion: fieldsOfVersion)
         defer { replies.discard() }
-        let message = try decode(bytes, replies)
+        let message = try decode(bytes, replies, &isUnreadable)
         var turn = Turn<Actor>(key: keyText, at: time, in: cluster)
         let sends = SimulatedThread.sendCount
         defer { if SimulatedThread.sendCount != sends { cluster.parts.durable.onDirectSend?(key.description) } }
@@ -105,12 +113,13 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
         if !turn.isDeleted { opened = state }
     }
 
-    private func decode(_ bytes: [UInt8], _ replies: TurnReplies) throws -> Actor.Message {
+    private func decode(_ bytes: [UInt8], _ replies: TurnReplies, _ isUnreadable: inout Bool) throws -> Actor.Message {
         do {
             return try decodeDurable(Actor.Message.self, from: bytes, replies: replies)
         } catch {
             let text = "the build on \(cluster.id) cannot read a message for \(key): \(error). Upgrade that server"
-            throw Unreadable(error: ClusterError(.incompatible, text))
+            isUnreadable = true
+            throw ClusterError(.incompatible, text)
         }
     }
 }

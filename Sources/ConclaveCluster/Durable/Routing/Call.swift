@@ -29,6 +29,8 @@ final class Call: Sendable {
     let origin: ServerProcess
     /// Counts the calls of the origin.
     let number: UInt64
+    /// See `DurableInstrument.currentTrace`.
+    let trace: String?
 
     init(
         for actor: ActorKey,
@@ -36,10 +38,11 @@ final class Call: Sendable {
         message: [UInt8],
         expiresAt: UInt64,
         from origin: ServerProcess,
-        number: UInt64
+        number: UInt64,
+        trace: String? = nil
     ) {
         (self.actor, self.request, self.message, self.expiresAt) = (actor, request, message, expiresAt)
-        (self.origin, self.number) = (origin, number)
+        (self.origin, self.number, self.trace) = (origin, number, trace)
     }
 
     /// Limits both the number and the size of calls.

@@ -73,7 +73,8 @@ struct DurableFront<Actor: DurableBehavior>: Behavior {
             message: bytes,
             expiresAt: expiresAt,
             from: parts.own,
-            number: room.nextNumber()
+            number: room.nextNumber(),
+            trace: parts.durable.instrument(forTurnsOf: kind)?.boundedTrace
         )
         return PendingCall(call: call, replies: collector.replies, type: Actor.Message.self, share: share)
     }

@@ -8,7 +8,8 @@ struct PacketTime {
 
 /// What routers and owners send each other. The first byte is 1, and changes with the format.
 ///
-/// After the upgrade, calls travel with their times: how long the ask has waited, and how long it still will.
+/// After the upgrade, calls travel with their times: how long the ask has waited, and how long it still will. If
+/// one of them has a trace, they also travel with their traces.
 enum Packet: Sendable {
     case calls([RoutedCall])
     case outcomes([(number: UInt64, outcome: CallOutcome)])
@@ -18,7 +19,7 @@ enum Packet: Sendable {
     case settled
 
     /// The second byte. See "Between actors" in Formats.md.
-    private enum Kind: UInt8 { case calls = 1, outcomes, shutdownNotice, settled, callsWithTimes }
+    fileprivate enum Kind: UInt8 { case calls = 1, outcomes, shutdownNotice, settled, callsWithTimes, callsWithTraces }
 
     static let service: UInt8 = 1
     /// A packet with one call or outcome is at most this much larger than the message or the answers.
@@ -39,7 +40,7 @@ enum Packet: Sendable {
             writer.put(byte: 1)
             writer.put(byte: kind.rawValue)
             writer.put(sender.server.rawValue, sender.process, process)
-            if kind == .callsWithTimes { writer.put(short: time?.agreed ?? 0) }
+            if kind == .callsWithTimes || kind == .callsWithTraces { writer.put(short: time?.agreed ?? 0) }
             let headerBytes = writer.bytes.count
             for part in parts {
                 let size = writer.bytes.count
@@ -54,13 +55,17 @@ enum Packet: Sendable {
         }
         switch self {
         case .calls(let calls):
-            return split(time == nil ? .calls : .callsWithTimes, calls) { entry, writer in
+            let hasTraces = time != nil && calls.contains { $0.call.trace != nil }
+            return split(hasTraces ? .callsWithTraces : time == nil ? .calls : .callsWithTimes, calls) {
+                entry,
+                writer in
                 writer.put(entry.call.actor)
                 writer.put(optional: entry.call.request?.id)
                 writer.put(blob: entry.call.message)
                 writer.put(short: entry.call.number)
                 writer.put(short: entry.epoch)
                 if let time { writer.putTimes(of: entry.call, at: time.now) }
+                if hasTraces { writer.put(blob: Array((entry.call.trace ?? "").utf8)) }
             }
         case .outcomes(let outcomes):
             return split(.outcomes, outcomes) { entry, writer in
@@ -83,15 +88,15 @@ enum Packet: Sendable {
         guard try from.number() == process else { return nil }
         guard let kind = Kind(rawValue: code) else { throw UnreadableClusterData() }
         switch kind {
-        case .calls, .callsWithTimes:
-            let sentAt = kind == .callsWithTimes ? try from.short() : 0
+        case .calls, .callsWithTimes, .callsWithTraces:
+            let sentAt = kind != .calls ? try from.short() : 0
             var calls: [RoutedCall] = []
             calls.reserveCapacity(usualCount)
             // By the agreed clocks. It includes a pause of either process.
             let transit = sentAt > 0 ? min((time.agreed ?? 0) - min(time.agreed ?? 0, sentAt), 1 << 50) : 0
             while !from.isAtEnd {
                 calls.append(
-                    try from.call(of: sender, hasTimes: kind == .callsWithTimes, transit: transit, at: time.now)
+                    try from.call(of: sender, in: kind, transit: transit, at: time.now)
                 )
             }
             return (.calls(calls), sender)
@@ -118,10 +123,16 @@ extension FieldWriter {
 }
 
 extension FieldReader {
-    fileprivate mutating func call(of sender: ServerProcess, hasTimes: Bool, transit: Microseconds, at now: UInt64)
+    fileprivate mutating func call(
+        of sender: ServerProcess,
+        in kind: Packet.Kind,
+        transit: Microseconds,
+        at now: UInt64
+    )
         throws(UnreadableClusterData) -> RoutedCall
     {
         let (actor, id, message, number, epoch) = try (actor(), optionalName(), blob(), short(), short())
+        let hasTimes = kind != .calls
         var (expiresAt, digest, waited) = (UInt64.max, MessageDigest(), transit * 1000)
         if hasTimes, case let remaining = try short(), remaining > 0 {
             // A difference of the clocks must not expire a call that is still awaited.
@@ -130,9 +141,16 @@ extension FieldReader {
         }
         if hasTimes, id != nil { (digest, waited) = try (self.digest(), waited + short()) }
         let request = id.map { Call.Request(id: $0, digest: digest, askedAt: Int64(clamping: now) - Int64(waited)) }
-        return (
-            Call(for: actor, request: request, message: message, expiresAt: expiresAt, from: sender, number: number),
-            epoch
+        let trace = kind == .callsWithTraces ? try blob(atMost: DurableWork.traceLimitBytes) : []
+        let call = Call(
+            for: actor,
+            request: request,
+            message: message,
+            expiresAt: expiresAt,
+            from: sender,
+            number: number,
+            trace: trace.isEmpty ? nil : String(decoding: trace, as: UTF8.self)
         )
+        return (call, epoch)
     }
 }

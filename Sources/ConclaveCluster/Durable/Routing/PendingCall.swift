@@ -15,7 +15,7 @@ struct PendingCall: Sendable {
     var isInFlight = false
 
     /// An estimate of its memory.
-    var sizeBytes: Int { 300 + call.message.count }
+    var sizeBytes: Int { 300 + call.message.count + (call.trace?.utf8.count ?? 0) }
 
     /// Whether the caller has stopped waiting. After a pause of the process, its timer may not have fired yet.
     func isAbandoned(at now: UInt64) -> Bool {

@@ -80,7 +80,7 @@ extension DurableTable {
 
     /// An estimate. A commit that ends with a deletion counts as freeing space.
     ///
-    /// So does each commit of a job, which adds at most 4 KiB. Otherwise jobs that have filled the memory could not end.
+    /// So does each commit of a job, which adds at most 4 KiB. Otherwise a backlog that fills the memory could not end.
     func grows(_ commit: Commit) -> Bool {
         if map.isUpgraded, commit.actor.kind.isKindOfJob { return false }
         let (actor, inbox) = (commit.actor, inbox(of: commit.actor))

@@ -1,0 +1,86 @@
+import Synchronization
+
+/// Observes the turns of durable actors and the attempts of jobs, for metrics and traces.
+///
+/// Set it as ``ActorClusterOptions/durableInstrument``. Many threads may call it at the same time. The two methods must
+/// call `body` once, and cannot change its result. Each requirement has a default that adds nothing. See
+/// <doc:OutsideWorld>.
+public protocol DurableInstrument: Sendable {
+    /// The calling code's trace as text, such as a W3C `traceparent`. A text of more than 1,024 bytes counts as nil.
+    ///
+    /// It is read for each caller's message, and by ``Turn/start(_:)``. For a caller's message, only the task-local
+    /// values are bound that the system's `ActorInstrument` carries.
+    var currentTrace: String? { get }
+
+    /// Runs one turn on the actor's owner. That is before the commit, so a turn that runs again is seen again.
+    ///
+    /// `body` throws the handler's error, or a `ClusterError` if the state or the message is refused.
+    func turn(_ work: DurableWork, _ body: () throws -> Void) throws
+
+    /// Runs one attempt of a job. `body` throws the work's error.
+    func attempt(_ work: DurableWork, _ body: () async throws -> Void) async throws
+}
+
+extension DurableInstrument {
+    /// Nil.
+    public var currentTrace: String? { nil }
+
+    /// Calls `body`.
+    public func turn(_ work: DurableWork, _ body: () throws -> Void) throws { try body() }
+
+    /// Calls `body`.
+    public func attempt(_ work: DurableWork, _ body: () async throws -> Void) async throws { try await body() }
+}
+
+/// A turn or an attempt, as a ``DurableInstrument`` sees it.
+public struct DurableWork: Sendable {
+    static let traceLimitBytes = 1024
+
+    /// The kind of the actor or the job. It has few values, as the label of a metric must.
+    public let kind: String
+    /// The actor's key, or the job's idempotency key.
+    public let key: String
+    /// ``DurableInstrument/currentTrace`` of the caller, or of the turn that has started the job.
+    ///
+    /// Nil for the turns of durable sends, timers and outcomes.
+    public let trace: String?
+}
+
+// An instrument is the user's code. Whatever it does, the work runs once and keeps its result.
+extension DurableInstrument {
+    var boundedTrace: String? { currentTrace.flatMap { $0.utf8.count <= DurableWork.traceLimitBytes ? $0 : nil } }
+
+    func observeTurn(_ work: DurableWork, _ body: () throws -> Void) throws {
+        var result: Result<Void, any Error>?
+        try? turn(work) {
+            if result == nil { result = Result(catching: body) }
+            try result?.get()
+        }
+        try (result ?? Result(catching: body)).get()
+    }
+
+    func observeAttempt(_ work: DurableWork, _ body: () async throws -> [UInt8]) async throws -> [UInt8] {
+        var result: Result<[UInt8], any Error>?
+        try? await attempt(work) {
+            if result == nil { do { result = .success(try await body()) } catch { result = .failure(error) } }
+            _ = try result?.get()
+        }
+        guard let result else { return try await body() }
+        return try result.get()
+    }
+}
+
+/// Counts the turns or the attempts of one kind on this server. Relaxed: the counts guard no data.
+final class WorkCounter: Sendable {
+    private let total = Atomic(0)
+    private let failed = Atomic(0)
+
+    var count: ClusterStatus.Count {
+        ClusterStatus.Count(total: total.load(ordering: .relaxed), failed: failed.load(ordering: .relaxed))
+    }
+
+    func add(hasFailed: Bool) {
+        total.add(1, ordering: .relaxed)
+        if hasFailed { failed.add(1, ordering: .relaxed) }
+    }
+}
