@@ -25,6 +25,7 @@ let package = Package(
         .executable(name: "demo-fenced-lock", targets: ["FencedLock"]),
         .executable(name: "demo-cluster", targets: ["ConclaveClusterDemo"]),
         .executable(name: "demo-durable-bank", targets: ["ConclaveDurableBankDemo"]),
+        .executable(name: "demo-shop", targets: ["ConclaveShopDemo"]),
         .executable(name: "tour", targets: ["ConcurrencyTour"]),
     ],
     dependencies: [],
@@ -207,6 +208,11 @@ let package = Package(
             dependencies: ["ConclaveCluster", "DemoSupport"],
             path: "Demos/ConclaveDurableBankDemo"
         ),
+        .executableTarget(
+            name: "ConclaveShopDemo",
+            dependencies: ["ConclaveCluster", "DemoSupport"],
+            path: "Demos/ConclaveShopDemo"
+        ),
 
         .executableTarget(
             name: "ConcurrencyTour",
@@ -285,7 +291,7 @@ let package = Package(
             name: "DemoTests",
             dependencies: [
                 "Bank", "Agents", "WorkQueue", "ParallelSum", "ChatServer", "ReplicatedAgent", "SimulatedBank",
-                "JobService", "ConclaveClusterDemo", "ConclaveDurableBankDemo",
+                "JobService", "ConclaveClusterDemo", "ConclaveDurableBankDemo", "ConclaveShopDemo",
             ]
         ),
     ],

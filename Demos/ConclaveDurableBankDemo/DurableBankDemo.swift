@@ -35,7 +35,9 @@ struct DurableBankDemo {
     init(_ demo: Demo) throws {
         self.demo = demo
         plan = Plan(
-            ports: Dictionary(uniqueKeysWithValues: try Self.ids.map { ($0, try reservePort()) }),
+            ports: Dictionary(
+                uniqueKeysWithValues: try Self.ids.map { ($0, try reservePort { try RaftPort().number }) }
+            ),
             directory: FileManager.default.temporaryDirectory.appending(path: "demo-durable-bank-\(UUID())")
         )
         try FileManager.default.createDirectory(at: plan.directory, withIntermediateDirectories: true)
@@ -92,25 +94,4 @@ struct DurableBankDemo {
         for server in servers.values { try server.send(order) }
         return try servers.values.map { try $0.receive(answer) }
     }
-}
-
-/// Returns a free port. On Linux, a socket that does not listen keeps other programs from getting it by chance.
-private func reservePort() throws -> UInt16 {
-    #if os(Linux)
-        let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
-        var (address, size, isOn) = (sockaddr_in(), socklen_t(MemoryLayout<sockaddr_in>.size), Int32(1))
-        (address.sin_family, address.sin_addr.s_addr) = (sa_family_t(AF_INET), INADDR_LOOPBACK.bigEndian)
-        let isBound = withUnsafeMutablePointer(to: &address) {
-            $0.withMemoryRebound(to: sockaddr.self, capacity: 1) {
-                bind(descriptor, $0, size) == 0 && getsockname(descriptor, $0, &size) == 0
-            }
-        }
-        // The server may then listen at the same port.
-        guard isBound, setsockopt(descriptor, SOL_SOCKET, SO_REUSEADDR, &isOn, 4) == 0 else {
-            throw POSIXError(POSIXErrorCode(rawValue: errno) ?? .EIO)
-        }
-        return UInt16(bigEndian: address.sin_port)
-    #else
-        return try RaftPort().number
-    #endif
 }

@@ -1,7 +1,7 @@
 public import Foundation
 
 /// Another process of this program, with the option `--server`. It reads and writes one line of JSON at a time.
-public struct ChildProcess {
+public struct ChildProcess: Sendable {
     /// The process has ended instead of answering.
     public struct Ended: Error { let server: UInt64 }
 

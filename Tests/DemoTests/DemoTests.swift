@@ -111,11 +111,20 @@ import Testing
         #expect(run.text.contains("✓ each account has its balance again"))
     }
 
+    @Test("Shop: no order is charged twice while the servers are killed in turns")
+    func shop() throws {
+        let run = try Run("demo-shop", "--orders", "9")
+        #expect(run.status == 0, "\(run.text)")
+        #expect(run.text.contains("sees order 3: shipped"))
+        #expect(run.text.contains("✓ each order was charged once or not at all"))
+        #expect(run.text.contains("✓ the stock adds up"))
+    }
+
     @Test("every demo has --help, and says how it is used after a wrong argument")
     func usage() throws {
         for demo in [
             "bank", "agents", "work-queue", "parallel-sum", "chat-server", "replicated-agent", "simulated-bank",
-            "job-service", "cluster", "durable-bank",
+            "job-service", "cluster", "durable-bank", "shop",
         ] {
             let help = try Run("demo-\(demo)", "--help")
             #expect(help.status == 0)

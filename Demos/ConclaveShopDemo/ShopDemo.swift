@@ -1,0 +1,135 @@
+// Kills three servers in turns while they charge and ship orders. Shop.swift has the service.
+
+import ConclaveCluster
+import DemoSupport
+import Foundation
+import Synchronization
+
+@main
+struct ShopDemo {
+    static let ids: [UInt64] = [1, 2, 3]
+
+    let demo: Demo
+    let plan: Plan
+    let partners = UnreliablePartners()
+    var servers: [UInt64: Server] = [:]
+
+    static func main() async {
+        let demo = Demo(
+            "shop",
+            about: """
+                Shop: orders on three processes reserve stock, are charged, and are refunded if shipping fails. The
+                payment service is slow and fails at times, and the demo kills each process in turn. No order is
+                charged twice.
+                """,
+            options: ["orders": 60],
+            hidden: ["server": 0]
+        )
+        do {
+            if let id = demo.numbers["server"], id > 0 { return try await ShopServer.run(NodeID(UInt64(id))) }
+            // A partner may answer a server that was just killed.
+            signal(SIGPIPE, SIG_IGN)
+            var shop = try Self(demo)
+            try await shop.run()
+        } catch {
+            FileHandle.standardError.write(Data("demo-shop failed: \(error)\n".utf8))
+            exit(1)
+        }
+    }
+
+    init(_ demo: Demo) throws {
+        self.demo = demo
+        plan = Plan(
+            ports: Dictionary(
+                uniqueKeysWithValues: try Self.ids.map { ($0, try reservePort { try RaftPort().number }) }
+            ),
+            directory: FileManager.default.temporaryDirectory.appending(path: "demo-shop-\(UUID())")
+        )
+        try FileManager.default.createDirectory(at: plan.directory, withIntermediateDirectories: true)
+    }
+
+    mutating func run() async throws {
+        demo.part("Three processes open a shop with \(Plan.items.count * Stock().count) things in stock")
+        for id in Self.ids { try start(id) }
+        var (placed, audit) = (0, Audit())
+        for (round, victim) in Self.ids.enumerated() {
+            let total = max(demo.numbers["orders"] ?? 1, 3) * (round + 1) / Self.ids.count
+            guard let front = servers[victim % 3 + 1] else { continue }
+            demo.part("\(total - placed) orders arrive, and then kill -9 of \(NodeID(victim))")
+            try await front.ask(.watch(total - round))
+            try await front.ask(.place(placed + 1..<total + 1))
+            servers.removeValue(forKey: victim)?.process.crash()
+            print("   \(NodeID(victim)) is dead")
+            audit = try await front.ask(.audit(1..<total + 1)) ?? audit
+            placed = total
+            try start(victim)
+        }
+        for server in servers.values { server.process.crash() }
+        try FileManager.default.removeItem(at: plan.directory)
+        judge(audit)
+    }
+
+    private mutating func start(_ id: UInt64) throws {
+        let process = try ChildProcess(server: id)
+        try process.send(plan)
+        servers[id] = Server(process, partners)
+        print("   \(NodeID(id)) starts with the pid \(process.pid)")
+    }
+
+    private func judge(_ audit: Audit) {
+        demo.part("The verdict")
+        let books = partners.books.withLock { $0 }
+        let orders = audit.steps.enumerated().map { (step: $1, record: books.record(of: "\($0 + 1)")) }
+        func count(_ step: Order.Step) -> Int { audit.steps.count { $0 == step } }
+        print("   \(count(.shipped)) orders were shipped, \(count(.failed)) failed, \(count(.soldOut)) were sold out")
+        print("   \(books.chargeCalls) calls made \(books.chargeCount) charges; \(books.refundCount) were refunded")
+        demo.expect(orders.allSatisfy { $0.record.charged <= 1 }, "each order was charged once or not at all")
+        demo.expect(
+            orders.allSatisfy { ($0.record.paid, $0.record.shipped) == ($0.step == .shipped ? (1, 1) : (0, 0)) },
+            "each shipped order is paid, and no other"
+        )
+        demo.expect(audit.stock + count(.shipped) == Plan.items.count * Stock().count, "the stock adds up")
+    }
+}
+
+/// Answers after up to 400 ms. One call in ten fails before its effect, and another one after it.
+final class UnreliablePartners: Sendable {
+    let books = Mutex(Books())
+
+    func handle(_ call: PartnerCall) async -> PartnerAnswer {
+        let luck = Int.random(in: 0..<10)
+        let answer = luck == 0 ? .unavailable : books.withLock { $0.handle(call) }
+        try? await Task.sleep(for: .milliseconds(Int.random(in: 100...400)))
+        return luck == 1 ? .unavailable : answer
+    }
+}
+
+/// A server's process. A thread passes its calls to the partners.
+struct Server {
+    private struct Ended: Error {}
+
+    let process: ChildProcess
+    private let answers: AsyncStream<Audit?>
+
+    init(_ process: ChildProcess, _ partners: UnreliablePartners) {
+        let (answers, continuation) = AsyncStream.makeStream(of: Audit?.self)
+        (self.process, self.answers) = (process, answers)
+        Thread.detachNewThread {
+            while let event = try? process.receive(Event.self) {
+                switch event {
+                case .answer(let audit): continuation.yield(audit)
+                case .partnerCall(let number, let call):
+                    Task { try? process.send(Command.partnerAnswer(call: number, await partners.handle(call))) }
+                }
+            }
+            continuation.finish()
+        }
+    }
+
+    @discardableResult
+    func ask(_ command: Command) async throws -> Audit? {
+        try process.send(command)
+        for await answer in answers { return answer }
+        throw Ended()
+    }
+}

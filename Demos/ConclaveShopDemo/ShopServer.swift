@@ -1,0 +1,154 @@
+// One of the three processes. It talks to the demo through its standard streams, and ends when its input closes.
+
+import ConclaveCluster
+import DemoSupport
+import Foundation
+
+/// What the demo tells a server first.
+struct Plan: Codable {
+    static let items = ["kettle", "lamp", "radio"]
+
+    let ports: [UInt64: UInt16]
+    let directory: URL
+}
+
+/// What the demo tells a server afterwards.
+enum Command: Codable {
+    /// Answered when these orders are acknowledged.
+    case place(Range<Int>)
+    /// Prints the steps of an order from now on. Answered when it has printed the first.
+    case watch(Int)
+    /// Answered with an `Audit`, when these orders are finished.
+    case audit(Range<Int>)
+    case partnerAnswer(call: Int, PartnerAnswer)
+}
+
+/// What a server tells the demo.
+enum Event: Codable {
+    case answer(Audit?)
+    case partnerCall(Int, PartnerCall)
+}
+
+struct Audit: Codable {
+    var steps: [Order.Step] = []
+    var stock = 0
+}
+
+actor ShopServer: Partners {
+    private struct Unavailable: Error {}
+
+    private let cluster: ActorCluster
+    private var lastCall = 0
+    private var calls: [Int: AsyncStream<PartnerAnswer>.Continuation] = [:]
+    private var watcher: Task<Void, any Error>?
+
+    /// Standard input closes when the demo ends, even by `kill -9`. So no server and no directory is left behind.
+    static func run(_ id: NodeID) async throws {
+        for number in [SIGINT, SIGHUP, SIGPIPE] { signal(number, SIG_IGN) }
+        guard let plan = try readLine().map(Plan.init(line:)) else { return }
+        let peers = Dictionary(uniqueKeysWithValues: plan.ports.map { (NodeID($0), "127.0.0.1:\($1)") })
+        var options = ActorClusterOptions(id: id, peers: peers, directory: plan.directory.appending(path: "\(id)").path)
+        options.lease = .seconds(1)
+        let cluster = try await ActorCluster(options, in: ActorSystem("\(id)", workers: 2, failureOutput: .none))
+        let server = ShopServer(cluster)
+        try openShop(on: cluster, server)
+        let (lines, input) = AsyncStream.makeStream(of: String.self)
+        Thread.detachNewThread {
+            while let line = readLine() { input.yield(line) }
+            try? FileManager.default.removeItem(at: plan.directory)
+            _exit(0)
+        }
+        try await withThrowingDiscardingTaskGroup { group in
+            for await line in lines { group.addTask { try await server.follow(Command(line: line)) } }
+        }
+    }
+
+    private init(_ cluster: ActorCluster) { self.cluster = cluster }
+
+    private func tell(_ event: Event) { try? FileHandle.standardOutput.writeLine(event) }
+
+    private func follow(_ command: Command) async throws {
+        switch command {
+        case .place(let numbers):
+            for number in numbers { try await place(number) }
+            tell(.answer(nil))
+        case .watch(let number): watcher = Task { try await watch(number) }
+        case .audit(let numbers): tell(.answer(try await audit(numbers)))
+        case .partnerAnswer(let call, let answer): calls[call]?.yield(answer)
+        }
+    }
+
+    // MARK: Customers
+
+    /// An order ignores a second `place`, so repeating the ask is safe.
+    private func place(_ number: Int) async throws {
+        let (orders, item) = (try cluster.host(Order.self), Plan.items[number % Plan.items.count])
+        while true {
+            do { return _ = try await orders.ask("\(number)") { .place(item: item, cents: 500, $0) } } catch AskError
+                .timeout
+            {
+                continue
+            } catch let error as ClusterError where error.reason == .outcomeUnknown { continue }
+        }
+    }
+
+    private func watch(_ number: Int) async throws {
+        var shown: Order.Step?
+        while true {
+            do {
+                for try await order in cluster.states(of: Order.self, key: "\(number)") where order.step != shown {
+                    let line = "   \(cluster.id) sees order \(number): \(order.step)\n"
+                    FileHandle.standardError.write(Data(line.utf8))
+                    if exchange(&shown, with: order.step) == nil { tell(.answer(nil)) }
+                    if order.isFinished { return }
+                }
+            } catch let error as ClusterError where error.reason == .noMajority || error.reason == .timeout {
+                continue
+            }
+        }
+    }
+
+    private func audit(_ numbers: Range<Int>) async throws -> Audit {
+        var audit = Audit()
+        let patience = Duration.seconds(600)
+        for number in numbers {
+            let order = try await cluster.wait(for: Order.self, key: "\(number)", timeout: patience) { $0.isFinished }
+            audit.steps.append(order.step)
+        }
+        try await watcher?.value
+        // No event says that all inboxes are empty, so this polls.
+        while (try? await cluster.durableActors.kinds().allSatisfy { $0.waitingMessages == 0 }) != true {
+            try await Task.sleep(for: .milliseconds(50))
+        }
+        for item in Plan.items {
+            audit.stock += try await cluster.wait(for: Stock.self, key: item, timeout: patience) { _ in true }.count
+        }
+        return audit
+    }
+
+    // MARK: Partners
+
+    func charge(_ cents: Int, order: String, key: String) async throws -> Done {
+        try await call(.charge(order: order, key: key))
+    }
+
+    func ship(order: String, key: String) async throws -> Done { try await call(.ship(order: order, key: key)) }
+
+    func refund(key: String) async throws -> Done { try await call(.refund(key: key)) }
+
+    private func call(_ call: PartnerCall) async throws -> Done {
+        lastCall += 1
+        let (number, (answers, continuation)) = (lastCall, AsyncStream.makeStream(of: PartnerAnswer.self))
+        calls[number] = continuation
+        defer { calls[number] = nil }
+        tell(.partnerCall(number, call))
+        for await answer in answers {
+            switch answer {
+            case .done: return Done()
+            case .refused(let reason): throw JobFailure(reason)
+            case .unavailable: throw Unavailable()
+            }
+        }
+        throw CancellationError()
+    }
+}
