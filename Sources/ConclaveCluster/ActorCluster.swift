@@ -64,6 +64,7 @@ public final class ActorCluster: Sendable {
         actors = try ClusterActors(parts)
         // A server whose Raft still answered would never be suspended, so its singletons would never move.
         ActorHandle(actors.supervisor).watch { [node = server.node] in if !$0.isNormal { node.stop() } }
+        ActorHandle(actors.supervisor).watch { [watches = replicaView.watches] _ in watches.close() }
         system.describeInSnapshots { [weak parts] in parts?.status }
     }
 

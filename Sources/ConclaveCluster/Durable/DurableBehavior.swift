@@ -20,6 +20,8 @@ public protocol DurableBehavior: Codable, SendableMetatype {
     associatedtype Message: Codable & Sendable
 
     /// The name under which these actors are stored: 1 to 255 bytes. Never change it.
+    ///
+    /// Names that start with `conclave.job/` are reserved for jobs.
     static var kind: String { get }
 
     /// The version of the state; 0 by default. Raise it when you remove a field or change its meaning.

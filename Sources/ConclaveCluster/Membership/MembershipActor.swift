@@ -142,7 +142,6 @@ struct MembershipActor: Behavior {
             $0.isStopped = true
             $0.lease.end(through: .max)
         }
-        parts.replicaView.watches.close()
         singletons.closeRoutes()
         parts.remote.stop()
     }

@@ -131,6 +131,14 @@ private struct RetypedJournal: DurableBehavior {
         #expect(watchers[1].reason == .stopped)
     }
 
+    @Test("a watch throws when its server's actors are killed")
+    func killed() throws {
+        let (watcher, cluster) = (try Watcher("a", on: NodeID(1), in: world), try world.cluster(NodeID(1)))
+        try world.simulation.run { cluster.actors.supervisor.kill() }
+        try world.simulation.settle()
+        #expect(watcher.reason == .stopped)
+    }
+
     @Test("a watch that is cancelled, left or failed frees its place")
     func release() throws {
         let cluster = try world.cluster(NodeID(1))

@@ -36,7 +36,8 @@ extension ActorCluster {
         let jobs = try host(JobActor<Job>.self)
         let isFirst = jobKinds.withLock { kinds in
             guard !kinds.contains(where: { $0.name == kind }) else { return false }
-            kinds.append(RunningJobKind(name: kind, work: JobWork<Job>(run: work)))
+            let isPlanted = parts.durable.plantedBug == .earlyJob
+            kinds.append(RunningJobKind(name: kind, work: isPlanted ? JobWork<Job>(run: work) : nil))
             return true
         }
         guard isFirst else { throw ClusterError(.nameTaken, "this server already runs the jobs \(kind)") }
@@ -64,7 +65,7 @@ extension ActorCluster {
 
     /// Plants a bug.
     func startBeforeCommit<Job: DurableJob>(_ job: Job, _ id: JobID) {
-        for case let work as JobWork<Job> in jobKinds.withLock({ $0.map(\.work) }) {
+        for case let work as JobWork<Job> in jobKinds.withLock({ $0.compactMap(\.work) }) {
             Task(executorPreference: system.taskExecutor) {
                 try? await work.run(job, JobAttempt(key: id.key, number: 1))
             }
@@ -75,8 +76,8 @@ extension ActorCluster {
 /// A kind of job that this server runs.
 struct RunningJobKind: Sendable {
     let name: ClusterName
-    /// A `JobWork`.
-    let work: any Sendable
+    /// A `JobWork`, only for the planted bug. The work may refer to the cluster, which must not keep it for ever.
+    let work: (any Sendable)?
     var supervisor: ActorRef<Never>?
 }
 
