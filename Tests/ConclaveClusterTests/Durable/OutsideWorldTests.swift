@@ -1,0 +1,238 @@
+// The code of the article "Durable actors and the outside world".
+
+import ConclaveCluster
+import ConclaveSimulation
+import Foundation
+import Synchronization
+import Testing
+
+private struct Order: DurableBehavior {
+    static let kind = "order"
+    enum Step: String, Codable { case new, reserving, charging, shipping, refunding, shipped, soldOut, failed, stuck }
+    enum Message: Codable {
+        case place(item: String, cents: Int, Reply<Done>)
+        case reserved(Bool)
+        case charged(JobOutcome<Done>)
+        case shipped(JobOutcome<Done>)
+        case refunded(JobOutcome<Done>)
+    }
+    var step = Step.new
+    var item = ""
+    var cents = 0
+    var chargeKey = ""
+    var isFinished: Bool { [.shipped, .soldOut, .failed, .stuck].contains(step) }
+
+    mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
+        switch message {
+        case .place(let item, let cents, let reply):
+            guard step == .new else { return reply() }
+            (step, self.item, self.cents) = (.reserving, item, cents)
+            try turn.send(.reserve(order: turn.key), to: Stock.self, key: item)
+            reply()
+        case .reserved(false): step = .soldOut
+        case .reserved(true): (step, chargeKey) = (.charging, try turn.start(Charge(order: turn.key, cents: cents)).key)
+        case .charged(.done):
+            step = .shipping
+            try turn.start(Ship(order: turn.key))
+        case .shipped(.done): step = .shipped
+        case .charged, .shipped:
+            step = .refunding
+            try turn.send(.putBack, to: Stock.self, key: item)
+            try turn.start(Refund(chargeKey: chargeKey))
+        case .refunded(.done): step = .failed
+        case .refunded(let outcome):
+            step = .stuck
+            try turn.log("the refund needs an operator: \(outcome)", level: .error)
+        }
+    }
+}
+
+private struct Stock: DurableBehavior {
+    static let kind = "stock"
+    enum Message: Codable { case reserve(order: String), putBack }
+    var count = 50
+
+    mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
+        guard case .reserve(let order) = message else { return count += 1 }
+        try turn.send(.reserved(count > 0), to: Order.self, key: order)
+        if count > 0 { count -= 1 }
+    }
+}
+
+private struct Charge: DurableJob {
+    static let kind = "charge"
+    let order: String, cents: Int
+    func message(for outcome: JobOutcome<Done>) -> Order.Message { .charged(outcome) }
+}
+
+private struct Ship: DurableJob {
+    static let kind = "ship"
+    let order: String
+    func message(for outcome: JobOutcome<Done>) -> Order.Message { .shipped(outcome) }
+}
+
+private struct Refund: DurableJob {
+    static let kind = "refund"
+    let chargeKey: String
+    func message(for outcome: JobOutcome<Done>) -> Order.Message { .refunded(outcome) }
+}
+
+/// Each call has one effect for each key. It throws `JobFailure` if the partner refuses for good.
+private protocol Partners: Sendable {
+    func charge(_ cents: Int, order: String, key: String) async throws -> Done
+    func ship(order: String, key: String) async throws -> Done
+    /// Undoes the charge with this key, even if that arrives later.
+    func refund(key: String) async throws -> Done
+}
+
+private func openShop(on cluster: ActorCluster, _ partners: some Partners) throws {
+    _ = try (cluster.host(Order.self), cluster.host(Stock.self))
+    try cluster.run(Charge.self, limit: 16, timeout: .seconds(5)) { job, attempt in
+        try await partners.charge(job.cents, order: job.order, key: attempt.key)
+    }
+    try cluster.run(Ship.self, attempts: 10) { job, attempt in
+        try await partners.ship(order: job.order, key: attempt.key)
+    }
+    try cluster.run(Refund.self) { job, _ in try await partners.refund(key: job.chargeKey) }
+}
+
+private struct History: DurableBehavior {
+    static let kind = "history"
+    enum Message: Codable { case add(String) }
+    var count = 0
+
+    mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
+        try turn.send(message, to: HistoryPage.self, key: "\(turn.key)/\(count / 100)")
+        count += 1
+    }
+}
+
+private struct HistoryPage: DurableBehavior {
+    static let kind = "history-page"
+    var orders: [String] = []
+
+    mutating func receive(_ message: consuming History.Message, _ turn: inout Turn<Self>) {
+        if case .add(let order) = message { orders.append(order) }
+    }
+}
+
+private func latestPage(of customer: String, in cluster: ActorCluster) async throws -> [String] {
+    let count = try await cluster.wait(for: History.self, key: customer) { _ in true }.count
+    let page = max(count - 1, 0) / 100
+    let key = "\(customer)/\(page)"
+    return try await cluster.wait(for: HistoryPage.self, key: key) { $0.orders.count >= count - page * 100 }.orders
+}
+
+/// Is slow, fails before or after its effect, and sometimes handles a call twice.
+private final class FakePartners: Partners {
+    let charges = Mutex<[String: String]>([:])
+    let refunds = Mutex<Set<String>>([])
+    private let simulation: Simulation
+    private let random: Mutex<SimulationRandom>
+
+    init(_ simulation: Simulation) { (self.simulation, random) = (simulation, Mutex(simulation.makeRandom())) }
+
+    func charge(_ cents: Int, order: String, key: String) async throws -> Done {
+        try await call { charges.withLock { $0[key] = order } }
+    }
+
+    func ship(order: String, key: String) async throws -> Done {
+        try await call { if order == "3" { throw JobFailure("no such address") } }
+    }
+
+    func refund(key: String) async throws -> Done { try await call { refunds.withLock { _ = $0.insert(key) } } }
+
+    private func call(_ effect: () throws -> Void) async throws -> Done {
+        struct Unavailable: Error {}
+        let (delay, luck) = random.withLock {
+            (Int.random(in: 0...3000, using: &$0), Int.random(in: 0..<8, using: &$0))
+        }
+        await simulation.sleep(for: .milliseconds(delay))
+        if luck == 0 { throw Unavailable() }
+        for _ in 0..<(luck == 1 ? 2 : 1) { try effect() }
+        if luck == 2 { throw Unavailable() }
+        return Done()
+    }
+}
+
+@Suite struct OutsideWorldTests {
+    @Test func eachOrderIsChargedOnce() throws {
+        try Simulation.explore(seeds: 2) { simulation in
+            let partners = FakePartners(simulation)
+            let servers = try SimulatedActorCluster(simulation, servers: 3) { try openShop(on: $0, partners) }
+            servers.injectFaults(for: .seconds(15))
+            try simulation.run {
+                var (placed, tries) = (0, 0)
+                while placed < 5 {
+                    await simulation.sleep(for: .seconds(2))
+                    tries += 1
+                    let orders = try? servers.cluster(on: servers.servers[tries % 3])?.host(Order.self)
+                    let done = try? await orders?.ask("\(placed)") { .place(item: "lamp", cents: 500, $0) }
+                    if done != nil { placed += 1 }
+                }
+            }
+            simulation.always("no order is charged twice") {
+                partners.charges.withLock { Set($0.values).count == $0.count }
+            }
+            try simulation.eventually("all orders end, and only shipped ones are paid", within: .seconds(300)) {
+                guard let cluster = servers.cluster(on: NodeID(1)) else { return false }
+                for key in (0..<5).map(String.init) {
+                    let order = try await cluster.wait(for: Order.self, key: key) { $0.isFinished }
+                    let isCharged = partners.charges.withLock { $0[order.chargeKey] == key }
+                    let isPaid = isCharged && !partners.refunds.withLock { $0.contains(order.chargeKey) }
+                    guard isPaid == (order.step == .shipped) else { return false }
+                }
+                return true
+            }
+        }
+    }
+
+    @Test("a watcher sees an order's steps, up to its refund")
+    func watching() throws {
+        let simulation = Simulation(seed: 7)
+        let partners = FakePartners(simulation)
+        let servers = try SimulatedActorCluster(simulation, servers: 1) { try openShop(on: $0, partners) }
+        let cluster = try #require(servers.cluster(on: NodeID(1)))
+        try simulation.run {
+            let orders = try cluster.host(Order.self)
+            for key in ["3", "17"] { _ = try await orders.ask(key) { .place(item: "lamp", cents: 500, $0) } }
+            var steps: [Order.Step] = []
+            for try await order in cluster.states(of: Order.self, key: "17") {
+                steps.append(order.step)
+                if order.isFinished { break }
+            }
+            let order = try await cluster.wait(for: Order.self, key: "17", timeout: .seconds(30)) { $0.isFinished }
+            #expect(steps.suffix(3) == [.charging, .shipping, .shipped] && order.step == .shipped)
+            let refused = try await cluster.wait(for: Order.self, key: "3", timeout: .seconds(60)) { $0.isFinished }
+            #expect(refused.step == .failed && partners.refunds.withLock { $0 == [refused.chargeKey] })
+            #expect(try await cluster.wait(for: Stock.self, key: "lamp") { _ in true }.count == 49)
+        }
+    }
+
+    @Test("a list is split into pages")
+    func pages() throws {
+        let simulation = Simulation(seed: 7)
+        let servers = try SimulatedActorCluster(simulation, servers: 1) { try $0.host(HistoryPage.self) }
+        let cluster = try #require(servers.cluster(on: NodeID(1)))
+        try simulation.run {
+            #expect(try await latestPage(of: "ann", in: cluster).isEmpty)
+            for order in 0..<202 { try cluster.host(History.self).send(.add("\(order)"), to: "ann") }
+            _ = try await cluster.wait(for: History.self, key: "ann") { $0.count == 202 }
+            #expect(try await latestPage(of: "ann", in: cluster) == ["200", "201"])
+        }
+    }
+
+    @Test("the article's shop is the demo's, in fewer than 100 lines, and is compiled")
+    func codeIsCompiled() throws {
+        try expectExamples(of: "OutsideWorld", in: #filePath)
+        let root = (0..<4).reduce(URL(filePath: #filePath)) { folder, _ in folder.deletingLastPathComponent() }
+        func text(_ path: String) throws -> String {
+            try String(contentsOf: root.appending(path: path), encoding: .utf8)
+        }
+        let blocks = try text("Sources/ConclaveCluster/ConclaveCluster.docc/OutsideWorld.md")
+            .components(separatedBy: "```swift\n")[1...3]
+        let shown = blocks.flatMap { $0.components(separatedBy: "```")[0].split(separator: "\n") }
+        let demo = try text("Demos/ConclaveShopDemo/Shop.swift").split(separator: "\n").dropFirst()
+        #expect(shown == Array(demo) && shown.count < 100)
+    }
+}
