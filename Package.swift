@@ -221,6 +221,7 @@ let package = Package(
         ),
 
         .executableTarget(name: "ClusterLoad", dependencies: ["ConclaveCluster"], path: "Tests/Programs/ClusterLoad"),
+        .executableTarget(name: "JobLoad", dependencies: ["ConclaveCluster"], path: "Tests/Programs/JobLoad"),
         .executableTarget(name: "Trapping", dependencies: ["Conclave"], path: "Tests/Programs/Trapping"),
         .executableTarget(
             name: "PlantedConclave",

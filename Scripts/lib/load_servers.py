@@ -4,14 +4,17 @@ import argparse
 import contextlib
 import json
 import os
+import statistics
 import subprocess
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
-from cluster import ROOT, check, eventually, free_base_port, require_tool, say
+from cluster import ROOT, check, eventually, free_base_port, memory_bytes, require_tool, say, skip
 
 Figures = dict[str, float]
 WARM_UP_SECONDS = 0.3
+# How far the last third of the run may be above the middle third: a factor, and a constant.
+LEVEL = {"megabytes": (1.05, 2), "descriptors": (1, 2), "actors": (1, 20)}
 
 
 class Server:
@@ -78,12 +81,33 @@ def await_ready(servers: Sequence[Server], seconds: float = 60) -> None:
 
 def start_server(program: str, number: int, addresses: Sequence[str], folder: Path, stack: contextlib.ExitStack,
                  entrance: Sequence[str] = ()) -> Server:
-    """Starts or restarts ClusterLoad. Its data, its log and its journal are in `folder`."""
+    """Starts or restarts ClusterLoad or JobLoad. Its data, its log and its journal are in `folder`."""
     secret, data = folder / "secret", folder / f"server-{number}"
     if not secret.exists():
         secret.write_bytes(os.urandom(24))
     command = [*entrance, program, str(number), str(data), str(secret), *addresses]
     return Server(command, data.with_suffix(".log"), stack)
+
+
+def usage_of(server: Server) -> Figures:
+    """One sample for `growth_failures`."""
+    return {"megabytes": memory_bytes(server.process.pid) / 1e6,
+            "descriptors": len(os.listdir(f"/proc/{server.process.pid}/fd")),
+            "actors": server.ask("status")["actors"]}
+
+
+def growth_failures(usage: list[dict[str, float]]) -> list[str]:
+    third, failures = len(usage) // 3, []
+    if third < 3:
+        skip("level memory and descriptors", "the run has fewer than nine faults")
+        return []
+    for name, (factor, slack) in LEVEL.items():
+        middle, last = (statistics.median(sample[name] for sample in part)
+                        for part in (usage[third:-third], usage[-third:]))
+        say(f"{name}: {middle:.0f} in the middle third, {last:.0f} in the last")
+        if last > middle * factor + slack:
+            failures.append(f"{name} grew from {middle:.0f} to {last:.0f}")
+    return failures
 
 
 def loopback_addresses(count: int) -> list[str]:
@@ -104,13 +128,15 @@ def start_cluster(program: str, addresses: Sequence[str], folder: Path, stack: c
 
 
 def add_program_option(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("--program", help="the ClusterLoad to run (default: build it with swift build -c release)")
+    parser.add_argument("--program", help="the ClusterLoad to run, with JobLoad in the same folder "
+                                          "(default: build them with swift build -c release)")
 
 
-def find_program(options: argparse.Namespace) -> str:
+def find_program(options: argparse.Namespace, name: str = "ClusterLoad") -> str:
     if options.program:
-        return os.path.abspath(require_tool(options.program, "pass the path of ClusterLoad"))
-    command = [require_tool("swift"), "build", "-c", "release", "--product", "ClusterLoad", "--package-path", ROOT]
+        path = options.program if name == "ClusterLoad" else os.path.join(os.path.dirname(options.program), name)
+        return os.path.abspath(require_tool(path, f"build {name}, and pass the path of ClusterLoad"))
+    command = [require_tool("swift"), "build", "-c", "release", "--product", name, "--package-path", ROOT]
     say("building: " + " ".join(command))
     check(subprocess.run(command, stdout=subprocess.DEVNULL).returncode == 0, "the build fails; run it to see why")
-    return os.path.join(subprocess.check_output([*command, "--show-bin-path"], text=True).strip(), "ClusterLoad")
+    return os.path.join(subprocess.check_output([*command, "--show-bin-path"], text=True).strip(), name)

@@ -1,0 +1,95 @@
+// One server of an `ActorCluster`, for the scripts that measure or check jobs and watches on real processes.
+//
+// Its arguments and its protocol are those of ClusterLoad, which cannot have this code because it must compile with
+// release 0.2.0. The variable LOAD_PAYMENTS has the IPv4 address and the port of the payment service.
+
+import ConclaveCluster
+import Foundation
+
+/// The answer to a command.
+typealias Figures = [String: Double]
+
+struct Failure: Error, CustomStringConvertible {
+    let description: String
+}
+
+@main struct JobLoad {
+    let cluster: ActorCluster
+    let rates: JobRates
+    let shop: ShopLoad
+
+    static func main() async throws {
+        let (words, environment) = (Array(CommandLine.arguments.dropFirst()), ProcessInfo.processInfo.environment)
+        guard words.count >= 4, let id = UInt64(words[0]) else {
+            print("usage: JobLoad ID DIRECTORY SECRET-FILE ADDRESS...")
+            exit(2)
+        }
+        signal(SIGPIPE, SIG_IGN)
+        let peers = Dictionary(uniqueKeysWithValues: zip((1...).lazy.map { NodeID(UInt64($0)) }, words[3...]))
+        let secret = Secret(try Data(contentsOf: URL(filePath: words[2])))
+        var options = ActorClusterOptions(id: NodeID(id), peers: peers, secret: secret, directory: words[1])
+        options.isNewCluster = peers.count == 1
+        let workers = environment["LOAD_WORKERS"].flatMap { Int($0) } ?? ActorSystem.processorCount
+        let system = ActorSystem("load", workers: workers, failureOutput: .none)
+        system.onLog { FileHandle.standardError.write(Data("\($0.level): \($0.text)\n".utf8)) }
+        let cluster = try await ActorCluster(options, in: system)
+        let shop = ShopLoad(cluster, service: environment["LOAD_PAYMENTS"] ?? "")
+        let load = JobLoad(cluster: cluster, rates: JobRates(cluster), shop: shop)
+        while let words = readLine()?.split(separator: " ") {
+            let answer: Data
+            do {
+                // Callers on the system's own workers ask without waking another thread.
+                let figures = try await withTaskExecutorPreference(system.taskExecutor) {
+                    try await load.run(String(words.first ?? ""), words.compactMap { Int($0) })
+                }
+                answer = try JSONEncoder().encode(figures)
+            } catch {
+                answer = try JSONEncoder().encode(["error": "\(error)"])
+            }
+            FileHandle.standardOutput.write(answer + [UInt8(ascii: "\n")])
+        }
+        await system.shutdown()
+    }
+
+    private func run(_ command: String, _ numbers: [Int]) async throws -> Figures {
+        switch (command, numbers.count) {
+        case ("status", 0):
+            let status = cluster.status
+            return [
+                "ready": Double(status.members.count { $0.isActive && $0.isConnected }),
+                "leader": Double(status.leader?.rawValue ?? 0),
+                "actors": Double(await cluster.system.snapshot(patience: .zero).actors.count),
+            ]
+        case ("host", 0): return try await rates.host()
+        case ("write", 4):
+            return try await rates.write(
+                milliseconds: numbers[0],
+                callers: numbers[1],
+                keys: numbers[2],
+                bytes: numbers[3]
+            )
+        case ("jobs", 2): return try await rates.jobs(milliseconds: numbers[0], callers: numbers[1])
+        case ("watch", 2): try await rates.watch(numbers[0]..<numbers[1])
+        case ("unwatch", 0): return await rates.unwatch()
+        case ("queue", 1): try await rates.queue(numbers[0])
+        case ("release", 0): rates.release()
+        case ("drain", 0): try await cluster.finishedAllWork()
+        case ("use-shop", 0): try shop.start()
+        case ("stop-shop", 0): await shop.stop()
+        case ("audit", 0): return try await shop.audit()
+        default: throw Failure(description: "there is no command '\(command)' with \(numbers.count) numbers")
+        }
+        return [:]
+    }
+}
+
+extension ActorCluster {
+    /// Waits until no job and no durable send is left. Polls, because the public API has no such event.
+    func finishedAllWork() async throws {
+        while try await durableActors.kinds().contains(where: {
+            $0.waitingMessages > 0 || $0.name.hasPrefix("conclave.job/") && $0.actorCount > 0
+        }) {
+            try await Task.sleep(for: .milliseconds(50))
+        }
+    }
+}
