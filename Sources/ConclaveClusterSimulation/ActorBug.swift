@@ -5,12 +5,14 @@ package enum ActorBug: String, CaseIterable, Sendable {
     case twiceAfterReconnect, lostMonitor, earlyEviction, ignoredGap
     case noEpochCheck, earlyReply, uncheckedRead, sendOutsideCommit
     case lateCall, ownClock, timerFirst, sharedRoom
+    case earlyJob, secondOutcome, staleWatch
 
     package var workload: WorkloadKind {
         switch self {
         case .twiceAfterReconnect, .lostMonitor, .earlyEviction, .ignoredGap: .actors
         case .noEpochCheck, .earlyReply, .uncheckedRead, .sendOutsideCommit: .durable
         case .lateCall, .ownClock, .timerFirst, .sharedRoom: .durable
+        case .earlyJob, .secondOutcome, .staleWatch: .durable
         }
     }
 
@@ -27,6 +29,9 @@ package enum ActorBug: String, CaseIterable, Sendable {
         case .ownClock: "fired early"
         case .timerFirst: "overtook"
         case .sharedRoom: "while another key hangs"
+        case .earlyJob: "before its commit"
+        case .secondOutcome: "must have one outcome"
+        case .staleWatch: "lacks the last state"
         }
     }
 

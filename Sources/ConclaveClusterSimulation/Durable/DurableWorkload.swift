@@ -2,7 +2,7 @@ import ConclaveCluster
 import ConclaveSimulation
 import Synchronization
 
-/// Runs three loads on durable actors: `BankLoad`, `SessionLoad` and `ProfileLoad`.
+/// Runs four loads on durable actors: `BankLoad`, `SessionLoad`, `ProfileLoad` and `JobLoad`.
 ///
 /// Limits are small and request ids expire soon, so that a light load reaches them.
 final class DurableWorkload: ActorWorkload {
@@ -21,6 +21,7 @@ final class DurableWorkload: ActorWorkload {
     private let bank: BankLoad
     private let sessions: SessionLoad
     private let profiles: ProfileLoad
+    private let jobs: JobLoad
     /// Whether a message has lost its place in an inbox since everything last worked.
     private let hasRetriedMail = Mutex(false)
 
@@ -33,6 +34,7 @@ final class DurableWorkload: ActorWorkload {
         bank = BankLoad(runState, callers, hangs, limits)
         sessions = SessionLoad(runState, callers, hangs, handlerLog)
         profiles = ProfileLoad(runState, callers)
+        jobs = JobLoad(runState, callers)
     }
 
     deinit { callers.end() }
@@ -51,6 +53,7 @@ final class DurableWorkload: ActorWorkload {
 
     func setUp(_ cluster: ActorCluster, in process: SimulatedProcess) throws -> DurableProgram {
         let program = try DurableProgram(cluster, process, runState.build(of: process.server))
+        try jobs.setUp(program)
         callers.add(program)
         return program
     }
@@ -62,6 +65,7 @@ final class DurableWorkload: ActorWorkload {
         if program.cluster.id.rawValue == 2, runState.simulation.seed % 4 < 2 {
             return bank.startRead(on: program, &random)
         }
+        jobs.work(on: program)
         switch random.number(1...10) {
         case 1...7: bank.work(on: program, &random)
         case 8, 9: sessions.work(on: program, &random)
@@ -78,6 +82,7 @@ final class DurableWorkload: ActorWorkload {
         try await bank.verify(programs, inOrder: inOrder)
         try await sessions.verify(first, inOrder: inOrder)
         try await profiles.verify(programs)
+        try await jobs.verify(programs)
         hasRetriedMail.withLock { $0 = false }
         let program = programs[runState.operationCount % programs.count]
         try await IsolationProbe(program: program, hangs: hangs, limits: limits).run()
@@ -130,6 +135,7 @@ struct DurableProgram: Sendable {
     let accounts: Keyed<Account>
     let sessions: Keyed<Session>
     let services: Keyed<Service>
+    let customers: Keyed<Customer>
     let profiles: Profiles
 
     init(_ cluster: ActorCluster, _ process: SimulatedProcess, _ build: Build) throws {
@@ -137,6 +143,7 @@ struct DurableProgram: Sendable {
         accounts = try cluster.host(Account.self)
         sessions = try cluster.host(Session.self)
         services = try cluster.host(Service.self)
+        customers = try cluster.host(Customer.self)
         profiles = try build == .old ? .old(cluster.host(OldProfile.self)) : .new(cluster.host(NewProfile.self))
     }
 }

@@ -130,7 +130,10 @@ private final class FakePartners: Partners {
     private let simulation: Simulation
     private let random: Mutex<SimulationRandom>
 
-    init(_ simulation: Simulation) { (self.simulation, random) = (simulation, Mutex(simulation.makeRandom())) }
+    init(_ simulation: Simulation) {
+        self.simulation = simulation
+        random = Mutex(simulation.makeRandom())
+    }
 
     func charge(_ cents: Int, order: String, key: String) async throws -> Done {
         try await call { charges.withLock { $0[key] = order } }
