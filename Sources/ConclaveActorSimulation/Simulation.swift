@@ -45,13 +45,13 @@ public final class Simulation: Sendable {
     private let machines = Mutex<[SimulatedMachine]>([])
 
     /// Creates a simulation without machines.
-    public convenience init(seed: UInt64, _ configuration: Configuration = Configuration()) {
-        self.init(seed: seed, configuration, nil)
+    public init(seed: UInt64, _ configuration: Configuration = Configuration()) {
+        (self.seed, world) = (seed, SimulatedWorld(seed: seed, configuration, nil))
+        outside = MachineScheduler(machine: world.addMachine("outside"), world)
     }
 
     init(seed: UInt64, _ configuration: Configuration, _ explored: ExploredRun?) {
-        self.seed = seed
-        world = SimulatedWorld(seed: seed, configuration, explored)
+        (self.seed, world) = (seed, SimulatedWorld(seed: seed, configuration, explored))
         outside = MachineScheduler(machine: world.addMachine("outside"), world)
     }
 

@@ -76,7 +76,9 @@ final class JobLoad: Sendable {
     func verify(_ programs: [DurableProgram]) async throws {
         let (cluster, begun) = (programs[0].cluster, state.withLock { $0.begun })
         var customers: [Customer] = []
-        for key in watchers.keys { customers.append(try await cluster.wait(for: Customer.self, key: key) { _ in true }) }
+        for key in watchers.keys {
+            customers.append(try await cluster.wait(for: Customer.self, key: key) { _ in true })
+        }
         let stored = try await cluster.durableActors.keys(of: "conclave.job/" + Charge.kind)
         let entries = customers.flatMap(\.entries)
         if let key = begun.subtracting(entries.map(\.job.key)).min() { return failUncommitted(key) }
