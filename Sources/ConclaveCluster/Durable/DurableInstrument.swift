@@ -44,6 +44,9 @@ public struct DurableWork: Sendable {
     ///
     /// Nil for the turns of durable sends, timers and outcomes.
     public let trace: String?
+
+    /// Makes a value, for a test that calls an instrument itself.
+    public init(kind: String, key: String, trace: String?) { (self.kind, self.key, self.trace) = (kind, key, trace) }
 }
 
 // An instrument is the user's code. Whatever it does, the work runs once and keeps its result.

@@ -58,7 +58,8 @@ private let hangsOnce: JobWorld.Work = { job, attempt, cluster in
         }
         try world.start(["refused", "down"])
         let outcomes = try world.outcomes(after: .seconds(20))
-        #expect(outcomes == ["refused": [.failed("no such card")], "down": [.failed("no answer\n")]])
+        #expect(outcomes["refused"] == [.failed(JobFailure("no such card"))])
+        #expect(outcomes["down"] == [.failed(JobFailure("no answer\n"))])
         #expect(world.attempts.map(\.name).sorted() == ["down", "down", "down", "refused"])
         #expect(try world.storedJobs().isEmpty)
     }
@@ -91,6 +92,24 @@ private let hangsOnce: JobWorld.Work = { job, attempt, cluster in
         #expect(world.warnings.count { $0.contains("ignores the cancellation") } == 2)
     }
 
+    @Test("a job whose work always hangs takes two slots, and a late value ends it")
+    func alwaysHangs() throws {
+        let world = try JobWorld(servers: 1, limit: 3, timeout: .seconds(1)) { job, _, cluster in
+            guard job.name == "hangs" else { return job.name }
+            let sleep = Task(executorPreference: cluster.system.taskExecutor) {
+                try await cluster.system.clock.sleep(for: .seconds(30))
+            }
+            try await sleep.value
+            return "late"
+        }
+        try world.start(["hangs"])
+        try world.simulation.advance(by: .seconds(20))
+        try world.start(["other"])
+        #expect(try world.outcomes() == ["other": [.done("other")]])
+        #expect(try world.outcomes(after: .seconds(10))["hangs"] == [.done("late")])
+        #expect(world.attempts.count { $0.name == "hangs" } <= 3)
+    }
+
     @Test("a server runs at most its limit of jobs at once, the oldest first")
     func limit() throws {
         let world = try JobWorld(servers: 1, limit: 2) { job, _, cluster in
@@ -119,6 +138,14 @@ private let hangsOnce: JobWorld.Work = { job, attempt, cluster in
         _ = try world.ask { .cancel("finishes", $0) }
         #expect(try world.outcomes()["finishes"] == [.done("finishes")])
         #expect(try world.attempts.count == 2 && world.storedJobs().isEmpty)
+    }
+
+    @Test("the outcome for a starter that has deleted itself reaches the value of init()")
+    func deletedStarter() throws {
+        let world = try JobWorld(servers: 1, timeout: .seconds(1), hangsOnce)
+        try world.start(["a"])
+        _ = try world.ask { .delete($0) }
+        #expect(try world.outcomes(after: .seconds(4)) == ["a": [.done("a")]])
     }
 
     @Test("a job whose server is killed runs on another, with the same key")
@@ -216,15 +243,15 @@ private let hangsOnce: JobWorld.Work = { job, attempt, cluster in
         #expect(try world.outcomes() == Dictionary(uniqueKeysWithValues: expected))
     }
 
-    @Test("outcomes wait for room in their starter's inbox")
+    @Test("outcomes wait for room in their starter's inbox, and hold back no other job")
     func fullInbox() throws {
         let hangsUntil = Duration.seconds(15)
         let now = SharedValue<@Sendable () -> Duration>({ .zero })
-        let world = try JobWorld {
+        let world = try JobWorld(servers: 1, limit: 4) {
             $0.durable.inboxLimit = 4
-            $0.durable.jobDelay = { kind, _ in
+            $0.durable.jobDelay = { _, key in
                 let time = now.value()
-                return kind == Errands.kind && time > .zero && time < hangsUntil ? hangsUntil - time : nil
+                return key == "s" && time > .zero && time < hangsUntil ? hangsUntil - time : nil
             }
         } _: { job, _, cluster in
             try await cluster.system.clock.sleep(for: .seconds(1))
@@ -232,22 +259,28 @@ private let hangsOnce: JobWorld.Work = { job, attempt, cluster in
         }
         try world.start((0..<12).map { "\($0)" })
         now.value = { [weak simulation = world.simulation] in simulation?.time ?? .zero }
+        _ = try world.ask("other") { .start([Errand(name: "other")], $0) }
         try world.simulation.advance(by: .seconds(10))
-        #expect(try world.storedJobs().count == 8)
+        #expect(try world.storedJobs().count == 8 && world.attempts.count == 13)
         #expect(try world.outcomes(after: .seconds(5)).values.map(\.count) == Array(repeating: 1, count: 12))
-        #expect(world.attempts.count == 12)
+        #expect(world.attempts.count == 13)
     }
 
-    @Test("the memory limit refuses no commit of a job, so that jobs can free the memory")
+    @Test("the memory limit allows a job 4 KiB, so that jobs can free the memory")
     func memoryLimit() throws {
         var table = DurableTable()
-        func grows(_ kind: String) throws -> Bool {
-            let state = StoredState(version: 0, bytes: [1])
-            return try table.grows(Commit(actor: ActorKey(kind: kind, key: "a"), epoch: 1, steps: [.save(state)]))
+        func grows(_ kind: String, _ steps: [CommitStep] = [.save(StoredState(version: 0, bytes: [1]))]) throws -> Bool
+        {
+            try table.grows(Commit(actor: ActorKey(kind: kind, key: "a"), epoch: 1, steps: steps))
         }
         #expect(try grows(JobActor<Errand>.kind), "as in release 0.2.0")
         table.map.isUpgraded = true
         #expect(try !grows(JobActor<Errand>.kind) && grows(Errands.kind))
+        let starter = try ActorKey(kind: Errands.kind, key: "s")
+        for (count, isRefused) in [(3000, false), (5000, true)] {
+            let outcome = CommitStep.send(starter, Array(repeating: 0, count: count))
+            #expect(try grows(JobActor<Errand>.kind, [outcome, .delete]) == isRefused)
+        }
     }
 
     @Test("a job, a value or a policy beyond its limit is refused")
@@ -256,8 +289,8 @@ private let hangsOnce: JobWorld.Work = { job, attempt, cluster in
         let large = Errand(name: "a", padding: Array(repeating: 0, count: 240 << 10))
         #expect(#expect(throws: ClusterError.self) { try world.ask { .start([large], $0) } }?.reason == .limit)
         try world.start(["b"])
-        guard case .failed(let text)? = try world.outcomes()["b"]?.first else { throw Outage() }
-        #expect(text.hasPrefix("the work is done, but") && world.attempts.count == 1)
+        guard case .failed(let failure)? = try world.outcomes()["b"]?.first else { throw Outage() }
+        #expect(failure.description.hasPrefix("the work is done, but") && world.attempts.count == 1)
         let cluster = try world.cluster()
         func reason(limit: Int = 1, timeout: Duration = .seconds(1), attempts: Int? = nil) -> ClusterError.Reason? {
             #expect(throws: ClusterError.self) {
@@ -275,46 +308,4 @@ private let hangsOnce: JobWorld.Work = { job, attempt, cluster in
         #expect(throws: ClusterError.self) { try ClusterName(ofJob: String(repeating: "k", count: 243)) }
         _ = try ClusterName(ofJob: String(repeating: "k", count: 242))
     }
-
-    #if os(Linux)
-        // Real threads. The lease is long, so that a busy machine changes nothing.
-        @Test("with trap isolation, work that traps has the outcome crashed")
-        func trap() async {
-            await #expect(processExitsWith: .success) {
-                var options = ActorClusterOptions(directory: "", isNewCluster: true)
-                (options.storage, options.lease) = (.memory(), .seconds(20))
-                let system = ActorSystem("traps", workers: 2, trapIsolation: .upTo(2))
-                try await survivesTrap(in: ActorCluster(options, in: system))
-            }
-        }
-
-        @Test("without trap isolation, work that traps ends no second server")
-        func secondServer() async {
-            await #expect(processExitsWith: .success) {
-                let (servers, long) = (try await DurableSum.startThreeServers(), Duration.seconds(120))
-                // Each query takes a round of Raft.
-                while try await servers[0].durableActors.kinds(timeout: long).first?.shards.count != 3 {}
-                let victim = servers[servers[0].status.leader == servers[1].id ? 2 : 1]
-                let epoch = servers[0].parts.replicaView.content.ownership.membership(of: victim.id)?.epoch ?? 0
-                victim.parts.server.node.kill()
-                // The leader would do the same after a lease.
-                _ = try await servers[0].client.submit(ClusterCommand.suspend(epoch: epoch).encoded, timeout: long)
-                try await survivesTrap(in: servers[0])
-            }
-        }
-    #endif
-}
-
-private func survivesTrap(in cluster: ActorCluster) async throws {
-    try cluster.run(Errand.self) { job, _ in
-        await Task.yield()
-        precondition(job.name != "trap", "the test's work traps")
-        return job.name
-    }
-    let long = Duration.seconds(120)
-    _ = try await cluster.host(Errands.self).ask("s", timeout: long) {
-        .start([Errand(name: "trap"), Errand(name: "fine")], $0)
-    }
-    let sender = try await cluster.wait(for: Errands.self, key: "s", timeout: long) { $0.outcomes.count == 2 }
-    precondition(sender.outcomes == ["trap": [.crashed], "fine": [.done("fine")]], "\(sender.outcomes)")
 }

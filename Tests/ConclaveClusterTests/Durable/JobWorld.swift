@@ -6,10 +6,14 @@ import Testing
 
 struct Errand: DurableJob {
     static let kind = "errand"
+    static let trapsUnlessDone = "traps unless done"
     let name: String
     var padding: [UInt8] = []
 
-    func message(for outcome: JobOutcome<String>) -> Errands.Message { .ended(name, outcome) }
+    func message(for outcome: JobOutcome<String>) -> Errands.Message {
+        precondition(name != Self.trapsUnlessDone || outcome == .done(name), "the test's message traps")
+        return .ended(name, outcome)
+    }
 }
 
 /// Starts errands, and keeps their outcomes.
@@ -19,6 +23,7 @@ struct Errands: DurableBehavior {
     enum Message: Codable {
         case start([Errand], throwsAfterwards: Bool = false, Reply<[String]>)
         case cancel(String, Reply<Done>)
+        case delete(Reply<Done>)
         case ended(String, JobOutcome<String>)
     }
 
@@ -33,6 +38,9 @@ struct Errands: DurableBehavior {
             reply(errands.compactMap { jobs[$0.name]?.key })
         case .cancel(let name, let reply):
             if let job = jobs[name] { try turn.cancel(job) }
+            reply()
+        case .delete(let reply):
+            turn.delete()
             reply()
         case .ended(let name, let outcome): outcomes[name, default: []].append(outcome)
         }

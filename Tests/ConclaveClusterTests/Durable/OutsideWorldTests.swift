@@ -148,7 +148,7 @@ private final class FakePartners: Partners {
     private func call(_ effect: () throws -> Void) async throws -> Done {
         struct Unavailable: Error {}
         let (delay, luck) = random.withLock {
-            (Int.random(in: 0...3000, using: &$0), Int.random(in: 0..<8, using: &$0))
+            (Int.random(in: 0...6000, using: &$0), Int.random(in: 0..<8, using: &$0))
         }
         await simulation.sleep(for: .milliseconds(delay))
         if luck == 0 { throw Unavailable() }

@@ -104,6 +104,17 @@ private struct RetypedJournal: DurableBehavior {
         #expect(watcher.states == [[], [1]] && watcher.error == nil)
     }
 
+    @Test("each of many readers of one key gets each state once, whenever it has begun")
+    func manyReaders() throws {
+        var watchers: [Watcher] = []
+        for number in 0..<5 {
+            watchers.append(try Watcher("a", on: NodeID(2), in: world))
+            try world.ask("a", .append(number))
+        }
+        try world.simulation.advance(by: .seconds(1))
+        for (index, watcher) in watchers.enumerated() { #expect(watcher.states == (index...5).map { Array(0..<$0) }) }
+    }
+
     @Test("a slow reader skips states, and gets the latest")
     func slowReader() throws {
         let watcher = try Watcher("a", on: NodeID(2), in: world, pause: .seconds(5))
@@ -160,10 +171,10 @@ private struct RetypedJournal: DurableBehavior {
     @Test("a server refuses a watch beyond 100,000")
     func limit() throws {
         let (watches, actor) = (StateWatches(), try ActorKey(kind: "a", key: "b"))
-        var streams = try (0..<StateWatches.limit).map { _ in try watches.add(for: actor).1 }
-        #expect(#expect(throws: ClusterError.self) { try watches.add(for: actor) }?.reason == .limit)
+        var streams = try (0..<StateWatches.limit).map { _ in try watches.add(for: actor, on: nil).1 }
+        #expect(#expect(throws: ClusterError.self) { try watches.add(for: actor, on: nil) }?.reason == .limit)
         streams.removeLast()
-        _ = try withExtendedLifetime(streams) { try watches.add(for: actor) }
+        _ = try withExtendedLifetime(streams) { try watches.add(for: actor, on: nil) }
     }
 
     @Test("a wait outlasts a time without a majority, and says why it has timed out")

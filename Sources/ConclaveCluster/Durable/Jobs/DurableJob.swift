@@ -17,7 +17,7 @@ public protocol DurableJob: Codable, Sendable {
     /// The name under which these jobs are stored: 1 to 242 bytes. Never change it.
     static var kind: String { get }
 
-    /// Makes the message that the job's starter gets. It may be called more than once, and must not trap.
+    /// Makes the message that the job's starter gets. It may be called more than once.
     func message(for outcome: JobOutcome<Value>) -> Message
 }
 
@@ -26,8 +26,8 @@ public protocol DurableJob: Codable, Sendable {
 public enum JobOutcome<Value: Sendable>: Sendable {
     /// An attempt has returned this value.
     case done(Value)
-    /// An attempt has thrown ``JobFailure``, or the last allowed attempt has failed. The text is the error's.
-    case failed(String)
+    /// An attempt has thrown ``JobFailure``, or the last allowed attempt has failed. It has the text of that error.
+    case failed(JobFailure)
     /// The job was cancelled, and no attempt has reported a value.
     case cancelled
     /// The work has trapped, or three processes have ended while they ran it.
@@ -51,11 +51,14 @@ public struct JobAttempt: Sendable {
     public let key: String
     /// Counts the job's attempts from 1. An attempt that loses its server before it begins counts too.
     public let number: Int
+
+    /// Makes an attempt, for a test that calls the work itself.
+    public init(key: String, number: Int) { (self.key, self.number) = (key, number) }
 }
 
 /// An error that ends a job without another attempt.
-public struct JobFailure: Error, Hashable, Sendable, CustomStringConvertible {
-    /// The text of ``JobOutcome/failed(_:)``.
+public struct JobFailure: Error, Codable, Hashable, Sendable, CustomStringConvertible {
+    /// What has failed. In an outcome, it is shortened to 1,000 bytes.
     public let description: String
 
     /// Makes an error with this text.

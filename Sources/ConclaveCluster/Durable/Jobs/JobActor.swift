@@ -15,18 +15,24 @@ struct JobOrder<Job: DurableJob>: Codable, Sendable {
 /// The durable actor that stores one job, from its start to its outcome. Its key is the idempotency key.
 ///
 /// It sends the outcome and deletes itself in one turn. So there is one outcome, and later messages find nothing.
+/// The names of its fields and of the stored cases are part of the format: see "Jobs" in Formats.md.
 struct JobActor<Job: DurableJob>: DurableBehavior {
     enum Message: Codable, Sendable {
         case start(JobOrder<Job>)
         case cancel
+        /// An outcome on its way. In the inbox, it can wait for room without a runner's slot. And if the user's
+        /// `message(for:)` traps, it is set aside like any other message.
+        case deliver(JobOrder<Job>, JobStatus.End)
         case claim(JobClaim, mayRunAlone: Bool, Reply<Answer>)
-        case report(JobReport, by: JobClaim, Reply<Done>)
+        /// Without `mayWait`, a value goes straight to the starter, which saves a commit. A full inbox refuses that.
+        case report(JobReport, by: JobClaim, isAbandoned: Bool, mayWait: Bool, Reply<Done>)
     }
 
     enum Answer: Codable, Sendable {
         case granted(JobOrder<Job>, JobStatus)
         case wait(until: Microseconds)
         case needsToRunAlone
+        case waitsForFailedServer
         case ended
     }
 
@@ -40,10 +46,13 @@ struct JobActor<Job: DurableJob>: DurableBehavior {
         switch consume message {
         case .start(let new): (order, status) = (new, JobStatus(startedAt: turn.time))
         case .cancel: if order != nil, let end = status.cancel() { try finish(end, &turn) }
+        case .deliver(let order, let end): try Self.deliver(end, of: order, &turn)
         case .claim(let claim, let mayRunAlone, let reply):
             reply(try answer(claim, mayRunAlone: mayRunAlone, &turn))
-        case .report(let report, let claim, let reply):
-            if order != nil, let end = status.report(report, by: claim, at: turn.time) { try finish(end, &turn) }
+        case .report(let report, let claim, let isAbandoned, let mayWait, let reply):
+            if order != nil, let end = status.report(report, by: claim, isAbandoned: isAbandoned, at: turn.time) {
+                try finish(end, mayWait: mayWait, &turn)
+            }
             reply()
         }
     }
@@ -56,27 +65,40 @@ struct JobActor<Job: DurableJob>: DurableBehavior {
         case .run: return .granted(order, status)
         case .wait(let time): return .wait(until: time)
         case .needsToRunAlone: return .needsToRunAlone
+        case .waitsForFailedServer: return .waitsForFailedServer
         case .end(let end):
             try finish(end, &turn)
             return .ended
         }
     }
 
-    private func finish(_ end: JobStatus.End, _ turn: inout Turn<Self>) throws {
+    /// Deletes the job, and sends its outcome or `deliver`.
+    private func finish(_ end: JobStatus.End, mayWait: Bool = false, _ turn: inout Turn<Self>) throws {
         guard let order else { return }
-        let message: [UInt8]
         switch end {
-        case .done(let bytes): message = bytes
-        case .cancelled: message = try encodeStored(order.job.message(for: .cancelled))
+        case .done, .cancelled: break
         case .failed(let text):
-            message = try encodeStored(order.job.message(for: .failed(text)))
             try turn.log("the job has failed, and gets no further attempt: \(text)", level: .warning)
         case .crashed:
-            message = try encodeStored(order.job.message(for: .crashed))
             try turn.log("the job has trapped or ended three processes, and gets no further attempt", level: .error)
         }
-        try turn.add(.send(ActorKey(kind: order.starterKind, key: order.starterKey), message))
+        if case .done = end, !mayWait {
+            try Self.deliver(end, of: order, &turn)
+        } else {
+            try turn.send(.deliver(order, end), to: Self.self, key: turn.key)
+        }
         if turn.cluster.parts.durable.plantedBug != .secondOutcome { turn.delete() }
+    }
+
+    private static func deliver(_ end: JobStatus.End, of order: JobOrder<Job>, _ turn: inout Turn<Self>) throws {
+        let message =
+            switch end {
+            case .done(let bytes): bytes
+            case .failed(let text): try encodeStored(order.job.message(for: .failed(JobFailure(text))))
+            case .cancelled: try encodeStored(order.job.message(for: .cancelled))
+            case .crashed: try encodeStored(order.job.message(for: .crashed))
+            }
+        try turn.add(.send(ActorKey(kind: order.starterKind, key: order.starterKey), message))
     }
 }
 

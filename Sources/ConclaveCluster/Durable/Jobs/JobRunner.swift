@@ -43,7 +43,14 @@ struct JobRunner<Job: DurableJob>: Behavior {
         /// If it is in doubt, an earlier call may have been granted.
         case claiming(isInDoubt: Bool)
         case working(Working)
-        case reporting(JobReport)
+        case reporting(JobReport, isAbandoned: Bool, isRepeated: Bool)
+    }
+
+    /// An overdue worker. Its job continues without it, but it counts toward the limit until it returns.
+    private struct Abandoned {
+        let job: ActorKey
+        let worker: Worker
+        let claim: JobClaim
     }
 
     private struct Slot {
@@ -55,6 +62,9 @@ struct JobRunner<Job: DurableJob>: Behavior {
         var latest: JobChange?
     }
 
+    /// A job whose work always hangs must not take every slot.
+    private static var abandonedLimitOfJob: Int { 2 }
+
     private let kind: ClusterName
     private let policy: JobPolicy
     private let work: JobWork<Job>
@@ -64,8 +74,7 @@ struct JobRunner<Job: DurableJob>: Behavior {
     private var placement = JobPlacement()
     private var queue = DueQueue()
     private var slots: [ActorKey: Slot] = [:]
-    /// Overdue workers. Their jobs continue without them, but they count toward the limit until they return.
-    private var abandoned: [Worker] = []
+    private var abandoned: [Abandoned] = []
     /// Made for the first attempt that needs it.
     private var guardedSystem: ActorSystem?
     private var isDraining = false
@@ -107,7 +116,7 @@ struct JobRunner<Job: DurableJob>: Behavior {
         case .workerEnded(let attempt, let worker, let reason): ended(attempt, worker, reason, context)
         case .drain(let reply):
             (isDraining, drained) = (true, reply)
-            for worker in abandoned { worker.kill() }
+            for entry in abandoned { entry.worker.kill() }
             for job in slots.keys.sorted() { cancel(job, .released, context) }
         }
     }
@@ -118,7 +127,9 @@ struct JobRunner<Job: DurableJob>: Behavior {
         let claim = JobClaim(server: parts.id.rawValue, process: parts.process, epoch: epoch)
         let now = parts.replicaView.timeOfDay
         while slots.count + abandoned.count < policy.limit, let job = queue.takeDue(at: now) {
-            guard placement.owns(job) else { continue }
+            guard placement.owns(job), abandoned.count(where: { $0.job == job }) < Self.abandonedLimitOfJob else {
+                continue
+            }
             slots[job] = Slot(claim: claim)
             call(job, context)
         }
@@ -172,8 +183,10 @@ struct JobRunner<Job: DurableJob>: Behavior {
             context.ask(jobs, timeout: timeout, { .to(key, .claim(claim, mayRunAlone: isAlone, $0)) }) {
                 .claimed(job, $0)
             }
-        case .reporting(let report):
-            context.ask(jobs, timeout: timeout, { .to(key, .report(report, by: claim, $0)) }) {
+        case .reporting(let report, let isAbandoned, let isRepeated):
+            context.ask(jobs, timeout: timeout) {
+                .to(key, .report(report, by: claim, isAbandoned: isAbandoned, mayWait: isRepeated, $0))
+            } _: {
                 if case .failure(let error) = $0 { .reported(job, error) } else { .reported(job, nil) }
             }
         case .working: preconditionFailure("a job that works has no call")
@@ -194,6 +207,10 @@ struct JobRunner<Job: DurableJob>: Behavior {
                 return free(job, retryingAt: parts.replicaView.timeOfDay + pause / 1000)
             }
             slots[job]?.phase = .claiming(isInDoubt: true)
+        } else if case .reporting(let report, let isAbandoned, let isRepeated)? = slots[job]?.phase {
+            // The cluster's memory has no room for the value.
+            if isRepeated, reason == .limit { pause = parts.times.lease }
+            slots[job]?.phase = .reporting(report, isAbandoned: isAbandoned, isRepeated: true)
         }
         context.after(.nanoseconds(pause), send: .repeatCall(job))
     }
@@ -207,6 +224,9 @@ struct JobRunner<Job: DurableJob>: Behavior {
         case .granted(let order, let status): begin(job, order, status, context)
         case .wait(let time): free(job, retryingAt: time)
         case .ended: free(job, retryingAt: nil)
+        case .waitsForFailedServer:
+            warn(job, "has lost its server three times, and waits until that server rejoins or is removed")
+            free(job, retryingAt: parts.replicaView.timeOfDay + parts.times.lease / 1000)
         case .needsToRunAlone:
             guard !parts.runsJobAlone.exchange(true, ordering: .relaxed) else {
                 return free(job, retryingAt: parts.replicaView.timeOfDay + parts.times.patience / 1000)
@@ -216,14 +236,19 @@ struct JobRunner<Job: DurableJob>: Behavior {
         }
     }
 
-    private mutating func report(_ job: ActorKey, _ report: JobReport, _ context: borrowing Context<Message>) {
+    private mutating func report(
+        _ job: ActorKey,
+        _ report: JobReport,
+        isAbandoned: Bool = false,
+        _ context: borrowing Context<Message>
+    ) {
         if case .failed(let text, _?) = report { warn(job, "has failed, and will be tried again: \(text)") }
         switch report {
         case .done: counter.add(hasFailed: false)
         case .failed, .trapped: counter.add(hasFailed: true)
         case .released: break
         }
-        slots[job]?.phase = .reporting(report)
+        slots[job]?.phase = .reporting(report, isAbandoned: isAbandoned, isRepeated: false)
         call(job, context)
     }
 
@@ -279,12 +304,14 @@ struct JobRunner<Job: DurableJob>: Behavior {
     }
 
     private mutating func abandon(_ job: ActorKey, _ context: borrowing Context<Message>) {
-        guard case .working(let working)? = slots[job]?.phase, let fallback = working.fallback else { return }
+        guard let slot = slots[job], case .working(let working) = slot.phase, let fallback = working.fallback else {
+            return
+        }
         let text = "ignores the cancellation of its task, and takes a slot until it returns. Let the work end early"
         parts.log(.warning, "the job \(job) \(text)", ["kind": kind.text, "key": job.key.text])
-        abandoned.append(working.worker)
+        abandoned.append(Abandoned(job: job, worker: working.worker, claim: slot.claim))
         if isDraining { working.worker.kill() }
-        report(job, fallback, context)
+        report(job, fallback, isAbandoned: true, context)
     }
 
     private mutating func ended(
@@ -295,7 +322,7 @@ struct JobRunner<Job: DurableJob>: Behavior {
     ) {
         let job = attempt.job
         guard case .working(let working)? = slots[job]?.phase, working.worker == worker else {
-            return abandoned.removeAll { $0 == worker }
+            return endedLate(attempt, worker, reason, context)
         }
         context.cancel(working.timer)
         let result: JobReport =
@@ -306,5 +333,31 @@ struct JobRunner<Job: DurableJob>: Behavior {
             case (nil, _): working.fallback ?? .released
             }
         report(job, result, context)
+    }
+
+    /// A value or a trap still ends the job. This report is not repeated, because the job has further attempts.
+    private mutating func endedLate(
+        _ attempt: RunningAttempt,
+        _ worker: Worker,
+        _ reason: ExitReason,
+        _ context: borrowing Context<Message>
+    ) {
+        guard let index = abandoned.firstIndex(where: { $0.worker == worker }) else { return }
+        let (job, claim) = (attempt.job, abandoned.remove(at: index).claim)
+        let report: JobReport? =
+            switch (attempt.result, reason) {
+            case (.success(let message)?, _): .done(message)
+            case (nil, .failed(is ActorTrap)): .trapped
+            default: nil
+            }
+        if let report {
+            context.ask(jobs, timeout: .nanoseconds(2 * parts.times.lease)) {
+                .to(job.key.text, .report(report, by: claim, isAbandoned: false, mayWait: true, $0))
+            } _: { _ in
+                .check
+            }
+        }
+        // It may have been left out of the queue.
+        if slots[job] == nil { queue.add(job, at: parts.replicaView.timeOfDay) }
     }
 }

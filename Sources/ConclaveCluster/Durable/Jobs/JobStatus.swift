@@ -32,7 +32,7 @@ enum JobReport: Codable, Equatable, Sendable {
 /// Work that ends its process leaves no report. So lost claims are counted as `TurnPlan` counts failed owners: the
 /// next attempt waits for the failed server, the third runs alone, and only processes that have ended count in the end.
 struct JobStatus: Codable, Equatable, Sendable {
-    enum End: Equatable {
+    enum End: Codable, Equatable, Sendable {
         case done([UInt8])
         case failed(String)
         case cancelled
@@ -44,6 +44,8 @@ struct JobStatus: Codable, Equatable, Sendable {
         case wait(until: Microseconds)
         /// Ask again when no other job of this server runs alone.
         case needsToRunAlone
+        /// The job has lost three servers, and one of them may only be cut off.
+        case waitsForFailedServer
         case end(End)
     }
 
@@ -54,7 +56,7 @@ struct JobStatus: Codable, Equatable, Sendable {
     private(set) var claim: JobClaim?
     /// The claims since the last failure that ended without a report. Invariant: at most three.
     private(set) var lost: [JobClaim] = []
-    /// Whether a claim was ever lost. All later attempts then run with trap isolation.
+    /// Whether a claim was ever lost, or work was abandoned. All later attempts then run with trap isolation.
     private(set) var isSuspect = false
     private(set) var isCancelled = false
     /// For operators.
@@ -89,28 +91,32 @@ struct JobStatus: Codable, Equatable, Sendable {
         if claim == new { return .run }
         if lost.count(where: { members.hasEnded($0.holder) }) >= 3 { return .end(.crashed) }
         if now < notBefore { return .wait(until: notBefore) }
+        if lost.count >= 3 { return .waitsForFailedServer }
         // A claim whose membership this replica does not know would count as lost at once.
-        if lost.count >= 3 || ownership.membership(epoch: new.epoch) == nil { return .wait(until: now + lease) }
+        if ownership.membership(epoch: new.epoch) == nil { return .wait(until: now + lease) }
         if lost.count == 2, !mayRunAlone { return .needsToRunAlone }
         (claim, attempts) = (new, attempts + 1)
         return .run
     }
 
-    /// A value counts even if its claim has ended. Other reports then only show that their process lives.
-    mutating func report(_ report: JobReport, by reporter: JobClaim, at now: Microseconds) -> End? {
+    /// A value or a trap counts even if its claim has ended. Other reports then only show that their process lives.
+    ///
+    /// - Parameter isAbandoned: whether the work still runs. If it ends its process later, no claim is lost.
+    mutating func report(_ report: JobReport, by reporter: JobClaim, isAbandoned: Bool, at now: Microseconds) -> End? {
         if case .done(let message) = report { return .done(message) }
+        if report == .trapped { return .crashed }
+        isSuspect = isSuspect || isAbandoned
         lost.removeAll { $0.holder == reporter.holder }
         guard claim == reporter else { return nil }
         claim = nil
         switch report {
-        case .trapped: return .crashed
         case _ where isCancelled: return .cancelled
         case .failed(let text, nil): return .failed(text)
         case .failed(let text, let pause?):
             (failures, lost, lastError) = (failures + 1, [], text)
             notBefore = now + min(pause, DurableLimit.number)
             return nil
-        case .released, .done: return nil
+        case .released, .done, .trapped: return nil
         }
     }
 

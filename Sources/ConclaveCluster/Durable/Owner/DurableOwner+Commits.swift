@@ -76,7 +76,9 @@ extension DurableOwner {
             // An actor that always has mail must give its gate to those that wait for one.
             if mayHaveMail { if ready.isEmpty { gates[slot].hasMail = true } else { ready.add(actor) } }
             if hasMoved(slot) { return finishCommit(slot, .stale) }
-        case .inboxFull:
+        // A runner's report must not wait for one starter, while the jobs of others wait for its slot.
+        case .inboxFull,
+            .noRoom where gates.id(of: slot).actor.kind.isKindOfJob && gates[slot].held.first?.call != nil:
             let text = "an inbox holds at most \(parts.durable.inboxLimit) messages and timers, and the turn needs more"
             refuse(slot, ClusterError(.limit, text + ". Nothing has changed. Try again later"), .ordinary)
         case .cycleFull:

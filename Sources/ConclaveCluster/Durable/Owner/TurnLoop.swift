@@ -80,7 +80,8 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
             }
             return turn
         } catch let error as ClusterError where isUnreadable {
-            return HeldTurn(input, failed: .failed(error), .unreadable)
+            // If a job's start were set aside, the cancellation behind it would be lost.
+            return HeldTurn(input, failed: .failed(error), key.kind.isKindOfJob ? .obstacle : .unreadable)
         } catch let error as ClusterError {
             return HeldTurn(input, failed: .failed(error), error.reason == .incompatible ? .obstacle : .ordinary)
         } catch {

@@ -80,15 +80,17 @@ extension DurableTable {
 
     /// An estimate. A commit that ends with a deletion counts as freeing space.
     ///
-    /// So does each commit of a job, which adds at most 4 KiB. Otherwise a backlog that fills the memory could not end.
+    /// A job may add 4 KiB, for its status or its value. Otherwise a backlog that fills the memory could not end.
     func grows(_ commit: Commit) -> Bool {
-        if map.isUpgraded, commit.actor.kind.isKindOfJob { return false }
+        let isJob = map.isUpgraded && commit.actor.kind.isKindOfJob
         let (actor, inbox) = (commit.actor, inbox(of: commit.actor))
         let before = state(of: actor).map { Self.sizeBytes($0, actor) } ?? 0
-        if before > 0, commit.steps.last(where: \.changesState) == .delete { return false }
-        var bytes = 0
+        let deletes = before > 0 && commit.steps.last(where: \.changesState) == .delete
+        if deletes, !isJob { return false }
+        var bytes = deletes ? -before : 0
         for step in commit.steps {
             switch step {
+            case .save where deletes: break
             case .save(let state): bytes += Self.sizeBytes(state, actor) - before
             case .consume(let id): bytes -= inbox?.item(id).map { $0.interval > 0 ? 0 : $0.sizeBytes } ?? 0
             case .send(_, let message): bytes += InboxItem.overheadBytes + message.count
@@ -99,6 +101,6 @@ extension DurableTable {
             case .delete, .cancelTimer, .moveTimer, .postpone, .setAside, .attempt, .mayWait: break
             }
         }
-        return bytes > 0
+        return bytes > (isJob ? 4096 : 0)
     }
 }

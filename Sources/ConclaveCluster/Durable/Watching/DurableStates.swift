@@ -11,7 +11,7 @@ extension ActorCluster {
         DurableStates(cluster: self, key: key)
     }
 
-    /// Returns the first committed state of a durable actor that meets a condition. Works on every server.
+    /// Waits for a committed state of a durable actor that meets a condition. Works on every server.
     ///
     /// The current state counts too. States may be skipped, so wait for a condition that stays true. The call continues
     /// through moves, elections and times without a majority.
@@ -112,7 +112,8 @@ public struct DurableStates<Actor: DurableBehavior & Sendable>: AsyncSequence, S
     /// One linearizable query reads the first state and registers the reader, so no commit falls between the two.
     private func open(_ actor: ActorKey) async throws -> StateWatches.Stream {
         let (parts, watches) = (cluster.parts, cluster.parts.replicaView.watches)
-        let (number, stream) = try watches.add(for: actor, keepsOldest: parts.durable.plantedBug == .staleWatch)
+        let keepsOldest = parts.durable.plantedBug == .staleWatch
+        let (number, stream) = try watches.add(for: actor, on: parts.system.taskExecutor, keepsOldest: keepsOldest)
         let query = DurableQuery { watches.open(number, of: actor, in: $0, at: parts.now) }
         _ = try await cluster.query(.durable(query), timeout: .nanoseconds(5 * parts.times.lease))
         return stream

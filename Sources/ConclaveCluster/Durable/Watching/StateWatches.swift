@@ -2,8 +2,9 @@ import Conclave
 
 /// The readers that follow durable actors in this server's replica. Any thread may use it.
 ///
-/// The owner of an actor knows nothing of them, so a move cannot lose one. Only the applier passes states to readers.
-/// So each reader gets them in the order of the log.
+/// The owner of an actor knows nothing of them, so a move cannot lose one. The applier gives a reader its first state,
+/// and notes later ones. One task at a time passes these on, because a key may have 100,000 readers, and all commits
+/// wait for the applier. So each reader gets its states in the order of the log.
 final class StateWatches: Sendable {
     /// Nil stands for a key without state.
     typealias Stream = AsyncThrowingStream<StoredState?, any Error>
@@ -15,11 +16,16 @@ final class StateWatches: Sendable {
         let continuation: Stream.Continuation
         /// When a majority confirmed its first state, in nanoseconds of the system's clock.
         let openedAt: UInt64
+        /// `Watched.changes` at its first state.
+        let firstChange: Int
     }
 
     private struct Watched {
-        /// The last state that the readers got.
         var state: StoredState?
+        /// Counts the changes of `state`.
+        var changes = 0
+        /// Whether the readers still lack `state`.
+        var isDue = false
         var readers: [Number: Reader] = [:]
     }
 
@@ -32,6 +38,11 @@ final class StateWatches: Sendable {
         /// Of all readers.
         var count = 0
         var isClosed = false
+        /// Has each actor that is due.
+        var due: [ActorKey] = []
+        var isDelivering = false
+        /// Set with the first reader.
+        var executor: (any TaskExecutor)?
     }
 
     private let state = Guarded(State())
@@ -39,7 +50,9 @@ final class StateWatches: Sendable {
     var count: Int { state.withLock { $0.count } }
 
     /// Adds a reader, which gets nothing until `open`. It is removed when its stream ends or is released.
-    func add(for actor: ActorKey, keepsOldest: Bool = false) throws(ClusterError) -> (Number, Stream) {
+    func add(for actor: ActorKey, on executor: (any TaskExecutor)?, keepsOldest: Bool = false) throws(ClusterError) -> (
+        Number, Stream
+    ) {
         let (stream, continuation) = Stream.makeStream(
             bufferingPolicy: keepsOldest ? .bufferingOldest(1) : .bufferingNewest(1)
         )
@@ -49,7 +62,7 @@ final class StateWatches: Sendable {
                 throw ClusterError(.limit, "a server has at most 100,000 watches. End some, or use another server")
             }
             (state.lastNumber, state.count) = (state.lastNumber + 1, state.count + 1)
-            state.opening[state.lastNumber] = continuation
+            (state.opening[state.lastNumber], state.executor) = (continuation, executor)
             return state.lastNumber
         }
         continuation.onTermination = { [weak self] _ in self?.remove(number, of: actor) }
@@ -75,27 +88,64 @@ final class StateWatches: Sendable {
         let stored = table.state(of: actor)
         let continuation = state.withLock { state -> Stream.Continuation? in
             guard let continuation = state.opening.removeValue(forKey: number) else { return nil }
-            let reader = Reader(continuation: continuation, openedAt: now)
+            let reader = Reader(
+                continuation: continuation,
+                openedAt: now,
+                firstChange: state.actors[actor]?.changes ?? 0
+            )
             state.actors[actor, default: Watched(state: stored)].readers[number] = reader
             return continuation
         }
         continuation?.yield(stored)
     }
 
-    /// Passes on the states of these actors, unless their readers have them already.
+    /// Notes the states of these actors, unless their readers have them already.
     func publish(_ changed: [ActorKey], in table: DurableTable) {
-        for actor in changed {
-            guard let watched = state.withLock({ $0.actors.isEmpty ? nil : $0.actors[actor] }),
-                case let stored = table.state(of: actor), stored != watched.state
-            else { continue }
-            state.withLock { $0.actors[actor]?.state = stored }
-            // Sorted, so that a simulation repeats.
-            for (_, reader) in watched.readers.sorted(by: { $0.key < $1.key }) { reader.continuation.yield(stored) }
+        let (starts, executor) = state.withLock { state in
+            for actor in changed where !state.actors.isEmpty {
+                guard let index = state.actors.index(forKey: actor), case let stored = table.state(of: actor),
+                    stored != state.actors.values[index].state
+                else { continue }
+                state.actors.values[index].state = stored
+                state.actors.values[index].changes += 1
+                if !exchange(&state.actors.values[index].isDue, with: true) { state.due.append(actor) }
+            }
+            return (!state.due.isEmpty && !exchange(&state.isDelivering, with: true), state.executor)
         }
+        if starts { Task(executorPreference: executor) { await self.deliver() } }
     }
 
     /// A snapshot may have changed any actor.
     func publishAll(in table: DurableTable) { publish(state.withLock { $0.actors }.keys.sorted(), in: table) }
+
+    // MARK: In the task
+
+    private func deliver() async {
+        while let due = takeDue() {
+            for watched in due {
+                // Sorted, so that a simulation repeats.
+                let readers = watched.readers.sorted { $0.key < $1.key }
+                for (_, reader) in readers where reader.firstChange < watched.changes {
+                    reader.continuation.yield(watched.state)
+                }
+            }
+            await Task.yield()
+        }
+    }
+
+    /// After nil, the next change starts a new task.
+    private func takeDue() -> [Watched]? {
+        state.withLock { state in
+            state.isDelivering = !state.due.isEmpty
+            guard state.isDelivering else { return nil }
+            return exchange(&state.due, with: []).compactMap { actor in
+                guard let index = state.actors.index(forKey: actor),
+                    exchange(&state.actors.values[index].isDue, with: false)
+                else { return nil }
+                return state.actors.values[index]
+            }
+        }
+    }
 
     // MARK: Failures
 
@@ -108,7 +158,7 @@ final class StateWatches: Sendable {
     /// Ends all readers, and refuses new ones.
     func close() {
         let opening = state.withLock { state in
-            state.isClosed = true
+            (state.isClosed, state.executor) = (true, nil)
             return state.opening
         }
         for (_, reader) in opening.sorted(by: { $0.key < $1.key }) { reader.finish(throwing: ClusterError.stopped) }

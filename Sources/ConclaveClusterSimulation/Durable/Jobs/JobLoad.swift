@@ -100,7 +100,8 @@ final class JobLoad: Sendable {
         let hasCause =
             switch outcome {
             case .done(let key): key == entry.job.key && state.withLock { $0.returned.contains(key) }
-            case .failed(let text): text == "refused" && Charge(customer: "", number: entry.number).isRefused
+            case .failed(let failure):
+                failure.description == "refused" && Charge(customer: "", number: entry.number).isRefused
             case .cancelled: entry.isCancelled
             case .crashed: runState.endedProcessCount >= 3
             }

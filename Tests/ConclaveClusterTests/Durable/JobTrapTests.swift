@@ -1,0 +1,93 @@
+import Testing
+
+@testable import ConclaveCluster
+
+#if os(Linux)
+    @Suite struct JobTrapTests {
+        // Real threads. The lease is long, so that a busy machine changes nothing.
+        @Test("with trap isolation, work that traps has the outcome crashed")
+        func trap() async {
+            await #expect(processExitsWith: .success) {
+                try await survivesTrap(in: startServer(ActorSystem("traps", workers: 2, trapIsolation: .upTo(2))))
+            }
+        }
+
+        @Test("without trap isolation, work that traps ends no second server")
+        func secondServer() async {
+            await #expect(processExitsWith: .success) {
+                let servers = try await DurableSum.startThreeServers()
+                // Each query takes a round of Raft.
+                while try await servers[0].durableActors.kinds(timeout: long).first?.shards.count != 3 {}
+                let victim = servers[servers[0].status.leader == servers[1].id ? 2 : 1]
+                let epoch = servers[0].parts.replicaView.content.ownership.membership(of: victim.id)?.epoch ?? 0
+                victim.parts.server.node.kill()
+                // The leader would do the same after a lease.
+                _ = try await servers[0].client.submit(ClusterCommand.suspend(epoch: epoch).encoded, timeout: long)
+                try await survivesTrap(in: servers[0])
+            }
+        }
+
+        @Test("after work has ignored its timeout, a trap of that job ends no process")
+        func trapAfterAbandonedWork() async {
+            await #expect(processExitsWith: .success) {
+                let cluster = try await startServer(ActorSystem("traps", workers: 2), lease: .seconds(4))
+                let backoff = RestartBackoff(.milliseconds(1), upTo: .milliseconds(1))
+                let hasHung = SharedValue(false)
+                try cluster.run(Errand.self, timeout: .milliseconds(50), backoff: backoff) { _, _ in
+                    precondition(!hasHung.value, "the test's work traps")
+                    hasHung.value = true
+                    try await Task { try await Task.sleep(for: .seconds(3600)) }.value
+                    return "late"
+                }
+                let outcomes = try await outcomes(of: [Errand(name: "a")], in: cluster)
+                precondition(outcomes == ["a": [.crashed]], "\(outcomes)")
+            }
+        }
+
+        @Test("an outcome whose message traps is set aside, and frees its slot")
+        func trapInMessage() async {
+            await #expect(processExitsWith: .success) {
+                let cluster = try await startServer(ActorSystem("traps", workers: 2, trapIsolation: .upTo(2)))
+                try cluster.run(Errand.self, limit: 1) { job, _ in
+                    if job.name == Errand.trapsUnlessDone { throw JobFailure("refused") }
+                    return job.name
+                }
+                _ = try await cluster.host(Errands.self).ask("first", timeout: long) {
+                    .start([Errand(name: Errand.trapsUnlessDone)], $0)
+                }
+                // Each query takes a round of Raft.
+                while try await cluster.durableActors.setAsideMessages(timeout: long).isEmpty {}
+                let outcomes = try await outcomes(of: [Errand(name: "a")], in: cluster)
+                precondition(outcomes == ["a": [.done("a")]], "\(outcomes)")
+            }
+        }
+    }
+
+    private let long = Duration.seconds(120)
+
+    private func startServer(_ system: ActorSystem, lease: Duration = .seconds(20)) async throws -> ActorCluster {
+        var options = ActorClusterOptions(directory: "", isNewCluster: true)
+        (options.storage, options.lease) = (.memory(), lease)
+        return try await ActorCluster(options, in: system)
+    }
+
+    private func outcomes(of errands: [Errand], in cluster: ActorCluster) async throws -> [String: [JobOutcome<String>]]
+    {
+        _ = try await cluster.host(Errands.self).ask("s", timeout: long) { .start(errands, $0) }
+        return try await cluster.wait(for: Errands.self, key: "s", timeout: long) { $0.outcomes.count == errands.count }
+            .outcomes
+    }
+
+    private func survivesTrap(in cluster: ActorCluster) async throws {
+        try cluster.run(Errand.self) { job, _ in
+            await Task.yield()
+            async let name = {
+                precondition(job.name != "trap", "a child task of the test's work traps")
+                return job.name
+            }()
+            return await name
+        }
+        let outcomes = try await outcomes(of: [Errand(name: "trap"), Errand(name: "fine")], in: cluster)
+        precondition(outcomes == ["trap": [.crashed], "fine": [.done("fine")]], "\(outcomes)")
+    }
+#endif
