@@ -3,6 +3,12 @@ func abridged(_ value: Any) -> String {
     let text: String
     if case ListModel.Answer.elements(let elements) = value {
         text = "elements(\(abridged(elements)))"
+    } else if case RegisterModel.Answer.value(let value) = value {
+        text = "value(\(quoted(value)))"
+    } else if case RegisterModel.Call.compareAndSet(let expected, let new) = value {
+        text = "compareAndSet(expected: \(quoted(expected)), new: \(quoted(new)))"
+    } else if type(of: value) == RegisterModel.State.self {
+        text = quoted(value as? String)
     } else if Mirror(reflecting: value).displayStyle == .collection, let list = value as? any BidirectionalCollection {
         return list.abridgedList
     } else {
@@ -10,6 +16,8 @@ func abridged(_ value: Any) -> String {
     }
     return text.abridgedText
 }
+
+private func quoted(_ value: String?) -> String { value?.debugDescription ?? "nil" }
 
 extension BidirectionalCollection {
     fileprivate var abridgedList: String {

@@ -8,7 +8,7 @@ struct JepsenModel: SequentialModel {
 
         var description: String {
             switch self {
-            case .register(let call): "\(call)"
+            case .register(let call): abridged(call)
             case .get: "get"
             case .append(let text): "append(\(text.debugDescription))"
             }
