@@ -154,16 +154,32 @@ import Testing
         }
     }
 
-    @Test("garbage is a header, a record or an error, and what is read can be written")
-    func garbage() {
+    @Test("garbage is a header, a record or an error, and what is read survives a copy")
+    func garbage() throws {
         var random = TestRandom.seeded()
+        var (headerCount, recordCount) = (0, 0)
         for _ in 0..<5000 {
             let bytes = [UInt8(random.below(14))] + random.bytes(random.below(30)).map { $0 >> [0, 5, 7][Int($0) % 3] }
-            bytes.withUnsafeBytes { bytes in
-                var (first, second, copy) = (RecordReader(bytes), RecordReader(bytes), [UInt8]())
-                (try? FrameHeader(from: &first))?.write(to: &copy)
-                (try? second.record(messageLimitBytes: 1000))?.write(to: &copy)
+            if let header = try? read(bytes, { try FrameHeader(from: &$0) }) {
+                var copy: [UInt8] = []
+                header.write(to: &copy)
+                #expect(try read(copy) { try FrameHeader(from: &$0) } == header)
+                headerCount += 1
             }
+            if let record = try? read(bytes, { try $0.record(messageLimitBytes: 1000) }) {
+                var copy: [UInt8] = []
+                record.write(to: &copy)
+                #expect(try "\(read(copy) { try $0.record(messageLimitBytes: 1000) })" == "\(record)")
+                recordCount += 1
+            }
+        }
+        #expect(headerCount > 0 && recordCount > 0)
+    }
+
+    private func read<Value>(_ bytes: [UInt8], _ body: (inout RecordReader) throws -> Value) throws -> Value {
+        try bytes.withUnsafeBytes { bytes in
+            var reader = RecordReader(bytes)
+            return try body(&reader)
         }
     }
 }
