@@ -79,11 +79,17 @@ final class JobLoad: Sendable {
         for key in watchers.keys {
             customers.append(try await cluster.wait(for: Customer.self, key: key) { _ in true })
         }
-        let stored = try await cluster.durableActors.keys(of: "conclave.job/" + Charge.kind)
+        let kind = "conclave.job/" + Charge.kind
+        let stored = try await cluster.durableActors.keys(of: kind)
+        // A key without state has only messages, such as a cancellation that has come after the outcome.
+        var withState: Set<String> = []
+        for key in stored where try await cluster.durableActors.actor(key, of: kind).stateJSON != nil {
+            withState.insert(key)
+        }
         let entries = customers.flatMap(\.entries)
         if let key = begun.subtracting(entries.map(\.job.key)).min() { return failUncommitted(key) }
         for entry in entries {
-            if let finding = finding(entry, isStored: stored.contains(entry.job.key)) {
+            if let finding = finding(entry, isStored: withState.contains(entry.job.key)) {
                 return runState.fail("jobs", "\(entry.job.key) \(finding)")
             }
         }
