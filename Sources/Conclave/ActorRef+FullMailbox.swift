@@ -8,7 +8,6 @@ extension ActorRef {
         let node = makeNode(message)
         if cell.offer(node) { return nil }
         let rejected = node.payload.assumingMemoryBound(to: Message.self).move()
-        node.pointee.kind = .hollow
         NodePool.free(node, ThreadState.current)
         return Transferred(rejected).value
     }

@@ -10,7 +10,6 @@ struct OrderedEntries<Entry> {
     private var chunks: [[(number: UInt64, entry: Entry)]] = []
     private var lastNumber: UInt64 = 0
 
-    var isEmpty: Bool { numbers.isEmpty }
     var count: Int { numbers.count }
 
     // A key path would be built at run time for each call.

@@ -195,10 +195,7 @@ extension NodePool {
     /// Moves the value out of a node that `store` made, and frees the node.
     @inlinable @inline(__always)
     static func take<Value>(_ type: Value.Type, _ node: NodePointer) -> Value {
-        defer {
-            node.pointee.kind = .hollow
-            free(node, ThreadState.current)
-        }
+        defer { free(node, ThreadState.current) }
         if MemoryLayout<Value>.alignment <= NodeHeader.payloadOffset {
             return node.payload.assumingMemoryBound(to: Value.self).move()
         }

@@ -1,5 +1,3 @@
-internal import Synchronization
-
 /// A task's ask. If the task lends its thread or spins, the ask can be settled without suspending it.
 @usableFromInline
 final class AwaitedAsk: AskPromise, @unchecked Sendable {

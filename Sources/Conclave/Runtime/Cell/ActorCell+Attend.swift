@@ -1,7 +1,5 @@
 // What an actor does between messages: system mail, and the steps of its lifecycle.
 
-internal import Synchronization
-
 extension ActorCell {
     /// Ends the incarnation after the current handler. A failure takes precedence over a stop.
     func requestEnd(_ reason: ExitReason) {

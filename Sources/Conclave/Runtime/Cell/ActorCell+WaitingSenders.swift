@@ -1,7 +1,5 @@
 // Senders that wait for room in a bounded mailbox.
 
-internal import Synchronization
-
 @usableFromInline
 struct RoomNode: @unchecked Sendable {
     // SAFETY: handed over once, by the sender that made the node from a message that was sent.
@@ -68,7 +66,6 @@ extension ActorCell {
     /// Frees a message that is in no mailbox, without a dead letter.
     func destroy(_ message: NodePointer) {
         header.pointee.runtime.discardMessage(message.payload)
-        message.pointee.kind = .hollow
         NodePool.free(message, ThreadState.current)
     }
 }

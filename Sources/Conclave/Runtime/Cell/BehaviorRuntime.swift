@@ -263,7 +263,6 @@ extension Behavior {
         }
         let (mark, baggage) = (probe.mark(of: node, MessageLayout<Message>.markOffset), probe.baggage(of: node))
         var message: Message? = node.payload.assumingMemoryBound(to: Message.self).move()
-        node.pointee.kind = .hollow
         NodePool.free(node, thread)
         try probe.handle(header, mark: mark) {
             try behavior.pointee.receive(message.take().unsafelyUnwrapped, context, with: baggage)

@@ -1,5 +1,3 @@
-internal import Synchronization
-
 /// What travels with a message besides its mark. Most messages have none, and pay nothing for it.
 ///
 /// An envelope lies in front of an unpooled node and is destroyed when the node is freed. So no way to discard a

@@ -7,6 +7,7 @@ public import Synchronization
 struct NodeHeader: ~Copyable {
     /// In a mailbox: the next node's address, 0 until its sender has linked it. In a pool: the next free node.
     @usableFromInline let next: Atomic<UInt>
+    /// Each sender sets it, so a free node may keep its old kind.
     @usableFromInline var kind: NodeKind
     /// An `Envelope` lies in front of this node, which is unpooled.
     @usableFromInline var hasEnvelope = false

@@ -43,13 +43,13 @@ final class Proxy: @unchecked Sendable {
 
     func send(_ node: NodePointer, to cell: ActorCell) {
         outlet.send(node.payload, to: ActorHandle(cell))
-        free(node)
+        NodePool.free(node, ThreadState.current)
     }
 
     func offer(_ node: NodePointer, to cell: ActorCell) -> Bool {
         cell.noteSender(ThreadState.current)
         guard outlet.offer(node.payload, to: ActorHandle(cell)) else { return false }
-        free(node)
+        NodePool.free(node, ThreadState.current)
         return true
     }
 
@@ -59,13 +59,8 @@ final class Proxy: @unchecked Sendable {
     @inline(never)
     fileprivate func begin(_ node: NodePointer, _ cell: ActorCell) throws -> Outlet.RoomWait? {
         cell.noteSender(ThreadState.current)
-        defer { free(node) }
+        defer { NodePool.free(node, ThreadState.current) }
         return try outlet.sendWhenRoom(node.payload, to: ActorHandle(cell))
-    }
-
-    private func free(_ node: NodePointer) {
-        node.pointee.kind = .hollow
-        NodePool.free(node, ThreadState.current)
     }
 
     func handle(_ mail: SystemMail, for cell: ActorCell) {
