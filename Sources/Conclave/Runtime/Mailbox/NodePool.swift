@@ -171,22 +171,10 @@ enum NodePool {
     static func freeUnusedSlabs() { trimming.withLock { _ in for depot in depots { depot.freeUnusedSlabs() } } }
 
     /// Held while the depots' counts are incomplete.
-    private static let trimming = Mutex(())
-
-    // MARK: For tests
-
-    /// Live larger nodes.
-    private static let unpooled = ShardedCount()
-
-    /// Nodes in use, including the memory of actors. Call this only while no thread sends or runs actors.
-    static var inUse: Int {
-        trimming.withLock { _ in
-            var count = depots.reduce(unpooled.sum) { $0 + $1.lentCount }
-            ThreadState.forEach { for size in 0..<SizeClass.count { count -= $0.pointee.freeLists[size].count } }
-            return count
-        }
-    }
+    static let trimming = Mutex(())
+    /// Live larger nodes. For tests.
+    static let unpooled = ShardedCount()
 
     private static func depot(_ sizeClass: UInt32) -> NodeDepot { depots[Int(sizeClass)] }
-    private static let depots = (0..<SizeClass.count).map { _ in NodeDepot() }
+    static let depots = (0..<SizeClass.count).map { _ in NodeDepot() }
 }
