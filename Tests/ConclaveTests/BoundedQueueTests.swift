@@ -141,13 +141,9 @@ private struct QueuePair {
     }
 
     private mutating func takeMessages() {
-        var (node, served) = queue.takeMessages()
-        for number in expected where number > 0 {
-            #expect(node.map(content(of:)) == number)
-            guard let taken = node else { break }
-            node = NodePointer(bitPattern: taken.pointee.next.load(ordering: .relaxed))
-            NodePool.free(taken, ThreadState.current)
-        }
+        let (nodes, served) = queue.takeMessages()
+        #expect(nodes.map(content(of:)) == expected.filter { $0 > 0 })
+        for node in nodes { NodePool.free(node, ThreadState.current) }
         expected.removeAll { $0 > 0 }
         var expectedServed: [ObjectIdentifier] = []
         while let waiter = serve() { expectedServed.append(ObjectIdentifier(waiter)) }

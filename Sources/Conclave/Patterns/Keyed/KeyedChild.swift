@@ -41,12 +41,7 @@ class KeyedChild: MailboxKeeper, @unchecked Sendable {
     override func startReturned(in cell: ActorCell) { tell(.started, from: cell) }
 
     override func actorEnded(_ cell: ActorCell) {
-        var waiting = cell.bounded.takeMessages()
-        while let node = waiting {
-            // Relaxed: the nodes were linked under the lane's lock.
-            waiting = NodePointer(bitPattern: node.pointee.next.exchange(0, ordering: .relaxed))
-            unreceived.append(KeyedParcel(node: node, mustNotBeDropped: true))
-        }
+        unreceived += cell.bounded.takeMessages().map { KeyedParcel(node: $0, mustNotBeDropped: true) }
         if case .killed = cell.exitReason { hasMissedDeadline = cell.life.isEndOrdered }
         tell(.ended, from: cell)
     }

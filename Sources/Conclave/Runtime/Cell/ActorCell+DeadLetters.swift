@@ -5,20 +5,11 @@ extension ActorCell {
     func discardMessages() {
         let thread = ThreadState.current
         thread.withAskFailure(.restarted(by: life.endReason ?? .shutdown)) {
-            var waiting = lane?.takeMessages()
-            while let node = waiting {
-                waiting = NodePointer(bitPattern: node.pointee.next.load(ordering: .relaxed))
+            for node in lane?.takeMessages() ?? [] {
                 discard(node, nil, .recipientRestarted)
                 NodePool.free(node, thread)
             }
-            var node = header.pointee.head.unsafelyUnwrapped
-            while true {
-                if isMessage(node) { discard(node, nil, .recipientRestarted) }
-                // Acquiring: the node was written before it was linked.
-                let next = node.pointee.next.load(ordering: .acquiring)
-                guard next != 0 else { break }
-                node = NodePointer.at(next)
-            }
+            for node in header.pointee.nodes where isMessage(node) { discard(node, nil, .recipientRestarted) }
         }
     }
 

@@ -48,6 +48,12 @@ struct CellHeader: ~Copyable {
     /// which has its own pointer. Relaxed: the scheduling right orders all changes.
     @inlinable var incarnation: IncarnationPointer { incarnationAddress.load(ordering: .relaxed) }
 
+    /// The nodes in the mailbox, oldest first. The caller has the scheduling right.
+    var nodes: UnfoldFirstSequence<NodePointer> {
+        // Acquiring: a node was written before it was linked.
+        sequence(first: head.unsafelyUnwrapped) { NodePointer(bitPattern: $0.pointee.next.load(ordering: .acquiring)) }
+    }
+
     /// Makes further messages dead letters. Relaxed: only holders of the scheduling right depend on these values.
     func markTerminated() {
         isTerminated.store(true, ordering: .relaxed)

@@ -122,13 +122,13 @@ final class BoundedLane: @unchecked Sendable {
         return (node, more)
     }
 
-    /// Removes all messages and returns them as a linked list, oldest first. Signals stay in the queue.
-    func takeMessages() -> NodePointer? {
+    /// Removes and returns all messages, oldest first. Signals stay in the queue.
+    func takeMessages() -> [NodePointer] {
         lock.lock()
-        let (first, served) = queue.takeMessages()
+        let (messages, served) = queue.takeMessages()
         lock.unlock()
         for waiter in served { waiter.resume() }
-        return first
+        return messages
     }
 
     /// Refuses everything from now on. Senders that wait fail, and their messages join the queue's end as dead letters.

@@ -128,13 +128,10 @@ struct BoundedQueue {
         return (node, served)
     }
 
-    mutating func takeMessages() -> (first: NodePointer?, served: [RoomWaiter]) {
-        var taken = BoundedQueue(capacity: capacity, overflow: overflow)
-        while messageCount > 0 {
-            taken.append(removeOldestMessage())
-            messageCount -= 1
-        }
-        return (taken.first, setCapacity(capacity))
+    mutating func takeMessages() -> (messages: [NodePointer], served: [RoomWaiter]) {
+        let messages = (0..<messageCount).map { _ in removeOldestMessage() }
+        messageCount = 0
+        return (messages, setCapacity(capacity))
     }
 
     /// Refuses everything from now on. Returns the waiting senders, whose messages join the queue's end.

@@ -63,15 +63,8 @@ extension ActorCell {
 
     /// Walks the mailbox to count its messages, so that sending and receiving need not update a counter.
     private func countMailbox() -> Int {
-        var count = 0
-        var next = header.pointee.head.map(\.address) ?? 0
-        while next != 0, count < ActorSnapshot.countLimit {
-            let node = NodePointer.at(next)
-            if node.pointee.kind != .hollow { count += 1 }
-            // Acquiring: the kind was written before the node was linked.
-            next = node.pointee.next.load(ordering: .acquiring)
-        }
-        return count
+        let waiting = header.pointee.nodes.lazy.filter { $0.pointee.kind != .hollow }
+        return waiting.prefix(ActorSnapshot.countLimit).count { _ in true }
     }
 }
 
