@@ -25,6 +25,6 @@ extension ActorRef {
     ///   An unbounded mailbox throws only from `stopAfterMail` on.
     @inlinable
     public func sendWhenRoom(_ message: consuming sending Message) async throws {
-        try await cell.sendWhenRoom(RoomNode(makeNode(message)))
+        try await cell.sendWhenRoom(Transferred(makeNode(message)))
     }
 }

@@ -53,7 +53,7 @@ public struct ActorRef<Message>: Sendable {
         )
         let node = makeNode(message, in: envelope)
         if cell.header.pointee.keyedRole == .parent, let ask {
-            (Message.self as? any ForwardedMessage.Type)?.attach(ask, wait, to: node.payload)
+            (Message.self as? any ForwardedMessage.Type)?.attach(ticket: nil, ask: ask, wait: wait, to: node.payload)
         }
         return node
     }

@@ -122,14 +122,7 @@ extension Agent {
 
     @usableFromInline
     func refuse() {
-        system.publishDeadLetter(
-            DeadLetter(
-                messageType: AgentAction<State>.self,
-                recipient: "/\(AgentBehavior<State>.self)",
-                sender: nil,
-                reason: .ended(.shutdown)
-            )
-        )
+        system.publishDeadLetter(for: "/\(AgentBehavior<State>.self)", of: AgentAction<State>.self, .ended(.shutdown))
     }
 }
 

@@ -320,9 +320,7 @@ extension Context {
     /// Turns an undeliverable message into a dead letter, and fails any ask that it carries.
     @usableFromInline
     func refuse<Other>(_ message: consuming Other, to child: String, _ reason: ExitReason) {
-        cell.system.publishDeadLetter(
-            DeadLetter(messageType: Other.self, recipient: "\(cell.path)/\(child)", sender: nil, reason: .ended(reason))
-        )
+        cell.system.publishDeadLetter(for: "\(cell.path)/\(child)", of: Other.self, .ended(reason))
         var left: Other? = consume message
         ThreadState.current.withAskFailure(.stopped(by: reason)) { _ = left.take() }
     }

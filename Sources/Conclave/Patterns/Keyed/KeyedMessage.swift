@@ -72,18 +72,11 @@ extension KeyedMessage: Sendable where ChildMessage: Sendable {}
 extension KeyedMessage.Request: Sendable where ChildMessage: Sendable {}
 
 extension KeyedMessage: ForwardedMessage {
-    @usableFromInline
-    static func attach(_ ticket: RoomTicket, to message: UnsafeMutableRawPointer) {
-        let message = message.assumingMemoryBound(to: Self.self)
-        guard case .deliver(let key, let forwarded, _, _, _) = message.pointee.request else { return }
-        message.pointee = Self(request: .deliver(key, forwarded, ticket))
-    }
-
     @inlinable
-    static func attach(_ ask: OpenAsk, _ wait: HandlerWait?, to message: UnsafeMutableRawPointer) {
+    static func attach(ticket: RoomTicket?, ask: OpenAsk?, wait: HandlerWait?, to message: UnsafeMutableRawPointer) {
         let message = message.assumingMemoryBound(to: Self.self)
         guard case .deliver(let key, let forwarded, _, _, _) = message.pointee.request else { return }
-        message.pointee = Self(request: .deliver(key, forwarded, nil, ask, wait))
+        message.pointee = Self(request: .deliver(key, forwarded, ticket, ask, wait))
     }
 }
 

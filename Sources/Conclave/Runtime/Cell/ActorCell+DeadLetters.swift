@@ -135,12 +135,10 @@ extension ActorCell {
 
     func publishDeadLetter(sender: IncarnationPointer?, _ reason: DeadLetter.Reason) {
         system.publishDeadLetter(
-            DeadLetter(
-                messageType: header.pointee.runtime.messageType,
-                recipient: path,
-                sender: sender?.pointee.cell.path,
-                reason: reason
-            ),
+            for: path,
+            of: header.pointee.runtime.messageType,
+            from: sender?.pointee.cell.path,
+            reason,
             isRoutine: takesRoutineMessages
         )
     }

@@ -1,29 +1,22 @@
 // Senders that wait for room in a bounded mailbox.
 
-@usableFromInline
-struct RoomNode: @unchecked Sendable {
-    // SAFETY: handed over once, by the sender that made the node from a message that was sent.
-    let node: NodePointer
-    @usableFromInline init(_ node: NodePointer) { self.node = node }
-}
-
 extension ActorCell {
     @usableFromInline
-    func sendWhenRoom(_ message: RoomNode) async throws {
+    func sendWhenRoom(_ message: Transferred<NodePointer>) async throws {
         if let proxy, !ThreadState.current.isDiscarding { return try await proxy.sendWhenRoom(message, to: self) }
-        let forwarding = attachRoomTicket(to: message.node)
+        let forwarding = attachRoomTicket(to: message.value)
         try await sendWhenRoomHere(message)
         if let forwarding { for await _ in forwarding {} }
     }
 
-    private func sendWhenRoomHere(_ message: RoomNode) async throws {
-        if ThreadState.current.isDiscarding { return send(message.node) }
+    private func sendWhenRoomHere(_ message: Transferred<NodePointer>) async throws {
+        if ThreadState.current.isDiscarding { return send(message.value) }
         guard lane != nil else {
-            if sendBeforeEndOfMail(message.node) { return }
-            refuse(message.node, .ended(.shutdown))
+            if sendBeforeEndOfMail(message.value) { return }
+            refuse(message.value, .ended(.shutdown))
             throw SendError.ended(.shutdown)
         }
-        let waiter = RoomWaiter(message.node)
+        let waiter = RoomWaiter(message.value)
         try await withTaskCancellationHandler {
             try await withUnsafeThrowingContinuation { continuation in
                 waiter.continuation = continuation

@@ -17,9 +17,7 @@ extension ActorCell {
             requestEnd(.shutdown)
             return false
         }
-        let thread = ThreadState.current
-        let node = signal.makeNode(thread)
-        if !addSignal(node, thread, isLast: isLast) { refuseAfterEnd(node) }
+        deliver(signal, isLast: isLast)
     }
 
     var isMailEnding: Bool { endsOfMail.load(ordering: .relaxed) > 0 }

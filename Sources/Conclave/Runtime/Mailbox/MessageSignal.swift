@@ -30,10 +30,10 @@ final class MessageSignal: Signal {
 
 extension ActorCell {
     /// Adds a signal to the mailbox, in order with the messages.
-    func deliver(_ signal: Signal) {
+    func deliver(_ signal: Signal, isLast: Bool = false) {
         let thread = ThreadState.current
         let node = signal.makeNode(thread)
-        if !addSignal(node, thread) { refuseAfterEnd(node) }
+        if !addSignal(node, thread, isLast: isLast) { refuseAfterEnd(node) }
     }
 
     /// See `Signal.makeMessage`.

@@ -46,10 +46,16 @@ extension ActorSystem {
         events.publish(event())
     }
 
-    func publishDeadLetter(_ letter: @autoclosure () -> DeadLetter, isRoutine: @autoclosure () -> Bool = false) {
+    func publishDeadLetter(
+        for recipient: @autoclosure () -> String,
+        of type: Any.Type,
+        from sender: @autoclosure () -> String? = nil,
+        _ reason: DeadLetter.Reason,
+        isRoutine: @autoclosure () -> Bool = false
+    ) {
         counters.withLock { $0.deadLetters += 1 }
-        if endReport.isShuttingDown, !isRoutine() { endReport.noteDropped(for: letter().recipient) }
-        publish(.deadLetter(letter()))
+        if endReport.isShuttingDown, !isRoutine() { endReport.noteDropped(for: recipient()) }
+        publish(.deadLetter(DeadLetter(messageType: type, recipient: recipient(), sender: sender(), reason: reason)))
     }
 
     /// - Parameter isThrown: whether the error is also thrown to a caller. A thrown error is not printed.

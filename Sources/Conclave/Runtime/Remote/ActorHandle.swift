@@ -77,9 +77,7 @@ package struct ActorHandle: Hashable, Sendable {
 
     /// Reports a message for an actor of this system that is no longer known.
     package func noteDeadLetter(for recipient: @autoclosure () -> String, of type: Any.Type, _ why: ExitReason) {
-        cell.system.publishDeadLetter(
-            DeadLetter(messageType: type, recipient: recipient(), sender: nil, reason: .ended(why))
-        )
+        cell.system.publishDeadLetter(for: recipient(), of: type, .ended(why))
     }
 
     package func noteLateReply() { cell.system.noteLateReply() }

@@ -53,7 +53,9 @@ final class Proxy: @unchecked Sendable {
         return true
     }
 
-    func sendWhenRoom(_ message: RoomNode, to cell: ActorCell) async throws { try await begin(message.node, cell)?() }
+    func sendWhenRoom(_ message: Transferred<NodePointer>, to cell: ActorCell) async throws {
+        try await begin(message.value, cell)?()
+    }
 
     /// Never inlined: the task may resume on another thread, and the compiler must not reuse the old thread's state.
     @inline(never)
