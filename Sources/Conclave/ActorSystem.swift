@@ -242,7 +242,7 @@ public final class ActorSystem: @unchecked Sendable {
                 return entry
             }
             self.root?.header.post(.stop)
-            _ = await root.waitForEndRegardless()
+            _ = await ActorRef<Never>(root).terminatedRegardless()
             if let timeout { timers.cancel(timeout) }
         }
         await timers.shutdown()

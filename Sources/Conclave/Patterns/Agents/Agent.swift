@@ -49,19 +49,6 @@ public struct Agent<State: Sendable>: Sendable {
     }
 }
 
-/// Makes the behaviour of each incarnation of an agent.
-@usableFromInline
-struct AgentRecipe<State: Sendable>: Sendable {
-    let shared: AgentShared<State>
-    @usableFromInline let behavior: @Sendable () -> AgentBehavior<State>
-
-    @usableFromInline
-    init(_ state: State, _ mode: AgentErrorMode<State>, restart: RestartType, _ loop: AgentLoop<State>) {
-        shared = AgentShared(state)
-        behavior = { [shared] in AgentBehavior(state, shared, mode, loop, isSupervised: restart != .temporary) }
-    }
-}
-
 extension Context {
     /// Makes an agent as a child of this actor, with the same parameters as `Agent.init`.
     /// - Throws: `SpawnError`.

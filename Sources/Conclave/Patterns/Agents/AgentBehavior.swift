@@ -9,6 +9,21 @@ struct AgentLoop<State: Sendable>: Sendable {
     @usableFromInline init(_ run: @escaping @Sendable (RunnableCell) -> BatchEnd) { self.run = run }
 }
 
+/// Makes the behaviour of each incarnation of an agent.
+@usableFromInline
+struct AgentRecipe<State: Sendable>: Sendable {
+    let shared: AgentShared<State>
+    @usableFromInline let behavior: @Sendable () -> AgentBehavior<State>
+
+    @usableFromInline
+    init(_ state: State, _ mode: AgentErrorMode<State>, restart: RestartType, _ loop: AgentLoop<State>) {
+        shared = AgentShared(state)
+        behavior = { [shared] in
+            AgentBehavior(state: state, shared: shared, loop: loop, mode: mode, isSupervised: restart != .temporary)
+        }
+    }
+}
+
 extension RunnableCell {
     /// False for a new incarnation, which needs attention first: its behaviour may not exist yet.
     var hasBehaviorThatReceives: Bool { header.pointee.isReceiving && !incarnation.pointee.needsAttention }
@@ -18,7 +33,7 @@ extension RunnableCell {
 struct AgentBehavior<State: Sendable>: Behavior {
     @usableFromInline typealias Message = AgentAction<State>
 
-    private enum Condition {
+    fileprivate enum Condition {
         case ready
         /// A blocking action runs on another thread. Later actions wait.
         case blocked
@@ -31,31 +46,17 @@ struct AgentBehavior<State: Sendable>: Behavior {
     /// Holds the running action's sends to agents. Not shared between incarnations, because an action that hangs may
     /// still use the old buffer.
     @usableFromInline let nested = HeldSends()
-    private let loop: AgentLoop<State>
-    private let mode: AgentErrorMode<State>
-    private let isSupervised: Bool
-    private var condition = Condition.ready
+    fileprivate let loop: AgentLoop<State>
+    fileprivate let mode: AgentErrorMode<State>
+    fileprivate let isSupervised: Bool
+    fileprivate var condition = Condition.ready
     /// The child that runs blocking actions. Spawned on first use.
-    private var runner: ActorRef<BlockingAction<State>>?
+    fileprivate var runner: ActorRef<BlockingAction<State>>?
     /// Whether `condition` is ready and nothing is held.
     @usableFromInline var isOpen = false
 
     /// How many held actions run before yielding to other messages.
     private static var resumedPerTurn: Int { 64 }
-
-    init(
-        _ state: State,
-        _ shared: AgentShared<State>,
-        _ mode: AgentErrorMode<State>,
-        _ loop: AgentLoop<State>,
-        isSupervised: Bool
-    ) {
-        self.state = state
-        self.shared = shared
-        self.mode = mode
-        self.loop = loop
-        self.isSupervised = isSupervised
-    }
 
     @usableFromInline
     static func runBatch(_ runnable: RunnableCell) -> BatchEnd {

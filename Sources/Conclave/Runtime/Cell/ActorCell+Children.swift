@@ -7,9 +7,13 @@ extension ActorCell {
         let made = ChildTable(relations.intensity)
         if life.phase != .starting && life.phase != .running { made.close() }
         relations.children = made
-        show(made)
+        // Releasing: a thread that sees the reference sees the whole table.
+        sharedChildren.store(.passUnretained(made), ordering: .releasing)
         return made
     }
+
+    /// The child table. Any thread may use it while retaining this actor. Acquiring: see `children`.
+    var childTable: Unmanaged<ChildTable>? { sharedChildren.load(ordering: .acquiring) }
 
     /// Any thread may call this while it retains the actor.
     var isEndingChildren: Bool { childTable?.takeUnretainedValue().isClosing == true }

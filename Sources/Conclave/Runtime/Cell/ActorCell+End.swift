@@ -30,9 +30,8 @@ extension ActorCell {
         // A handler that is allowed to finish may still need the children. `isLastChildGone` stops them later.
         if onStop == .finishHandler, incarnation.pointee.isAwaiting, !isKilled { return }
         children.stoppingChild = last
-        for child in children.stopTogether ? children.nextToStopTogether() : [last] {
-            child.orderEnd(isFinal: true, kills: isKilled)
-        }
+        let next = children.stopTogether ? children.pace?.next(of: children) ?? children.all.reversed() : [last]
+        for child in next { child.orderEnd(isFinal: true, kills: isKilled) }
     }
 
     /// Whether all children are gone. Stops the next child once the previous one has ended.

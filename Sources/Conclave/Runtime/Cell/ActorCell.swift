@@ -60,8 +60,8 @@ final class ActorCell: @unchecked Sendable {
     @exclusivity(unchecked) var number = ChildNumber(0)
     /// Children, monitors and timers. Nil until the first one is needed.
     @exclusivity(unchecked) var relations: CellRelations?
-    /// The address of `relations.children`, so that snapshots and other threads can use it without retaining it.
-    let childTableAddress = Atomic<UInt>(0)
+    /// `relations.children`, so that snapshots and other threads can use it without retaining it.
+    let sharedChildren = Atomic<Unmanaged<ChildTable>?>(nil)
     /// The name and the options for stopping, if any was given.
     private let particulars: Particulars?
     /// The deadline that the mail taken from the system lane has set.

@@ -57,10 +57,8 @@ final class CellRelations {
     var standby: (scheduler: DispatchScheduler, slot: StandbySlot)?
 
     func clearTimers(_ service: TimerService) {
-        if let endTimer { service.cancel(endTimer) }
-        endTimer = nil
-        if let restartTimer { service.cancel(restartTimer) }
-        restartTimer = nil
+        if let timer = endTimer.take() { service.cancel(timer) }
+        if let timer = restartTimer.take() { service.cancel(timer) }
     }
 
     /// Whether timers, background work or stashed messages are pending.

@@ -1,17 +1,6 @@
 internal import Synchronization
 
 extension ActorCell {
-    /// Publishes the child table to other threads. Called once, when the table is made.
-    func show(_ table: ChildTable) {
-        // Releasing: a thread that sees the address sees the whole table.
-        childTableAddress.store(UInt(bitPattern: Unmanaged.passUnretained(table).toOpaque()), ordering: .releasing)
-    }
-
-    /// The child table. Any thread may use it while retaining this actor.
-    var childTable: Unmanaged<ChildTable>? {
-        UnsafeRawPointer(bitPattern: childTableAddress.load(ordering: .acquiring)).map { .fromOpaque($0) }
-    }
-
     /// Answers a snapshot's inquiry. Called with the scheduling right, outside the mailbox loop.
     func answer(_ inquiry: Inquiry) {
         system.inquiries.withLock { $0[ObjectIdentifier(self)] = nil }

@@ -27,12 +27,3 @@ struct StopPace {
         return Array(stopping[before...])
     }
 }
-
-extension ChildTable {
-    /// The children that an ending parent with `stopTogether` must order to stop now.
-    func nextToStopTogether() -> [ActorCell] {
-        guard var pace = pace.take() else { return all.reversed() }
-        defer { self.pace = pace }
-        return pace.next(of: self)
-    }
-}

@@ -92,17 +92,15 @@ extension ActorCell {
         watch.cancel()
         throw CancellationError()
     }
-
-    /// Waits until this actor has ended, even if the calling task is cancelled.
-    func waitForEndRegardless() async -> ExitReason {
-        await withCheckedContinuation { continuation in
-            CallbackWatch(target: self) { continuation.resume(returning: $0) }.begin()
-        }
-    }
 }
 
 extension ActorRef {
-    package func terminatedRegardless() async -> ExitReason { await cell.waitForEndRegardless() }
+    /// Waits until the actor has ended, even if the calling task is cancelled.
+    package func terminatedRegardless() async -> ExitReason {
+        await withCheckedContinuation { continuation in
+            CallbackWatch(target: cell) { continuation.resume(returning: $0) }.begin()
+        }
+    }
 }
 
 /// A monitor that `Context.monitor` made, for `Context.demonitor`.
