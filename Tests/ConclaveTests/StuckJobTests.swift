@@ -20,7 +20,10 @@ import Testing
     func stalls() {
         var stall = PoolStall()
         func isReported(atMilliseconds time: UInt64) -> Bool {
-            stall.check(at: time * 1_000_000, isAnyJobAwaited: false, expiredTimeout: nil) != nil
+            let now = time * 1_000_000
+            guard stall.check(at: now, isAnyJobAwaited: false, expiredTimeout: nil) != nil else { return false }
+            stall.noteReport(at: now)
+            return true
         }
         #expect([99, 100, 101].map(isReported) == [false, true, false])
         stall.noteProgress(at: 1_000_000_000)

@@ -40,8 +40,8 @@ struct PoolBehavior: Behavior {
     private var workers: [ActorRef<PoolWorkerMessage>] = []
     /// By worker. Each sends `graceOver`.
     private var graceTimers: [Int: ActorTimer] = [:]
-    /// What the board's `stall` becomes if `seemedStuck` confirms the suspicion. Reset when a job ends.
-    private var stallIfReported: PoolStall?
+    /// When the pool last seemed stuck, until `seemedStuck` confirms the suspicion. Reset when a job ends.
+    private var suspectedAt: UInt64?
     private var isDraining = false
 
     private var interruptsJobs: Bool { options.jobTimeLimit != nil || options.cancelsJobWhenCallerGivesUp }
@@ -96,8 +96,8 @@ struct PoolBehavior: Behavior {
         case .withdraw(let ticket): _ = board.withLock { $0.queue.withdraw(ticket) }
         case .callerTimedOut(let timeout): checkForStall(expiredTimeout: timeout, context)
         case .seemedStuck(let nanoseconds):
-            guard let reported = stallIfReported.take() else { break }
-            board.withLock { $0.stall.noteReport(of: reported) }
+            guard let time = suspectedAt.take() else { break }
+            board.withLock { $0.stall.noteReport(at: time) }
             warnOfStall(nanoseconds, context)
         case .drain:
             isDraining = true
@@ -176,7 +176,7 @@ struct PoolBehavior: Behavior {
         _ context: borrowing Context<Message>
     ) -> PooledJob? {
         guard let job = board.withLock({ $0.queue.finish(worker, assignment) }) else { return nil }
-        stallIfReported = nil
+        suspectedAt = nil
         if interruptsJobs {
             board.endAttempt(of: worker)
             if let timer = graceTimers.removeValue(forKey: worker) { context.cancel(timer) }
@@ -185,20 +185,18 @@ struct PoolBehavior: Behavior {
     }
 
     private mutating func checkForStall(expiredTimeout: Duration? = nil, _ context: borrowing Context<Message>) {
-        guard stallIfReported == nil else { return }
+        guard suspectedAt == nil else { return }
         let (now, interruption) = (context.cell.now, board.attempts.map(\.interruptedAt).max())
-        let suspicion: (PoolStall, UInt64)? = board.withLock { state in
+        let length: UInt64? = board.withLock { state in
             guard state.stall.isReportable(at: now), let jobs = state.queue.jobsIfAllRun else { return nil }
             if let interruption { state.stall.noteProgress(at: interruption) }
-            var stall = state.stall
             let isAwaited = jobs.contains { $0.isAwaited }
-            let length = stall.check(at: now, isAnyJobAwaited: isAwaited, expiredTimeout: expiredTimeout?.nanoseconds)
-            return length.map { (stall, $0) }
+            return state.stall.check(at: now, isAnyJobAwaited: isAwaited, expiredTimeout: expiredTimeout?.nanoseconds)
         }
-        guard let (reported, length) = suspicion else { return }
+        guard let length else { return }
         // An answered ask looks like one whose caller has given up. If its job is still on the board, its worker has
         // sent `done`, which arrives first.
-        stallIfReported = reported
+        suspectedAt = now
         context.cell.deliver(MessageSignal(Message.seemedStuck(nanoseconds: length)))
     }
 

@@ -11,8 +11,7 @@ struct PoolStall {
     /// A job has started, has returned, or was just interrupted and should return soon.
     mutating func noteProgress(at now: UInt64) { lastProgress = max(lastProgress, now) }
 
-    /// The stall that `check` has found in a copy of this value was reported.
-    mutating func noteReport(of copy: PoolStall) { lastReport = copy.lastReport }
+    mutating func noteReport(at time: UInt64) { lastReport = time }
 
     /// Whether the stall is long enough to be reported, and neither it nor another has been reported lately.
     func isReportable(at now: UInt64) -> Bool {
@@ -20,18 +19,15 @@ struct PoolStall {
         return now - min(now, lastProgress) >= Self.minimumNanoseconds
     }
 
-    /// Called while all workers are busy. Returns the length of the stall if it must be reported, once for each stall.
+    /// Called while all workers are busy. Returns the length of the stall if it must be reported.
     ///
     /// - Parameters:
-    ///   - now: the time.
     ///   - isAnyJobAwaited: whether a caller still waits for one of the running jobs.
     ///   - expiredTimeout: the timeout of a caller that has just timed out.
-    mutating func check(at now: UInt64, isAnyJobAwaited: Bool, expiredTimeout: UInt64?) -> UInt64? {
-        let length = now - min(now, lastProgress)
+    func check(at now: UInt64, isAnyJobAwaited: Bool, expiredTimeout: UInt64?) -> UInt64? {
         guard isReportable(at: now) else { return nil }
+        let length = now - lastProgress
         // Long jobs are no fault while their callers wait and the other callers can wait too.
-        guard !isAnyJobAwaited || length >= expiredTimeout ?? .max else { return nil }
-        lastReport = now
-        return length
+        return !isAnyJobAwaited || length >= expiredTimeout ?? .max ? length : nil
     }
 }

@@ -13,8 +13,8 @@ extension ActorSystem {
         maximumActors: Int = 10_000
     ) async -> SystemSnapshot {
         let (cells, parents, isTruncated) = findActors(maximumActors)
-        let inspection = Inspection(count: cells.count, startedAt: timers.now)
-        for (index, cell) in cells.enumerated() { inquire(cell, for: inspection, index) }
+        let inspection = Inspection(count: cells.count)
+        let askedAt = cells.indices.map { inquire(cells[$0], for: inspection, $0) }
         await inspection.complete(within: patience, clock)
         let running = inspection.isComplete ? [] : Set(scheduler.runningCells())
         let now = timers.now
@@ -23,15 +23,14 @@ extension ActorSystem {
         var root: ActorSnapshot?
         for index in cells.indices.reversed() {
             var actor: ActorSnapshot
-            let question = inspection[index]
-            switch question.answer {
+            switch inspection[index] {
             case .ended: continue
             case .some(.alive(let found)): actor = found
             case nil:
                 let cell = cells[index]
                 let isRunning =
                     cell.header.pointee.runsOnOwnThread || running.contains(UInt(bitPattern: cell.incarnation))
-                actor = cell.describeFromOutside(isRunning: isRunning, since: now &- question.askedAt)
+                actor = cell.describeFromOutside(isRunning: isRunning, since: now &- askedAt[index])
             }
             actor.children = children[index].reversed()
             if let parent = parents[index] { children[parent].append(actor) } else { root = actor }
@@ -51,17 +50,18 @@ extension ActorSystem {
         snapshotAddition.withLock { $0 = describe }
     }
 
-    private func inquire(_ cell: ActorCell, for inspection: Inspection, _ index: Int) {
+    /// Returns when the actor was asked. That is earlier than this snapshot if an older inquiry is still open.
+    private func inquire(_ cell: ActorCell, for inspection: Inspection, _ index: Int) -> UInt64 {
         let now = timers.now
-        let asked: Inquiry? = inquiries.withLock { open in
+        let (inquiry, isNew): (Inquiry, Bool) = inquiries.withLock { open in
             let known = open[ObjectIdentifier(cell)]
             let inquiry = known ?? Inquiry(cell, askedAt: now)
             inquiry.serve(inspection, index)
-            inspection.note(index, askedAt: inquiry.askedAt)
             open[ObjectIdentifier(cell)] = inquiry
-            return known == nil ? inquiry : nil
+            return (inquiry, known == nil)
         }
-        if let asked { cell.header.post(.inspect(asked)) }
+        if isNew { cell.header.post(.inspect(inquiry)) }
+        return inquiry.askedAt
     }
 
     /// All actors, level by level, with the index of each one's parent.
@@ -87,34 +87,25 @@ final class Inspection: Sendable {
         case alive(ActorSnapshot)
         case ended
     }
-    struct Question {
-        /// Earlier than this snapshot if an older inquiry was still open.
-        var askedAt: UInt64
-        var answer: Answer?
-    }
-    private let state: Guarded<(questions: [Question], missing: Int)>
+    private let state: Guarded<(answers: [Answer?], missing: Int)>
     private let sleeper = Sleeper()
 
-    init(count: Int, startedAt: UInt64) {
-        state = Guarded((questions: Array(repeating: Question(askedAt: startedAt), count: count), missing: count))
-    }
+    init(count: Int) { state = Guarded((answers: Array(repeating: nil, count: count), missing: count)) }
 
-    subscript(index: Int) -> Question { state.withLock { $0.questions[index] } }
+    subscript(index: Int) -> Answer? { state.withLock { $0.answers[index] } }
     /// The snapshot does not wait for answers any more.
     var isOver: Bool { sleeper.hasFired }
     var isComplete: Bool { state.withLock { $0.missing == 0 } }
 
     func note(_ index: Int, _ answer: Answer) {
         let isLast = state.withLock { state in
-            guard state.questions[index].answer == nil else { return false }
-            state.questions[index].answer = answer
+            guard state.answers[index] == nil else { return false }
+            state.answers[index] = answer
             state.missing -= 1
             return state.missing == 0
         }
         if isLast { sleeper.fire() }
     }
-
-    func note(_ index: Int, askedAt: UInt64) { state.withLock { $0.questions[index].askedAt = askedAt } }
 
     func complete(within patience: Duration, _ clock: ActorClock) async {
         if !isComplete { try? await clock.sleep(sleeper, until: clock.now.advanced(by: max(patience, .zero))) }
