@@ -1,12 +1,5 @@
-internal import ConclavePlatform
 internal import SeededRandom
 internal import Synchronization
-
-#if canImport(Glibc)
-    internal import Glibc
-#elseif canImport(Darwin)
-    internal import Darwin
-#endif
 
 /// A tree of actors with the threads and timers they share.
 ///
@@ -186,15 +179,6 @@ public final class ActorSystem: @unchecked Sendable {
 
     static func limitToQuota(allowed: Int, in groups: ControlGroups, read: (String) -> String) -> Int {
         min(allowed, groups.processorLimit(read: read) ?? allowed)
-    }
-
-    /// The processors available to the calling thread. Dispatch sizes Swift's task pool by the same count.
-    package static func countProcessors() -> Int {
-        #if os(Linux)
-            let allowed = Int(conclave_allowed_processors())
-            if allowed > 0 { return allowed }
-        #endif
-        return max(1, sysconf(Int32(_SC_NPROCESSORS_ONLN)))
     }
 
     /// Starts an actor under the system's root, running its `started` hook on the calling thread.

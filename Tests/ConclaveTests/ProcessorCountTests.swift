@@ -23,7 +23,7 @@
                 allowed = [UInt64](repeating: 0, count: allowed.count)
                 allowed[first] = processor
                 #expect(Self.find("sched_setaffinity")(0, size, &allowed) == 0)
-                #expect(ActorSystem.countProcessors() == 1)
+                #expect(countProcessors() == 1)
             }
         }
     }

@@ -1,3 +1,5 @@
+internal import ConclavePlatform
+
 #if canImport(Glibc)
     internal import Glibc
 #elseif canImport(Darwin)
@@ -107,6 +109,15 @@ package struct ControlGroups {
             path += "\(Unicode.Scalar(code))\(part.dropFirst(3))"
         }
     }
+}
+
+/// The processors available to the calling thread. Dispatch sizes Swift's task pool by the same count.
+func countProcessors() -> Int {
+    #if os(Linux)
+        let allowed = Int(conclave_allowed_processors())
+        if allowed > 0 { return allowed }
+    #endif
+    return max(1, sysconf(Int32(_SC_NPROCESSORS_ONLN)))
 }
 
 /// Reads a file to its end, or returns "" if it cannot be opened. Files in /proc and /sys do not report their size.
