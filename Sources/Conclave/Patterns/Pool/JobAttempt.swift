@@ -100,9 +100,7 @@ final class JobAttempt: Sendable {
         task?.cancel()
     }
 
-    /// Ends the attempt.
-    ///
-    /// - Returns: whether the task was or is about to be cancelled, and the error that replaces the job's result.
+    /// Returns whether the task was or is about to be cancelled, and the error that replaces the job's result.
     @discardableResult
     func end() -> (isInterrupted: Bool, error: JobTimeLimitExceeded?) {
         let (phase, entries, _) = state.withLock { state in

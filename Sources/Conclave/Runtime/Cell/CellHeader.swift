@@ -1,13 +1,9 @@
-// The header of an actor's mailbox, kept in raw memory to avoid reference counting.
-
 public import Synchronization
 
-/// The receiving end of a mailbox. It lives as long as the actor, and so does everything else that a sender touches.
+/// The receiving end of a mailbox, in raw memory to avoid reference counting. It lives as long as the actor, and so
+/// does everything else that a sender touches.
 ///
-/// **Scheduling right.** At most one party at a time may run the actor: the worker that runs it, the queue that it
-/// waits in, or the sender that found its mailbox idle and is about to schedule it. The right guards everything here
-/// that is not atomic. The right passes between threads through release and acquire operations on the queue or on
-/// `tail`.
+/// The scheduling right guards everything here that is not atomic. <doc:Runtime> says how that right moves.
 ///
 /// Senders that find the actor busy do not touch this memory. They write to `tail`, which is in `ActorCell` beside the
 /// reference count that they also change. Between two processors, a message moves only that cache line. This header
@@ -72,7 +68,7 @@ struct CellHeader: ~Copyable {
 
 /// An opaque handle to a running actor.
 public struct RunnableCell: @unchecked Sendable {
-    // SAFETY: the memory is guarded by the scheduling right described at `CellHeader`.
+    // SAFETY: the memory is guarded by the scheduling right: see `CellHeader`.
     @usableFromInline let incarnation: IncarnationPointer
     /// The incarnation has it too. Reading it there would make a batch wait for that cache line first.
     @usableFromInline let header: CellPointer

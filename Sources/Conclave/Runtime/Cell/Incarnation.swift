@@ -1,8 +1,7 @@
-// The part of an actor that its own code uses, kept in raw memory to avoid reference counting.
-
 internal import Synchronization
 
-/// The state of one behaviour value, which follows in the same allocation. `Context` refers to it.
+/// The state of one behaviour value, which follows in the same raw memory. `Context` refers to it without reference
+/// counting.
 ///
 /// A restart uses the memory again. If a handler does not return, the actor continues with other memory, and the
 /// handler keeps this one: see `AbandonedCode`. That can happen at any time while the actor's code runs. So that code

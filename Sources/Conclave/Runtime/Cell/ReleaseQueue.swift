@@ -1,6 +1,4 @@
-// Releases long chains of owners in a loop instead of recursively.
-
-/// The objects that one thread still has to release.
+/// The objects that one thread still has to release, in a loop instead of recursively.
 ///
 /// A reply token owns an ask, the ask owns a closure, and the closure may own the next token. Swift releases such a
 /// chain recursively, and 100,000 links overflow the stack. Every type in this library that can own another of its kind

@@ -1,9 +1,7 @@
+// Passes the scheduling right between senders and workers. <doc:Runtime> has the diagram.
+
 internal import ConclavePlatform
 public import Synchronization
-
-// An actor is idle, waits in a queue, or runs. A sender that finds the mailbox idle gets the scheduling right (see
-// `CellHeader`) and passes it to a worker. The worker runs one batch of messages. Then the actor becomes idle, or waits
-// in the queue again behind the others.
 
 /// How long one actor may hold a worker while others are ready.
 @usableFromInline

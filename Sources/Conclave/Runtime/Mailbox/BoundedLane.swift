@@ -3,9 +3,7 @@ internal import Synchronization
 
 /// A single queue for the messages and signals of an actor with a bounded mailbox.
 ///
-/// They wait here, and one doorbell node in the lock-free mailbox stands for them. The lock-free mailbox itself can
-/// neither refuse messages nor drop the oldest, and counting them would slow down every unbounded actor. Senders ring
-/// after adding, so each sender's order is kept.
+/// <doc:Runtime> explains the doorbell. Senders ring after adding, so each sender's order is kept.
 @usableFromInline
 final class BoundedLane: @unchecked Sendable {
     // SAFETY: the private variables are only accessed under `lock`. The rest is constant or atomic.

@@ -21,7 +21,6 @@ final class EndReport: Sendable {
     func beginShutdown() { hasShutdownBegun.store(true, ordering: .relaxed) }
 
     /// - Parameters:
-    ///   - count: the number of messages.
     ///   - recipient: its path, which is computed only for the first message of a summary.
     ///   - reporter: nil for the shutdown.
     func noteDropped(_ count: Int = 1, for recipient: @autoclosure () -> String, by reporter: ActorCell? = nil) {

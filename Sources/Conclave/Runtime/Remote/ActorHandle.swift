@@ -123,9 +123,7 @@ package struct WaitingMessage: Sendable {
     private let waiter = RoomWaiter(nil)
 
     /// Nil unless the mailbox is bounded.
-    /// - Parameters:
-    ///   - actor: receives the message.
-    ///   - done: called when the message is in the mailbox or is a dead letter, but not if it was withdrawn.
+    /// - Parameter done: called when the message is in the mailbox or is a dead letter, but not if it was withdrawn.
     package init?(for actor: ActorHandle, done: (@Sendable () -> Void)?) {
         if actor.cell.lane == nil { return nil }
         cell = actor.cell

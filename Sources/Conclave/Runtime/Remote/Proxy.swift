@@ -1,5 +1,3 @@
-// A reference to an actor on another server.
-
 internal import Synchronization
 
 /// Carries what is sent to a proxy to another server. Called on the sender's thread, without a lock.
@@ -26,10 +24,7 @@ package enum StopOrder: UInt8, Sendable {
     case stop, afterMail, kill
 }
 
-/// Makes a cell forward everything to an `Outlet`.
-///
-/// The cell never runs, and is in no child table. Its mailbox stays empty, because replies and DOWNs would overtake
-/// messages that waited there.
+/// Makes a cell forward everything to an `Outlet`. <doc:Runtime> says why that cell never runs and keeps no mail.
 final class Proxy: @unchecked Sendable {
     // SAFETY: `watches` and `endReason` are only accessed under `lock`. The rest is constant or atomic.
     let outlet: any Outlet

@@ -1,5 +1,3 @@
-// A reply whose asker lives on another server.
-
 internal import ConclavePlatform
 
 /// How a relayed reply was settled.
@@ -12,6 +10,7 @@ package enum RelayedOutcome<Value> {
     case expired
 }
 
+/// An ask whose asker lives on another server.
 private final class RelayedAsk<Value>: AskPromise, @unchecked Sendable {
     // SAFETY: constant. Only the thread that settles the ask calls `relay`.
     private let relay: (RelayedOutcome<Value>) -> Void

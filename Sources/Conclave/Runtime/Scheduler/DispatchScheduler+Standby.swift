@@ -1,7 +1,6 @@
 // Runs the few actors that must not wait for busy workers, such as those that send a cluster's heartbeats.
 //
-// Such an actor waits in the workers' queues like any other, so it needs no other thread while the workers keep up. But
-// its place in the queue is only a ticket. If no worker takes the ticket in time, a standby thread runs the actor.
+// <doc:Runtime> explains their tickets. They need no other thread while the workers keep up.
 
 internal import Dispatch
 internal import Synchronization

@@ -1,14 +1,9 @@
-// The production scheduler: worker loops on threads that end when they are idle.
-
 internal import Dispatch
 internal import Synchronization
 
-/// Runs actors on `workerCount` threads. Each runs a loop.
+/// The production scheduler: runs actors on `workerCount` threads, which end when they are idle.
 ///
-/// The wake-up protocol is Go's. A wake-up starts at most one searching worker, and the last searching worker that
-/// finds work wakes the next. So a burst of work wakes as many workers as it needs, and a single item only one.
-///
-/// A thread blocked in a handler does not count. Another thread, with its own seat, replaces it once there is work.
+/// <doc:Runtime> explains how workers wake each other, and how a blocked one is replaced.
 package final class DispatchScheduler: Scheduler, @unchecked Sendable {
     // SAFETY: the variables and the contents of `seats` are only accessed under `lock`, and the shared queue under
     // `sharedLock`. A slot of `workers` is written once, before `seatCount` includes it. The rest is constant or
@@ -100,7 +95,6 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
         return result
     }
 
-    /// False with trap isolation: a trap would lose the task along with its thread.
     package var allowsTaskThreads: Bool { !traps.areSurvived }
 
     // MARK: Scheduling

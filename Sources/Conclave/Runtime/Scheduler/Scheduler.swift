@@ -1,6 +1,5 @@
-// The interface between actors and what runs them: threads in production, one seeded loop in simulation.
-
-/// Runs actors that have work, and the jobs of tasks that prefer this executor.
+/// Runs actors that have work, and the jobs of tasks that prefer this executor: on threads in production, and in one
+/// seeded loop in a simulation.
 package protocol Scheduler: TaskExecutor {
     /// Takes over the right to run `actor`. Called from threads other than the scheduler's own workers.
     func schedule(_ actor: RunnableCell)
