@@ -194,20 +194,30 @@ private func takeSnapshots(_ options: AdminOptions, _ write: (String) -> Void) t
 
 func showStatus(_ options: AdminOptions, _ write: (String) -> Void) throws(CommandFailure) -> ExitCode {
     let answers = try askAll(options, ["RAFT.INFO"])
-    let columns = ["endpoint", "id", "version", "size", "leader", "learner", "term", "index", "applied", "errors"]
+    let showsEncryption = answers.contains { $0.reply.map(encryptionCells)?.first ?? "off" != "off" }
+    let columns =
+        ["endpoint", "id", "version", "size", "leader", "learner", "term", "index", "applied"]
+        + (showsEncryption ? ["encryption", "encrypted to"] : []) + ["errors"]
     let rows = answers.map { answer in
         guard let info = answer.reply else {
-            return [answer.endpoint] + Array(repeating: "", count: 8) + [answer.fault ?? ""]
+            return [answer.endpoint] + Array(repeating: "", count: columns.count - 2) + [answer.fault ?? ""]
         }
         func text(_ name: String) -> String { info.field(name)?.plainText ?? "" }
-        return [
+        let cells = [
             answer.endpoint, text("node_id"), text("version"), text("log_size"),
             "\(text("role") == "leader")", "\(text("standing") == "learner")",
-            text("term"), text("commit_index"), text("applied_index"), errors(in: info),
+            text("term"), text("commit_index"), text("applied_index"),
         ]
+        return cells + (showsEncryption ? encryptionCells(of: info) : []) + [errors(in: info)]
     }
     write(AdminTable(columns, rows).output(json: options.json))
     return rows.allSatisfy { $0.last == "" } ? .success : .errorReply
+}
+
+/// A server's setting, and the servers with which it encrypts. Servers of release 0.2.0 report neither.
+private func encryptionCells(of info: RESPReply) -> [String] {
+    let peers = (info.field("encrypted_to")?.elements ?? []).compactMap(\.plainText)
+    return [info.field("encryption")?.plainText ?? "off", peers.isEmpty ? "none" : peers.joined(separator: ",")]
 }
 
 private func errors(in info: RESPReply) -> String {

@@ -11,7 +11,7 @@ extension ActorCluster {
     /// Does not wait for the other servers. Calls that need a majority wait for it until their timeout.
     ///
     /// - Throws: `ClusterError` for invalid options; `RaftPortTaken`; `RaftNodeError` if the storage or the addresses
-    ///   cannot be used, or a secret is missing.
+    ///   cannot be used, a secret is missing, or encryption lacks OpenSSL or a secret of 16 bytes.
     public convenience init(_ options: ActorClusterOptions, in system: ActorSystem) async throws {
         let machine = ClusterMachine(options)
         // Looking up the own name and reading the log block the thread.
@@ -85,6 +85,7 @@ private struct OpenedServer: Sendable {
         // A server of release 0.2.0 states no timing, and expects an answer within 3 s.
         (links.patience, links.patienceOfUntimedPeers) = (options.remote.patience, .seconds(3))
         (links.secret, links.oldSecret) = (options.secret, options.oldSecret)
+        links.encryption = options.encryption
         transport = TCPTransport(listeningOn: actorPort.socket, links, events: events)
     }
 }

@@ -16,11 +16,15 @@ public struct ActorClusterOptions: Sendable {
     public var peers: [NodeID: String]
     /// At least 16 random bytes, the same on all servers. Required unless all addresses are loopback addresses.
     ///
-    /// Servers prove to each other that they know it. Their traffic is not encrypted.
+    /// Servers prove to each other that they know it. A shorter one causes a warning in the log.
     public var secret: Secret?
     /// A second secret that this server accepts. To change the secret without an outage, restart one server after the
     /// other with both, and then again with only the new one.
     public var oldSecret: Secret?
+    /// Whether this server encrypts its traffic with the others, on both ports; off by default.
+    ///
+    /// It needs ``secret`` and OpenSSL 3. `ClusterStatus.Member.isEncrypted` shows the effect.
+    public var encryption = LinkEncryption.off
     /// Where this server keeps its log. Tests may use `RaftStorage.memory()`.
     public var storage: RaftStorage
     /// Whether a majority of the founders may found the cluster without the others. A sole founder needs this.
@@ -159,6 +163,7 @@ public struct ActorClusterOptions: Sendable {
             "a request id is kept for 1 s to a day, not \(requestIDRetention)"
         )
         var raft = RaftNodeOptions(joining: name, id: id)
+        raft.encryption = encryption
         raft.memoryLimitBytes = memoryLimitBytes
         if isFounder { raft.members = Set(peers.keys) }
         raft.isNewCluster = isNewCluster && isFounder

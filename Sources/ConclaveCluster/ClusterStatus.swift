@@ -1,3 +1,4 @@
+import ConclaveNet
 import ConclaveRaft
 import ConclaveRemote
 import ConclaveText
@@ -16,6 +17,9 @@ public struct ClusterStatus: Hashable, Sendable {
         public let isActive: Bool
         /// Whether this server's actors reach its actors. True for this server itself.
         public let isConnected: Bool
+        /// Whether Raft's and the actors' links to it are up, and all traffic with it is encrypted. For this server
+        /// itself, whether its encryption is on.
+        public let isEncrypted: Bool
         /// Messages and replies sent to it.
         public let messagesSent: Int
         /// Messages and replies received from it.
@@ -73,6 +77,7 @@ extension ClusterStatus: CustomStringConvertible {
         var lines = ["cluster: \(id) \(majority), leader \(leader?.description ?? "unknown"), names: \(nameCount)"]
         for member in members {
             var facts = [member.isVoter ? "voter" : "learner", member.isActive ? "active" : "not active"]
+            if member.id != id, member.isEncrypted { facts.append("encrypted") }
             if member.id != id { facts += [member.isConnected ? "connected" : "not connected", member.traffic] }
             lines.append("  member \(member.id)  \(facts.joined(separator: ", "))")
         }
@@ -103,15 +108,18 @@ extension SystemSnapshot {
 
 extension ClusterParts {
     var members: [ClusterStatus.Member] {
-        let (configuration, ownership) = (server.status.current.configuration, replicaView.content.ownership)
+        let raft = server.status.current
+        let (configuration, ownership) = (raft.configuration, replicaView.content.ownership)
         let allTraffic = remote.traffic
         return configuration.members.map { member in
             let traffic = allTraffic.first { $0.server == member } ?? RemoteTraffic(server: member)
+            let isEncrypted = raft.encryptedPeers.contains(member) && remote.isEncrypted(member)
             return ClusterStatus.Member(
                 id: member,
                 isVoter: configuration.isVoter(member),
                 isActive: ownership.membership(of: member)?.phase == .active && (member != id || epoch != nil),
                 isConnected: member == id || traffic.process != nil,
+                isEncrypted: member == id ? raft.encryption != .off : isEncrypted,
                 messagesSent: traffic.messagesSent,
                 messagesReceived: traffic.messagesReceived,
                 bytesSent: traffic.bytesSent,

@@ -8,7 +8,7 @@ package struct ClusterPlan: Equatable {
     var leaseDriftPercent: Int?
     package var resources: ResourceOptions
     var times: ServerTimes
-    var access: AccessOptions
+    package var access: AccessOptions
     var isNewCluster = false
     /// The address of a `FaultProxy` for all links.
     package var peerProxy: SocketAddress?

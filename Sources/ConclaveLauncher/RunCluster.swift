@@ -13,6 +13,7 @@ package func runCluster(_ options: ClusterOptions) async throws -> ExitCode {
     do throws(CommandFailure) {
         sealInheritedDescriptors()
         for warning in options.access.warnings { StandardStreams.writeError("conclave: warning: \(warning)\n") }
+        try options.access.requireLibrary()
         if let file = options.restoreFile {
             let index = try DataDirectory.restore(file, options)
             StandardStreams.writeError(

@@ -37,6 +37,9 @@ package final class RemoteNode: Sendable {
         ActorHandle(supervisor).watch { _ in directory.close() }
     }
 
+    /// See `Transport.isEncrypted`.
+    package func isEncrypted(_ peer: NodeID) -> Bool { transport.isEncrypted(peer) }
+
     /// Replaces the set of peers, here and in the transport. The node associates only with these. Ignores its own id.
     package func setPeers(_ peers: [NodeID: HostAddress]) { supervisor.send(.setPeers(peers.filter { $0.key != id })) }
 

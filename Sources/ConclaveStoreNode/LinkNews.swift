@@ -64,7 +64,13 @@ struct LinkNews {
         case .refused(let refusal): return change(peer, to: .refused(text(of: refusal, of: peer)))
         case .refusedByPeer(let refusal): return change(peer, to: .refused(text(of: refusal, by: peer)))
         case .moved, .stopped: return nil
-        case .closed, .socket, .unresolved, .badFrame, .badPayload, .timeout, .silent, .unexpectedBytes: break
+        case .encryption(let error) where error != .unanswered:
+            // This may be an attack, so it is logged even if the link's loss already was.
+            let line = complain("TLS to \(peer)", "\(own) has no link to server \(peer.rawValue): \(error)", now)
+            if line != nil { links[peer] = .lost } else if before == .linked { links[peer] = .awaited(since: now) }
+            return line
+        case .closed, .socket, .unresolved, .badFrame, .badPayload, .timeout, .silent, .unexpectedBytes, .encryption:
+            break
         }
         switch before {
         case .linked:
@@ -101,6 +107,9 @@ struct LinkNews {
         case .refusedByPeer(let refusal):
             let text = text(of: refusal, by: peer)
             return complain(text, text, now)
+        case .encryption:
+            let sender = name(of: peer)
+            return complain("\(sender) TLS", "\(own) closed a connection of \(sender): \(failure)", now)
         case .badFrame, .badPayload, .unexpectedBytes:
             let sender = name(of: peer)
             return complain("\(sender) frame", "\(own) closed a connection of \(sender): \(failure)", now)
@@ -136,7 +145,11 @@ struct LinkNews {
     }
 
     private func reason(_ refusal: LinkRefusal) -> String {
-        [.wrongSecret, .secretMissing].contains(refusal) ? "\(refusal) with --cluster-secret-file" : "\(refusal)"
+        switch refusal {
+        case .wrongSecret, .secretMissing: "\(refusal) with --cluster-secret-file"
+        case .encryptionMissing: "\(refusal) with --encryption"
+        default: "\(refusal)"
+        }
     }
 
     private func timingText(_ peer: NodeID?) -> String {

@@ -1,3 +1,5 @@
+package import ConclaveNet
+
 package struct TortureOptions: Equatable {
     package var seconds = 60
     package var nodes = 5
@@ -7,6 +9,8 @@ package struct TortureOptions: Equatable {
     package var faults = TortureKind.allCases
     /// How long the cluster may go without acknowledging a write while no fault is active.
     package var allowedGap = Duration.seconds(3)
+    /// Unless it is off, the run makes a cluster secret.
+    package var encryption = LinkEncryption.off
     /// Each run creates a directory of its own in this one.
     package var outputDirectory = "./conclave-torture"
 
@@ -17,5 +21,6 @@ package struct TortureOptions: Equatable {
         let kinds = faults.isEmpty ? "none" : faults.map(\.rawValue).joined(separator: ",")
         return "conclave torture --seconds \(seconds) --nodes \(nodes) --clients \(clients) --seed \(seed)"
             + (faults == TortureKind.allCases ? "" : " --faults \(kinds)")
+            + (encryption == .off ? "" : " --encryption \(encryption.rawValue)")
     }
 }

@@ -2,6 +2,7 @@ import ConclaveCheck
 import ConclaveFaultProxy
 import ConclaveLauncher
 import ConclaveLinearizability
+import ConclaveNet
 import ConclaveProgram
 import ConclaveRedisClient
 import ConclaveStoreNode
@@ -53,6 +54,17 @@ final class TortureRun {
         cluster.peerProxy = proxy.address
         // Snapshots are frequent, so that faults hit them too.
         cluster.resources.snapshotEntries = 5000
+        guard options.encryption != .off else { return }
+        cluster.access.encryption = options.encryption
+        try cluster.access.requireLibrary()
+        cluster.access.clusterSecretFile = try Self.makeSecret(at: "\(directory)/cluster-secret")
+    }
+
+    private static func makeSecret(at path: String) throws(CommandFailure) -> SecretFile {
+        let bytes = Data(Data((0..<24).map { _ in UInt8.random(in: .min ... .max) }).base64EncodedString().utf8)
+        guard FileManager.default.createFile(atPath: path, contents: bytes, attributes: [.posixPermissions: 0o600])
+        else { throw ioFailure("cannot write \(path)", errno) }
+        return SecretFile(path: path, secret: Secret(bytes), isReadableByAll: false)
     }
 
     var availability: Availability { clients?.availability ?? Availability() }

@@ -26,6 +26,7 @@ extension AccessOptions {
             placeholder: "FILE",
             help: "a cluster secret that is still accepted while you change it"
         ),
+        LinkEncryption.specification,
     ]
 
     static let notes = """
@@ -36,8 +37,9 @@ extension AccessOptions {
           \(SecretFile.recipe("password"))
           \(SecretFile.recipe("cluster-secret"))
 
-        Traffic is not encrypted, and clients send the password in plain text. On a network that you do not trust, use
-        WireGuard or a TLS tunnel. See the article "Securing a cluster".
+        With --encryption required, servers encrypt their links with a key from the cluster secret. That needs
+        OpenSSL 3. Clients still send the password and their data in plain text. On a network that you do not trust,
+        give them a TLS proxy. See the article "Securing a cluster".
         """
 
     /// - Parameters:
@@ -55,11 +57,13 @@ extension AccessOptions {
         passwordFile = try SecretFile("--password-file", in: arguments)
         clusterSecretFile = try SecretFile("--cluster-secret-file", in: arguments)
         oldClusterSecretFile = try SecretFile("--old-secret-file", in: arguments)
+        encryption = try LinkEncryption(arguments)
 
         func refusal(_ message: String) -> UsageError { UsageError(message: message, verb: arguments.verb) }
         if oldClusterSecretFile != nil, clusterSecretFile == nil {
             throw refusal("--old-secret-file needs the new secret too. Pass --cluster-secret-file FILE")
         }
+        if let flaw = encryptionFlaw { throw refusal("\(flaw). To make a secret: \(SecretFile.recipe("FILE"))") }
         if hostName != nil, arguments.verb == .cluster {
             throw refusal("--host needs an IP address here. Pass --host 0.0.0.0 --advertise \(host.host)")
         }
@@ -79,6 +83,14 @@ extension AccessOptions {
         if own == nil, !arguments.has("--host"), !(contacts + [advertisedHost]).allSatisfy(\.isLoopback) {
             throw refusal("other machines cannot reach a server on 127.0.0.1. Pass this machine's address: --host HOST")
         }
+    }
+
+    /// Why the secrets cannot be used for the encryption that was asked for.
+    private var encryptionFlaw: String? {
+        guard encryption != .off else { return nil }
+        guard clusterSecretFile != nil else { return "--encryption needs --cluster-secret-file FILE" }
+        let short = [clusterSecretFile, oldClusterSecretFile].compactMap { $0 }.first { $0.secret.isTooShortForKey }
+        return short.map { "--encryption needs secrets of at least \(Secret.minimumKeyBytes) bytes, unlike \($0.path)" }
     }
 
     private static func requireFiles(_ arguments: ScannedArguments, for addresses: [HostAddress]) throws(UsageError) {

@@ -1,4 +1,5 @@
 import ConclaveLauncher
+import ConclaveNet
 import ConclaveText
 import ConclaveTorture
 
@@ -14,6 +15,7 @@ extension TortureOptions {
             placeholder: "N",
             help: "seconds that writes may fail while no fault is active (default 3)"
         ),
+        LinkEncryption.specification,
         OptionSpec(
             name: "--output",
             placeholder: "DIR",
@@ -57,6 +59,7 @@ extension TortureOptions {
             }
             allowedGap = .milliseconds(gap)
         }
+        encryption = try LinkEncryption(arguments)
         outputDirectory = arguments.values["--output"] ?? outputDirectory
         guard let list = try arguments.list("--faults")?.map(\.folded), list != ["all"] else { return }
         let names = list == ["none"] ? [] : list

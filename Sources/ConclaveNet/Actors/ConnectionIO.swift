@@ -1,3 +1,9 @@
+#if canImport(Glibc)
+    import Glibc
+#elseif canImport(Darwin)
+    import Darwin
+#endif
+
 package struct ConnectionLimits: Hashable, Sendable {
     /// Bytes to read before yielding to other actors.
     package var readPerTurnBytes: Int
@@ -39,7 +45,7 @@ package struct ConnectionLimits: Hashable, Sendable {
 /// `batchEnded` it calls `flush`, so that all answers of a batch leave in one system call.
 package final class ConnectionIO {
     package enum Input: Equatable, Sendable {
-        /// The connection is open. `newBytes`, perhaps 0, were added to `received`.
+        /// The connection is open. `newBytes`, perhaps 0, were read. Without encryption, all are now in `received`.
         case open(newBytes: Int)
         /// End of stream. An earlier call returned the last bytes.
         case ended
@@ -71,6 +77,8 @@ package final class ConnectionIO {
     @exclusivity(unchecked) private var waitsForRoom = false
     /// Reading is paused above the high-water mark. Implies `waitsForRoom`, so that a write will resume it.
     @exclusivity(unchecked) private var isHeldBack = false
+    /// If set, `received` and `outgoing` hold plain bytes, and the stream carries encrypted ones.
+    @exclusivity(unchecked) private var tls: TLSSession?
 
     /// - Parameter notify: see `SocketEvents.watch`.
     package init(
@@ -183,7 +191,13 @@ extension ConnectionIO {
             let memory = received.reserve(Self.readAtLeastBytes)
             switch stream.receive(into: memory) {
             case .bytes(let count):
-                received.commit(count)
+                if let tls {
+                    // SAFETY: the session copies these bytes before it changes `received`.
+                    let bytes = UnsafeRawBufferPointer(rebasing: memory[..<count])
+                    if let error = decrypt(bytes, with: tls) { return .failed(error) }
+                } else {
+                    received.commit(count)
+                }
                 total += count
                 // A short read has emptied the kernel's buffer. Later input is reported again.
                 if count < memory.count, !hasHungUp {
@@ -228,16 +242,17 @@ extension ConnectionIO {
 extension ConnectionIO {
     /// Writes as much as the kernel takes. The rest follows when there is room.
     package func flush() throws(SocketError) {
-        guard watch != nil, !outgoing.isEmpty else { return }
+        guard watch != nil, unsentBytes > 0 else { return }
         guard connectingTo == nil, !waitsForRoom, let error = write() else { return }
         throw error
     }
 
     /// Like appending to `outgoing` and flushing, but copies only the bytes that the kernel does not take at once.
     ///
-    /// - Precondition: the connection is established, `outgoing` is empty, and `bytes` fit in it.
+    /// - Precondition: the connection is established and plain, `outgoing` is empty, and `bytes` fit in it.
     package func send(_ bytes: UnsafeRawBufferPointer) throws(SocketError) {
         precondition(isConnected && outgoing.isEmpty, "bytes would overtake earlier output")
+        precondition(tls == nil, "bytes would bypass the encryption")
         guard watch != nil, !bytes.isEmpty else { return }
         var sent = 0
         switch stream.send(bytes) {
@@ -260,7 +275,8 @@ extension ConnectionIO {
     }
 
     private func write() -> SocketError? {
-        switch outgoing.flush(to: stream) {
+        let result = if let tls { flush(through: tls) } else { outgoing.flush(to: stream) }
+        switch result {
         case .drained:
             break
         case .pending:
@@ -274,5 +290,54 @@ extension ConnectionIO {
             readAgain()
         }
         return nil
+    }
+}
+
+// MARK: - Encryption
+
+extension ConnectionIO {
+    var isEncrypted: Bool { tls != nil }
+
+    /// If set, this is the reason for the socket error that `receive` or `flush` has reported.
+    var encryptionFailure: TLSError? { tls?.failure }
+
+    /// The bytes that the kernel has not taken yet.
+    var unsentBytes: Int { outgoing.count + (tls?.output.count ?? 0) }
+
+    /// Whether bytes have arrived that the owner has not removed, or that cannot be decrypted yet.
+    var hasPartialInput: Bool { !received.isEmpty || tls?.hasPartialRecord == true }
+
+    /// Encrypts and decrypts from now on. What is in `outgoing` still leaves as it is, and what is in `received` is
+    /// decrypted. The session's handshake must be complete, and its output must have been taken.
+    func encrypt(with session: TLSSession) throws(SocketError) {
+        precondition(tls == nil && session.output.isEmpty, "bytes would leave in the wrong order")
+        _ = session.output.append(outgoing.bytes)
+        outgoing.removeAll()
+        tls = session
+        let rest = Array(received.bytes)
+        received.removeAll()
+        if let error = rest.withUnsafeBytes({ decrypt($0, with: session) }) { throw error }
+    }
+
+    private func decrypt(_ bytes: UnsafeRawBufferPointer, with tls: TLSSession) -> SocketError? {
+        do {
+            try tls.receive(bytes)
+            try tls.decrypt(into: &received)
+            return nil
+        } catch {
+            // The alert tells the other side why the connection ends. It is lost if the kernel has no room.
+            _ = tls.output.flush(to: stream)
+            return SocketError(.receive, code: EPROTO)
+        }
+    }
+
+    /// Encrypts more only when the kernel has taken all encrypted bytes.
+    private func flush(through tls: TLSSession) -> SendBuffer.Flush {
+        while true {
+            let result = tls.output.flush(to: stream)
+            guard result == .drained, !outgoing.isEmpty else { return result }
+            guard let count = try? tls.encrypt(outgoing.bytes) else { return .failed(SocketError(.send, code: EPROTO)) }
+            outgoing.queue.removeFirst(count)
+        }
     }
 }

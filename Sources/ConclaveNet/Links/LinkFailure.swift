@@ -8,6 +8,7 @@ package enum LinkFailure: Error, Sendable {
     case refused(LinkRefusal)
     /// The other side refused this one.
     case refusedByPeer(LinkRefusal)
+    case encryption(TLSError)
     case badFrame(FrameError)
     /// The owner of the link could not decode a complete frame.
     case badPayload(any Error)
@@ -20,7 +21,7 @@ package enum LinkFailure: Error, Sendable {
     case moved
     case stopped
 
-    /// Whether one side refused the other in the `SecretExchange`.
+    /// Whether one side refused the other because of its secret or its encryption.
     package var concernsSecret: Bool {
         switch self {
         case .refused(let refusal), .refusedByPeer(let refusal): LinkRefusal.ofSecrets.contains(refusal)
@@ -37,6 +38,7 @@ extension LinkFailure: CustomStringConvertible {
         case .unresolved(let name): "\(name)"
         case .refused(let refusal): "refused: \(refusal)"
         case .refusedByPeer(let refusal): "the other side refuses us: \(refusal)"
+        case .encryption(let error): "\(error)"
         case .badFrame(let error): "\(error)"
         case .badPayload(let error): "a frame that cannot be understood: \(error)"
         case .timeout: "no answer: the server or the network is down, or slower than an election"

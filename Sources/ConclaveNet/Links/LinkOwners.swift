@@ -10,10 +10,15 @@ package protocol PeerLinkOwner: Sendable {
 
     /// Frames sent from now on arrive at the peer with this introduction.
     /// - Parameter local: this side's address on the connection.
-    func linkUp(_ introduction: [UInt8], speaking version: ProtocolVersion, from local: SocketAddress?)
+    func linkUp(
+        _ introduction: [UInt8],
+        speaking version: ProtocolVersion,
+        from local: SocketAddress?,
+        isEncrypted: Bool
+    )
 
     /// Frames sent from now on are dropped, and the last ones may be lost. Called once for each `linkUp`, in order.
-    func linkDown(_ failure: LinkFailure)
+    func linkDown(_ failure: LinkFailure, wasEncrypted: Bool)
 
     /// The link could not be made, or was lost. The next attempt is made after `wait`.
     func linkFailed(_ failure: LinkFailure, retryIn wait: Duration)
@@ -30,7 +35,7 @@ package protocol PeerLinkOwner: Sendable {
 package protocol PeerConnectionOwner: Sendable {
     /// Accepts a peer with this introduction.
     /// - Throws: the reason for refusing it, which is sent to the peer.
-    func accept(_ introduction: [UInt8]) throws(LinkRefusal) -> AcceptedPeer
+    func accept(_ introduction: [UInt8], isEncrypted: Bool) throws(LinkRefusal) -> AcceptedPeer
 
     /// A connection has ended.
     /// - Parameter introduction: nil if the other side did not introduce itself.
@@ -45,6 +50,8 @@ package struct AcceptedPeer: Sendable {
     package var receive: @Sendable (UnsafeRawBufferPointer) throws -> Void
     /// Called while a frame arrives that takes long. See `ProgressNotice`.
     package var bytesArrived: @Sendable () -> Void = {}
+    /// Called once, when the connection ends or its actor stops.
+    package var closed: @Sendable () -> Void = {}
 
     package init(patience: Duration? = nil, receive: @escaping @Sendable (UnsafeRawBufferPointer) throws -> Void) {
         self.patience = patience

@@ -1,7 +1,7 @@
 package import Conclave
 
-/// Checks that a peer knows the secret, if there is one. Then reads its greeting and frames, and passes them to the
-/// owner.
+/// Sets up encryption and checks that a peer knows the secret, if these are configured. Then reads the peer's greeting
+/// and frames, and passes them to the owner.
 ///
 /// Anything unexpected closes the connection and is reported to the owner.
 package struct PeerConnection: Behavior {
@@ -16,11 +16,14 @@ package struct PeerConnection: Behavior {
         package var greeting: Greeting
         /// Nil accepts peers without a secret.
         package var terms: SecretExchange.Terms?
+        /// Needs `terms`, unless it is off.
+        package var encryption = LinkEncryption.off
         /// Shared by the connections of a listener.
         package var unproven: UnprovenConnections<Message>?
         package var codec = FrameCodec()
         package var limits = ConnectionLimits()
-        /// How long the peer may take for its greeting. The two round trips for a secret add `patience`.
+        /// How long the peer may take for its greeting. The two round trips for a secret add `patience`, and the one
+        /// for encryption half of it.
         package var handshakeTimeout = Duration.seconds(3)
         /// See `PeerLink.Configuration.patience`.
         package var patience = Duration.seconds(3)
@@ -29,6 +32,10 @@ package struct PeerConnection: Behavior {
     }
 
     private enum State {
+        /// Encryption is not off, and the first bytes have not yet shown whether the peer uses it.
+        case opening(SecretExchange.Terms, deadline: ActorTimer)
+        /// In the TLS handshake.
+        case securing(TLSSession, SecretExchange.Terms, deadline: ActorTimer)
         /// Waiting for the peer to prove that it knows the secret.
         case proving(SecretExchange, deadline: ActorTimer)
         /// Waiting for the peer's greeting.
@@ -63,6 +70,7 @@ package struct PeerConnection: Behavior {
         events: any SocketEvents,
         owner: any PeerConnectionOwner
     ) {
+        precondition(configuration.encryption == .off || configuration.terms != nil, "encryption needs a secret")
         self.configuration = configuration
         self.socket = socket
         self.events = events
@@ -78,9 +86,10 @@ package struct PeerConnection: Behavior {
             state = .introducing(deadline: context.after(configuration.handshakeTimeout, send: .handshakeTimeout))
             return
         }
-        var generator = SystemRandomNumberGenerator()
-        let deadline = context.after(configuration.handshakeTimeout + patience, send: .handshakeTimeout)
-        state = .proving(SecretExchange(.accepting, terms, using: &generator), deadline: deadline)
+        let mayEncrypt = configuration.encryption != .off
+        let time = configuration.handshakeTimeout + (mayEncrypt ? patience * 3 / 2 : patience)
+        let deadline = context.after(time, send: .handshakeTimeout)
+        if mayEncrypt { state = .opening(terms, deadline: deadline) } else { awaitProof(terms, deadline) }
         configuration.unproven?.add(myself, from: io.remoteAddress)
     }
 
@@ -88,7 +97,7 @@ package struct PeerConnection: Behavior {
         switch message {
         case .handshakeTimeout:
             switch state {
-            case .proving, .introducing: end(.timeout, context)
+            case .opening, .securing, .proving, .introducing: end(.timeout, context)
             case .open, .ended: break
             }
         case .check: check(context)
@@ -106,6 +115,7 @@ package struct PeerConnection: Behavior {
 
     package mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) {
         configuration.unproven?.remove(context.myself)
+        if case .open(let peer, _) = state { peer.closed() }
         io.close()
     }
 
@@ -128,18 +138,82 @@ package struct PeerConnection: Behavior {
     }
 
     private mutating func read(_ context: borrowing Context<Message>) {
+        if case .opening(let terms, let deadline) = state { readFirstBytes(terms, deadline, context) }
+        if case .securing(let session, let terms, let deadline) = state {
+            readHandshake(session, terms, deadline, context)
+        }
         if case .proving(let exchange, let deadline) = state { readProof(exchange, deadline, context) }
         if case .introducing(let deadline) = state { readGreeting(deadline, context) }
         guard case .open(let peer, let codec) = state else { return }
         if Greeting.begins(io.received.bytes) { return readRefusal(context) }
         let mark: UInt64?
         do { mark = try receiver.read(&io.received, codec, peer.receive) } catch { return end(error, context) }
-        let isIncomplete = receiver.hasPieces || !io.received.isEmpty
+        let isIncomplete = receiver.hasPieces || io.hasPartialInput
         if progress.isDue(isTransferring: isIncomplete, at: context.now.nanoseconds) { peer.bytesArrived() }
         guard let mark else { return }
         _ = codec.append(mark: mark, to: &io.outgoing)
         do { try io.flush() } catch { end(.socket(error), context) }
     }
+
+    private mutating func readFirstBytes(
+        _ terms: SecretExchange.Terms,
+        _ deadline: ActorTimer,
+        _ context: borrowing Context<Message>
+    ) {
+        guard let first = io.received.bytes.first else { return }
+        if TLSSession.canBegin(with: first) {
+            do { state = .securing(try TLSSession(.accepting, terms), terms, deadline: deadline) } catch {
+                end(.encryption(error), context)
+            }
+        } else if configuration.encryption != .required {
+            awaitProof(terms, deadline)
+        } else if Greeting.begins(io.received.bytes) {
+            refuseStranger(.encryptionMissing, context)
+        } else if !SecretExchange.magic.starts(with: io.received.bytes) {
+            refuseStranger(.badMagic, context)
+        }
+    }
+
+    private mutating func readHandshake(
+        _ session: TLSSession,
+        _ terms: SecretExchange.Terms,
+        _ deadline: ActorTimer,
+        _ context: borrowing Context<Message>
+    ) {
+        try? session.shakeHands(&io.received)
+        if let failure = session.failure {
+            // An alert could not say which of the secret and the recipient is wrong.
+            if let refusal = session.refusal { return refuseStranger(refusal, context) }
+            _ = io.outgoing.append(session.takeOutput())
+            // If this fails, the peer has closed the connection and needs no alert.
+            try? io.flush()
+            return end(.encryption(failure), context)
+        }
+        _ = io.outgoing.append(session.takeOutput())
+        do {
+            if session.isEstablished {
+                try io.encrypt(with: session)
+                awaitProof(terms, deadline)
+            }
+            try io.flush()
+        } catch {
+            end(.socket(error), context)
+        }
+    }
+
+    private mutating func awaitProof(_ terms: SecretExchange.Terms, _ deadline: ActorTimer) {
+        var generator = SystemRandomNumberGenerator()
+        state = .proving(SecretExchange(.accepting, terms, using: &generator), deadline: deadline)
+    }
+
+    /// Refuses a peer that has not authenticated. A program that speaks another protocol gets no answer.
+    private mutating func refuseStranger(_ refusal: LinkRefusal, _ context: borrowing Context<Message>) {
+        if refusal != .badMagic { send(configuration.greeting.anonymous.encode(refusal: refusal), context) }
+        end(.refused(refusal), context)
+    }
+
+    /// Whether the peer begins a TLS handshake, although encryption is off.
+    private var offersTLSInVain: Bool { configuration.encryption == .off && TLSSession.isHello(io.received.bytes) }
 
     private mutating func readProof(
         _ exchange: SecretExchange,
@@ -153,20 +227,20 @@ package struct PeerConnection: Behavior {
             if exchange.isProven { configuration.unproven?.remove(context.myself) }
             if !answer.isEmpty { send(answer, context) }
         } catch {
-            if error != .badMagic { send(configuration.greeting.anonymous.encode(refusal: error), context) }
-            end(.refused(error), context)
+            refuseStranger(offersTLSInVain ? .encryptionMissing : error, context)
         }
     }
 
     private mutating func readGreeting(_ deadline: ActorTimer, _ context: borrowing Context<Message>) {
         let greeting = configuration.greeting
+        if offersTLSInVain { return refuseStranger(.encryptionMissing, context) }
         do throws(LinkRefusal) {
             if io.received.bytes.starts(with: SecretExchange.magic) { throw .secretMissing }
             guard let offered = try greeting.decode(io.received.bytes) else { return }
             io.received.removeFirst(greeting.sizeBytes)
             self.offered = offered.introduction
             guard let version = greeting.commonVersion(with: offered) else { throw .version }
-            let peer = try owner.accept(offered.introduction)
+            let peer = try owner.accept(offered.introduction, isEncrypted: io.isEncrypted)
             context.cancel(deadline)
             state = .open(peer, configuration.codec.speaking(version))
             send(greeting.encode(), context)
@@ -196,9 +270,10 @@ package struct PeerConnection: Behavior {
 
     private mutating func end(_ failure: LinkFailure, _ context: borrowing Context<Message>) {
         if case .ended = state { return }
+        if case .open(let peer, _) = state { peer.closed() }
         state = .ended
         io.close()
-        owner.connectionEnded(offered, failure)
+        owner.connectionEnded(offered, io.encryptionFailure.map(LinkFailure.encryption) ?? failure)
         context.stop()
     }
 }

@@ -34,6 +34,8 @@ package struct PeerLink: Behavior {
         package var greeting: Greeting
         /// Nil connects without a secret.
         package var terms: SecretExchange.Terms?
+        /// Needs `terms`, unless it is off.
+        package var encryption = LinkEncryption.off
         package var codec = FrameCodec()
         package var limits = ConnectionLimits()
         package var backoff = Backoff.links
@@ -56,7 +58,7 @@ package struct PeerLink: Behavior {
         /// No connection. The timer starts the next attempt. Nil while an attempt starts or awaits an address.
         case down(retry: ActorTimer?)
         case connecting(ConnectionIO, deadline: ActorTimer)
-        /// Connected, and waiting for the peer's next message of `exchange`, or else for its greeting.
+        /// Connected, and waiting for the peer's next message of `handshake` or `exchange`, or else for its greeting.
         case introducing(ConnectionIO, deadline: ActorTimer)
         /// Both sides have accepted each other, and speak this version.
         case up(ConnectionIO, ProtocolVersion)
@@ -69,6 +71,9 @@ package struct PeerLink: Behavior {
     private var state = State.down(retry: nil)
     /// Nil if there is no secret, or once the peer has authenticated on this connection.
     private var exchange: SecretExchange?
+    /// Not nil from the start of an encrypted connection until its TLS handshake is complete.
+    private var handshake: TLSSession?
+    private var offer: EncryptionOffer
     /// Replaced for each connection.
     private var sender: LinkSender
     /// The next check. Nil if the peer does not answer keepalive frames.
@@ -89,7 +94,9 @@ package struct PeerLink: Behavior {
         events: any SocketEvents,
         owner: any PeerLinkOwner
     ) {
+        precondition(configuration.encryption == .off || configuration.terms != nil, "encryption needs a secret")
         self.configuration = configuration
+        offer = EncryptionOffer(configuration.encryption)
         addresses = PeerAddresses(of: configuration.address)
         self.events = events
         self.owner = owner
@@ -159,7 +166,7 @@ package struct PeerLink: Behavior {
         state = .down(retry: nil)
         if case .up(let io, _) = before {
             io.close()
-            owner.linkDown(.stopped)
+            owner.linkDown(.stopped, wasEncrypted: io.isEncrypted)
         }
     }
 
@@ -195,6 +202,7 @@ package struct PeerLink: Behavior {
     private mutating func dial(_ context: borrowing Context<Message>) {
         guard let peer = addresses.current else { return }
         let myself = context.myself
+        do { try beginHandshake() } catch { return fail(.encryption(error), context) }
         do {
             let address = configuration.proxy?.address ?? peer
             let io = try ConnectionIO(connectingTo: address, limits: configuration.limits, events: events) {
@@ -205,11 +213,19 @@ package struct PeerLink: Behavior {
             }
             var generator = SystemRandomNumberGenerator()
             exchange = configuration.terms.map { SecretExchange(.connecting, $0, using: &generator) }
-            _ = io.outgoing.append(exchange?.challenge ?? configuration.greeting.encode())
+            _ = io.outgoing.append(handshake?.takeOutput() ?? exchange?.challenge ?? configuration.greeting.encode())
             state = .connecting(io, deadline: context.after(configuration.patience / 2, send: .timeout))
         } catch {
             fail(.socket(error), context)
         }
+    }
+
+    private mutating func beginHandshake() throws(TLSError) {
+        handshake = nil
+        guard offer.usesTLS, let terms = configuration.terms else { return }
+        var nothing = ByteQueue()
+        handshake = try TLSSession(.connecting, terms)
+        try handshake?.shakeHands(&nothing)
     }
 
     /// Sends a keepalive frame. Closes the connection instead if the last `checks` keepalives went unanswered.
@@ -236,10 +252,11 @@ package struct PeerLink: Behavior {
         let input = io.receive()
         if case .connecting(_, let deadline) = state, io.isConnected { awaitAnswer(io, replacing: deadline, context) }
         if !io.received.isEmpty { read(io, context) }
+        let isUnanswered = io.isConnected && io.received.isEmpty && handshake?.handshakeBytes == 0
         switch input {
         case .open: break
-        case .ended: fail(.closed, context)
-        case .failed(let error): fail(.socket(error), context)
+        case .ended: fail(isUnanswered ? .encryption(.unanswered) : .closed, context)
+        case .failed(let error): fail(isUnanswered ? .encryption(.unanswered) : .socket(error), context)
         }
     }
 
@@ -251,6 +268,36 @@ package struct PeerLink: Behavior {
         context.cancel(deadline)
         let patience = configuration.patience / 2 * (1 << min(lateAnswers, 3))
         state = .introducing(io, deadline: context.after(patience, send: .timeout))
+    }
+
+    /// A peer that refuses the key, or encryption itself, answers in plain text.
+    private mutating func readHandshake(
+        _ session: TLSSession,
+        _ io: ConnectionIO,
+        _ deadline: ActorTimer,
+        _ context: borrowing Context<Message>
+    ) {
+        guard session.handshakeBytes > 0 || TLSSession.canBegin(with: io.received.bytes[0]) else {
+            return readUnprovenRefusal(io, context)
+        }
+        try? session.shakeHands(&io.received)
+        _ = io.outgoing.append(session.takeOutput())
+        if let failure = session.failure {
+            // If this fails, the peer has closed the connection and needs no alert.
+            try? io.flush()
+            return fail(.encryption(failure), context)
+        }
+        do {
+            if session.isEstablished, let exchange {
+                handshake = nil
+                try io.encrypt(with: session)
+                _ = io.outgoing.append(exchange.challenge)
+                awaitAnswer(io, replacing: deadline, context)
+            }
+            try io.flush()
+        } catch {
+            fail(.socket(error), context)
+        }
     }
 
     private mutating func readProof(_ io: ConnectionIO, _ deadline: ActorTimer, _ context: borrowing Context<Message>) {
@@ -281,6 +328,7 @@ package struct PeerLink: Behavior {
     /// After its greeting, a peer sends only keepalive frames and echoes on this connection.
     private mutating func read(_ io: ConnectionIO, _ context: borrowing Context<Message>) {
         guard case .introducing(_, let deadline) = state else { return readKeepalives(io, context) }
+        if let handshake { return readHandshake(handshake, io, deadline, context) }
         guard exchange == nil else { return readProof(io, deadline, context) }
         let greeting = configuration.greeting
         do throws(LinkRefusal) {
@@ -293,13 +341,17 @@ package struct PeerLink: Behavior {
             guard let version = greeting.commonVersion(with: answer) else { throw .version }
             if let refusal = owner.refusal(of: answer.introduction) { throw refusal }
             context.cancel(deadline)
+            if offer.triesAgain(with: version) {
+                io.close()
+                return retryAtOnce(context)
+            }
             configuration.backoff.reset()
             state = .up(io, version)
             (openChecks, lateAnswers) = (0, 0)
             sender = LinkSender(configuration.codec.speaking(version), patience: configuration.patience)
             // The kernel's timeout is only a fallback. It also ends connections that lose packets but make progress.
             if version >= .v4 { check(context) } else { try? io.setUserTimeout(configuration.patience) }
-            owner.linkUp(answer.introduction, speaking: version, from: io.localAddress)
+            owner.linkUp(answer.introduction, speaking: version, from: io.localAddress, isEncrypted: io.isEncrypted)
         } catch {
             // Send the refusal, or the peer would believe that it is connected. Skip programs that speak another
             // protocol.
@@ -313,7 +365,7 @@ package struct PeerLink: Behavior {
         let now = context.now.nanoseconds
         do { try sender.read(&io.received, at: now) } catch { return fail(error, context) }
         openChecks = 0
-        if sender.hasProgressed(unsentBytes: io.outgoing.count, at: now) { owner.bytesDelivered() }
+        if sender.hasProgressed(unsentBytes: io.unsentBytes, at: now) { owner.bytesDelivered() }
     }
 
     private func sendRefusal(_ refusal: LinkRefusal, _ io: ConnectionIO) {
@@ -326,24 +378,28 @@ package struct PeerLink: Behavior {
     /// scheduled.
     private mutating func fail(_ failure: LinkFailure, _ context: borrowing Context<Message>) {
         let before = state
+        var failure = failure
         switch before {
         case .down(.some): return
         case .down(.none): break
         case .connecting(let io, let deadline), .introducing(let io, let deadline):
+            failure = io.encryptionFailure.map(LinkFailure.encryption) ?? failure
             context.cancel(deadline)
             io.close()
         case .up(let io, _):
+            failure = io.encryptionFailure.map(LinkFailure.encryption) ?? failure
             io.close()
             if let nextCheck { context.cancel(nextCheck) }
             nextCheck = nil
             // Frees the waiting frames.
             sender = LinkSender(configuration.codec, patience: configuration.patience)
         }
-        // If the peer may know the other secret, try that at once, at the same address, before reporting anything.
-        if configuration.terms?.offerAnotherSecret(after: failure) == true {
-            state = .down(retry: context.after(.zero, send: .connect))
-            return
+        handshake = nil
+        // If the peer may know the other secret, or take plain text, try that before reporting anything.
+        if configuration.terms?.offerAnotherSecret(after: failure) == true || offer.fallsBack(after: failure) {
+            return retryAtOnce(context)
         }
+        offer.reset()
         // A timeout or silence has already delayed the retry, so use the shortest wait.
         let wait =
             switch failure {
@@ -351,8 +407,17 @@ package struct PeerLink: Behavior {
             default: configuration.backoff.next(random: configuration.generator.next())
             }
         state = .down(retry: context.after(wait, send: .connect))
-        if case .up = before { owner.linkDown(failure) } else { addresses.attemptFailed() }
+        if case .up(let io, _) = before {
+            owner.linkDown(failure, wasEncrypted: io.isEncrypted)
+        } else {
+            addresses.attemptFailed()
+        }
         owner.linkFailed(failure, retryIn: wait)
+    }
+
+    /// Connects again to the same address.
+    private mutating func retryAtOnce(_ context: borrowing Context<Message>) {
+        state = .down(retry: context.after(.zero, send: .connect))
     }
 }
 

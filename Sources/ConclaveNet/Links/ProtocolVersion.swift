@@ -20,7 +20,7 @@ package struct ProtocolVersion: RawRepresentable, Hashable, Comparable, Sendable
     /// Servers report the versions of their state machines, and resolve host names.
     /// Large frames travel in pieces, which urgent frames overtake. The accepting side echoes marks. See `FrameKind`.
     package static let v6 = ProtocolVersion(rawValue: 6)
-    /// A follower reports that its disk is full.
+    /// A follower reports that its disk is full. A server without encryption refuses TLS with a reason.
     package static let v7 = ProtocolVersion(rawValue: 7)
     package static let spoken = v3...v7
 }

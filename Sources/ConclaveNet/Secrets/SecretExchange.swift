@@ -16,7 +16,8 @@
 /// While a secret is being changed, a side has two. The accepting side checks the proof against both, and answers with
 /// the one that fits. The connecting side offers one per connection.
 ///
-/// Later bytes are neither encrypted nor signed. An attacker who can change the traffic can take over the connection.
+/// The exchange does not protect later bytes. Unless it runs inside a `TLSSession`, an attacker who can change the
+/// traffic can take over the connection.
 package struct SecretExchange: Sendable {
     package enum Side: Sendable {
         case connecting
@@ -26,10 +27,10 @@ package struct SecretExchange: Sendable {
     /// What both sides must agree on.
     package struct Terms: Sendable {
         /// The current secret, then the old one if there is one.
-        fileprivate let secrets: [Secret]
+        let secrets: [Secret]
         /// The place in `secrets` of the one that the connecting side offers.
         private var offer = 0
-        fileprivate let recipient: [UInt8]
+        let recipient: [UInt8]
 
         /// - Parameter name: distinguishes the accepting side from all others that have this secret.
         package init(_ secret: Secret, old: Secret? = nil, acceptingSide name: String) {
@@ -37,7 +38,7 @@ package struct SecretExchange: Sendable {
             recipient = SHA256.hash(name.utf8)
         }
 
-        fileprivate var offered: Secret { secrets[offer] }
+        var offered: Secret { secrets[offer] }
 
         /// Chooses the secret for the next connection. Returns true if the peer refused one and another is left.
         mutating func offerAnotherSecret(after failure: LinkFailure) -> Bool {
@@ -133,5 +134,5 @@ extension LinkRefusal {
         "the connection was meant for another server or cluster: check the addresses and the data directories"
     )
 
-    package static let ofSecrets: [LinkRefusal] = [.secretMissing, .wrongSecret, .wrongRecipient]
+    package static let ofSecrets: [LinkRefusal] = [.secretMissing, .wrongSecret, .wrongRecipient, .encryptionMissing]
 }

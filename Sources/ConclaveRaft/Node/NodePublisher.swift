@@ -10,7 +10,7 @@ final class NodePublisher: NodeObserver {
     private let id: NodeID
     private let lines: Topic<LogLine>
     private let hasAwaitedFounders = Atomic(false)
-    /// Peers for which an authentication failure or an unresolved name was logged since their link was last up.
+    /// Peers for which a failure of authentication, TLS or a name was logged since their link was last up.
     private let troubledPeers = Mutex<[NodeID: LogLine.Level]>([:])
 
     init(_ id: NodeID, in system: ActorSystem) {
@@ -56,12 +56,20 @@ final class NodePublisher: NodeObserver {
         case .linkFailed(let peer, let failure, _):
             var level = failure.concernsSecret ? LogLine.Level.error : .debug
             if case .unresolved = failure { level = .warning }
-            let isNews = level != .debug && troubledPeers.withLock { $0.updateValue(level, forKey: peer) != level }
-            log(isNews ? level : .debug, "the link to \(peer) failed: \(failure)")
+            if case .encryption = failure { level = .warning }
+            logOnce(level, about: peer, "the link to \(peer) failed: \(failure)")
+        case .peerConnectionEnded(let peer?, .encryption(let error)):
+            logOnce(.warning, about: peer, "the connection from \(peer) ended: \(error)")
         case .peerConnectionEnded(_, let failure): log(.debug, "a connection to this node ended: \(failure)")
         case .framesDropped(let peer, let total): log(.debug, "\(total) frames to \(peer) were discarded")
         case .listener(let event): log(.warning, "the listener for other nodes reports: \(event)")
         }
+    }
+
+    /// Repetitions are logged for debugging only.
+    private func logOnce(_ level: LogLine.Level, about peer: NodeID, _ text: String) {
+        let isNews = level != .debug && troubledPeers.withLock { $0.updateValue(level, forKey: peer) != level }
+        log(isNews ? level : .debug, text)
     }
 }
 

@@ -65,6 +65,10 @@ public struct RaftNodeOptions: Sendable {
     /// A node rejects messages whose term is implausibly far ahead of its own, and logs that term. If the other nodes
     /// really are in it, start the node once with this option.
     public var adoptedTerm: Term?
+    /// Whether the node encrypts its links over TCP; off by default. See `LinkEncryption` for what that needs.
+    ///
+    /// `RaftStatus.encryptedPeers` shows the effect. A network in memory ignores this option.
+    public var encryption = LinkEncryption.off
     package var internals = NodeInternals()
 
     /// Settings for a founder of a cluster.
@@ -150,7 +154,8 @@ public struct RaftNodeError: Error, Sendable, CustomStringConvertible {
         case storage
         /// The state machine threw an error while it read its snapshot.
         case machine
-        /// The operating system provides no sockets, or the addresses are unusable or need a secret.
+        /// The operating system provides no sockets, or the addresses are unusable or need a secret. Also: encryption
+        /// lacks OpenSSL or a secret of 16 bytes.
         case sockets
         /// The actor system already has a node or is shutting down.
         case system
@@ -220,7 +225,12 @@ public struct RaftNode<Machine: StateMachine>: Sendable {
         let (publisher, failure) = (NodePublisher(options.id, in: system), NodeFailure())
         let observer = options.internals.observer ?? publisher
         observer.opened(recovered)
-        let way = try transport.open(identity, consensus, options.internals, in: system, observer, publisher)
+        // A server with its own observer has its own warnings.
+        if case .tcp(let settings) = transport.kind, let flaw = settings.shortSecret, options.internals.observer == nil
+        {
+            publisher.log(.warning, flaw)
+        }
+        let way = try transport.open(identity, consensus, options, in: system, observer, publisher)
         var configuration = RaftServerConfiguration(
             id: options.id,
             founders: transport.founders(options.members),
@@ -301,8 +311,8 @@ extension RaftNodeEvent {
 extension RaftTransport {
     fileprivate func open(
         _ identity: LogIdentity,
-        _ options: ConsensusOptions,
-        _ internals: NodeInternals,
+        _ consensus: ConsensusOptions,
+        _ options: RaftNodeOptions,
         in system: ActorSystem,
         _ observer: any NodeObserver,
         _ publisher: NodePublisher
@@ -311,7 +321,7 @@ extension RaftTransport {
             cluster: identity.cluster.number,
             node: identity.node,
             incarnation: identity.incarnation,
-            timing: options.leaseTiming
+            timing: consensus.leaseTiming
         )
         switch kind {
         case .network(let network):
@@ -320,11 +330,12 @@ extension RaftTransport {
             // There are no peers yet: consensus adds them when it starts.
             var links = TCPTransport.Configuration(handshake: handshake, peers: [:])
             links.acceptsStrangers = true
-            links.patience = options.linkPatience
+            links.patience = consensus.linkPatience
             links.secret = settings.secret
             links.oldSecret = settings.oldSecret
-            links.maximumConnections = internals.maximumConnections ?? links.maximumConnections
-            links.proxy = internals.proxy
+            links.encryption = options.encryption
+            links.maximumConnections = options.internals.maximumConnections ?? links.maximumConnections
+            links.proxy = options.internals.proxy
             links.onEvent = { observer.note($0) }
             do {
                 // Urgent, so that peers do not wait for thousands of clients.

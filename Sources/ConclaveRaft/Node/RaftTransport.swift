@@ -13,7 +13,7 @@ public struct RaftTransport: Sendable {
     /// A network in this process.
     public static func inMemory(_ network: RaftNetwork) -> RaftTransport { RaftTransport(kind: .network(network)) }
 
-    /// TCP on 127.0.0.1, without encryption.
+    /// TCP on 127.0.0.1.
     ///
     /// - Parameters:
     /// - port: the port on which this node listens.
@@ -26,7 +26,7 @@ public struct RaftTransport: Sendable {
         return RaftTransport(kind: .tcp(TCPSettings(port: port, addresses: addresses, secret: secret, isLocal: true)))
     }
 
-    /// TCP between machines, without encryption.
+    /// TCP between machines. It is encrypted only with `RaftNodeOptions.encryption`.
     ///
     /// A node looks up a peer's name at each attempt to connect, and never on a worker. So it waits for a name that
     /// does not resolve yet, and follows a name that moves.

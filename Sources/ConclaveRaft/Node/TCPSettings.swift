@@ -16,7 +16,15 @@ struct TCPSettings: Sendable {
         return addresses[id] ?? HostAddress(port.address)
     }
 
-    /// Throws if the node would be open to other machines without a secret, or could never form its cluster.
+    /// Says which secret is too short, if any.
+    var shortSecret: String? {
+        let named = [("the secret", secret), ("the old secret", oldSecret)]
+        guard let name = named.first(where: { $0.1?.isTooShortForKey == true })?.0 else { return nil }
+        return "\(name) is too short and could be guessed. Use at least \(Secret.minimumKeyBytes) random bytes"
+    }
+
+    /// Throws if the node would be open to other machines without a secret, cannot encrypt as it should, or could never
+    /// form its cluster.
     func check(_ options: RaftNodeOptions) throws(RaftNodeError) {
         func refusal(_ text: String) -> RaftNodeError { RaftNodeError(.sockets, Unusable(text)) }
         let listed = addresses.sorted { $0.key < $1.key }
@@ -25,6 +33,11 @@ struct TCPSettings: Sendable {
                 throw refusal("with the address \(open), other machines could change the data. Pass a secret")
             }
             if oldSecret != nil { throw refusal("an old secret needs a new one. Pass a secret") }
+        }
+        if options.encryption != .off {
+            if secret == nil { throw refusal("encryption needs a secret. Pass the same one to all servers") }
+            if let shortSecret { throw refusal("encryption cannot start, because \(shortSecret)") }
+            do { try options.encryption.loadLibrary() } catch { throw RaftNodeError(.sockets, error) }
         }
         guard !isLocal else { return }
         if let missing = options.members.sorted().first(where: { $0 != options.id && addresses[$0] == nil }) {

@@ -21,6 +21,8 @@ package final class TCPTransport: Transport {
         package var secret: Secret?
         /// Also accepted, and offered to peers that refuse `secret`.
         package var oldSecret: Secret?
+        /// Needs `secret`, unless it is off.
+        package var encryption = LinkEncryption.off
         package var codec = FrameCodec()
         package var limits = ConnectionLimits()
         package var backoff = Backoff.links
@@ -52,6 +54,7 @@ package final class TCPTransport: Transport {
     private let socket: Socket
     private let events: any SocketEvents
     private let state: Mutex<State>
+    private let census = LinkCensus()
 
     private struct State {
         var peers: [NodeID: HostAddress]
@@ -94,6 +97,10 @@ package final class TCPTransport: Transport {
     package var reachesOtherHosts: Bool { configuration.secret != nil }
 
     package var connectsOnSend: Bool { false }
+
+    package var encryption: LinkEncryption { configuration.encryption }
+
+    package func isEncrypted(_ peer: NodeID) -> Bool { census.isEncrypted(peer) }
 
     package func start<Message>(under context: borrowing Context<Message>, sink: any TransportSink) throws {
         try context.spawn(
@@ -172,6 +179,7 @@ package final class TCPTransport: Transport {
         let (configuration, events, socket) = (configuration, events, socket)
         var accepting = PeerConnection.Configuration(configuration.handshake.greeting(versions: configuration.versions))
         accepting.terms = configuration.terms(toReach: configuration.handshake.node)
+        accepting.encryption = configuration.encryption
         accepting.unproven = UnprovenConnections(
             limit: max(1, configuration.maximumConnections / 2),
             dismissal: .handshakeTimeout
@@ -185,6 +193,7 @@ package final class TCPTransport: Transport {
             expected: configuration.acceptsStrangers
                 ? .anyBut(configuration.handshake.node) : .anyOf(Set(configuration.peers.keys)),
             sink: sink,
+            census: census,
             onEvent: configuration.onEvent,
             // A peer that connects is alive, so the link to it need not wait for its next attempt.
             onPeer: { [weak self] in self?.peerConnected($0, from: $1) }
@@ -231,6 +240,7 @@ package final class TCPTransport: Transport {
                 configuration.handshake.greeting(versions: configuration.versions)
             )
             linking.terms = configuration.terms(toReach: peer)
+            linking.encryption = configuration.encryption
             linking.resolver = configuration.resolver
             linking.codec = configuration.codec
             linking.limits = configuration.limits
@@ -242,6 +252,7 @@ package final class TCPTransport: Transport {
                 peer: peer,
                 own: configuration.handshake,
                 sink: sink,
+                census: census,
                 onEvent: configuration.onEvent,
                 onLinked: { [weak self] in self?.linked(peer, speaking: $0, from: $1) }
             )
@@ -295,6 +306,7 @@ private struct LinkToPeer: PeerLinkOwner {
     let peer: NodeID
     let own: Handshake
     let sink: any TransportSink
+    let census: LinkCensus
     let onEvent: @Sendable (NetworkEvent) -> Void
     let onLinked: @Sendable (ProtocolVersion, _ local: SocketAddress?) -> Void
 
@@ -303,7 +315,13 @@ private struct LinkToPeer: PeerLinkOwner {
         return own.refusal(of: handshake, expecting: .exactly(peer)) ?? sink.refusal(of: handshake)
     }
 
-    func linkUp(_ introduction: [UInt8], speaking version: ProtocolVersion, from local: SocketAddress?) {
+    func linkUp(
+        _ introduction: [UInt8],
+        speaking version: ProtocolVersion,
+        from local: SocketAddress?,
+        isEncrypted: Bool
+    ) {
+        census.add(1, to: peer, isEncrypted: isEncrypted)
         onLinked(version, local)
         let handshake = Handshake(introduction)
         sink.linkUp(peer, incarnation: handshake.incarnation)
@@ -311,7 +329,10 @@ private struct LinkToPeer: PeerLinkOwner {
         onEvent(.linked(peer, hasConflictingTiming: own.timing.conflicts(with: handshake.timing)))
     }
 
-    func linkDown(_ failure: LinkFailure) { sink.linkDown(peer, failure) }
+    func linkDown(_ failure: LinkFailure, wasEncrypted: Bool) {
+        census.add(-1, to: peer, isEncrypted: wasEncrypted)
+        sink.linkDown(peer, failure)
+    }
 
     func linkFailed(_ failure: LinkFailure, retryIn wait: Duration) {
         onEvent(.linkFailed(peer, failure, retryIn: wait))
@@ -326,6 +347,7 @@ private struct ConnectionsFromPeers: PeerConnectionOwner {
     let own: Handshake
     let expected: Handshake.Expected
     let sink: any TransportSink
+    let census: LinkCensus
     let onEvent: @Sendable (NetworkEvent) -> Void
     let onPeer: @Sendable (NodeID, _ source: SocketAddress?) -> Void
     var source: SocketAddress?
@@ -337,7 +359,7 @@ private struct ConnectionsFromPeers: PeerConnectionOwner {
         return owner
     }
 
-    func accept(_ introduction: [UInt8]) throws(LinkRefusal) -> AcceptedPeer {
+    func accept(_ introduction: [UInt8], isEncrypted: Bool) throws(LinkRefusal) -> AcceptedPeer {
         let handshake = Handshake(introduction)
         if let refusal = own.refusal(of: handshake, expecting: expected) ?? sink.refusal(of: handshake) {
             throw refusal
@@ -347,6 +369,8 @@ private struct ConnectionsFromPeers: PeerConnectionOwner {
             try sink.received(frame, from: handshake.node)
         }
         peer.bytesArrived = { [sink] in sink.bytesArrived(from: handshake.node) }
+        census.add(1, from: handshake.node, isEncrypted: isEncrypted)
+        peer.closed = { [census] in census.add(-1, from: handshake.node, isEncrypted: isEncrypted) }
         return peer
     }
 

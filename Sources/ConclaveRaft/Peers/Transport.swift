@@ -18,6 +18,12 @@ package protocol Transport: AnyObject, Sendable {
     /// Whether `send` makes a missing link by itself. Otherwise frames are dropped until the sink's `linkUp`.
     var connectsOnSend: Bool { get }
 
+    /// Whether this server encrypts its links.
+    var encryption: LinkEncryption { get }
+
+    /// Whether the link to `peer` is up, and all traffic to and from it is encrypted.
+    func isEncrypted(_ peer: NodeID) -> Bool
+
     /// Replaces the set of peers. A removed link flushes its frames first.
     func setPeers(_ peers: [NodeID: HostAddress])
 
@@ -38,6 +44,10 @@ extension Transport {
     package var reachesOtherHosts: Bool { false }
 
     package var connectsOnSend: Bool { true }
+
+    package var encryption: LinkEncryption { .off }
+
+    package func isEncrypted(_ peer: NodeID) -> Bool { false }
 
     package func numericAddress(for peer: NodeID) -> SocketAddress? { nil }
 

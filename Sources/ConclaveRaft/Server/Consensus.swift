@@ -600,8 +600,11 @@ struct Consensus: Behavior {
     private mutating func publishStatus() {
         let standing = core.standing
         let unlinked = core.configuration.members.filter { $0 != core.id && !links.reaches($0) }
+        let transport = outbox.transport
+        let encrypted = transport.encryption == .off ? [] : core.configuration.members.filter(transport.isEncrypted)
         status.update {
             $0.follow(core, standing)
+            $0.encryptedPeers = encrypted
             $0.unlinked = unlinked
         }
         status.setLatestPlausibleTerm(core.latestPlausibleTerm)

@@ -105,6 +105,7 @@ package final class RaftServer<Machine: StateMachine>: Sendable {
         let state = try Self.restoredState(machine, recovered, from: files, configuration)
         let core = try Self.restoredCore(configuration, options, recovered, state.configuration, probe)
         status = StatusBoard(RaftStatus(id: configuration.id, configuration: configuration.founders))
+        status.update { $0.encryption = transport.encryption }
         status.setLatestPlausibleTerm(core.latestPlausibleTerm)
         disk = DiskGauge()
         memoryLimit = options.memoryLimit

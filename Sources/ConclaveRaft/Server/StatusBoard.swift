@@ -1,3 +1,4 @@
+package import ConclaveNet
 public import RaftCore
 import Synchronization
 
@@ -35,6 +36,9 @@ public struct RaftStatus: Hashable, Sendable {
     public package(set) var logSizeBytes = 0
     /// The last entry in the server's snapshot. Zero if it has none.
     public package(set) var snapshotIndex = LogIndex.zero
+    /// The other members with which all traffic is encrypted. A member whose link is down is not listed.
+    public package(set) var encryptedPeers: [NodeID] = []
+    package var encryption = LinkEncryption.off
     /// The other members to which this server has no open link.
     package var unlinked: [NodeID] = []
 

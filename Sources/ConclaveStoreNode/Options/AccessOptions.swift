@@ -1,4 +1,5 @@
 package import ConclaveNet
+package import ConclaveProgram
 
 /// Where a server listens, and who may connect. `conclave cluster` passes these options to each of its servers.
 package struct AccessOptions: Equatable {
@@ -11,6 +12,7 @@ package struct AccessOptions: Equatable {
     package var passwordFile: SecretFile?
     package var clusterSecretFile: SecretFile?
     package var oldClusterSecretFile: SecretFile?
+    package var encryption = LinkEncryption.off
 
     package static var defaults: Self { Self() }
 
@@ -31,7 +33,13 @@ package struct AccessOptions: Equatable {
         if let passwordFile { arguments.append("--password-file=\(passwordFile.path)") }
         if let clusterSecretFile { arguments.append("--cluster-secret-file=\(clusterSecretFile.path)") }
         if let oldClusterSecretFile { arguments.append("--old-secret-file=\(oldClusterSecretFile.path)") }
+        if encryption != .off { arguments.append("--encryption=\(encryption.rawValue)") }
         return arguments
+    }
+
+    /// Fails if servers with these options would not find OpenSSL.
+    package func requireLibrary() throws(CommandFailure) {
+        do { try encryption.loadLibrary() } catch { throw CommandFailure(code: .unavailable, message: "\(error)") }
     }
 
     /// Probable mistakes and security weaknesses that do not prevent the server from starting.
@@ -39,7 +47,7 @@ package struct AccessOptions: Equatable {
         var warnings = [passwordFile, clusterSecretFile, oldClusterSecretFile].compactMap { $0?.warning }
         for case let file? in [passwordFile, clusterSecretFile] {
             if file.isReadableByAll { warnings.append("all users can read \(file.path). Run: chmod o-r \(file.path)") }
-            if file.secret.revealed.count < 16 {
+            if file.secret.isTooShortForKey {
                 warnings.append("\(file.path) is too short. To make a longer secret: \(SecretFile.recipe("FILE"))")
             }
         }
@@ -53,6 +61,11 @@ package struct AccessOptions: Equatable {
             warnings.append(
                 "the old cluster secret is still accepted. When all servers have the new one, restart them without "
                     + "--old-secret-file"
+            )
+        }
+        if encryption == .preferred {
+            warnings.append(
+                "plain text is still accepted. When all servers encrypt, restart them with --encryption required"
             )
         }
         return warnings

@@ -43,6 +43,7 @@ extension NodeOptions {
         options.snapshotAfterBytes = resources.snapshotBytes
         options.snapshotAfterEntries = resources.snapshotEntries
         options.adoptedTerm = adoptedTerm
+        options.encryption = access.encryption
         options.internals.clusterID = cluster
         options.internals.waitsForLeader = true
         options.internals.maximumConnections = OpenFiles.peerConnections

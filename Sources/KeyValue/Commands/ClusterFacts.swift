@@ -1,5 +1,6 @@
 // The replies to RAFT.INFO, RAFT.HEALTH, RAFT.NODE and RAFT.HASH.
 
+import ConclaveNet
 package import ConclaveRaft
 import RaftCore
 
@@ -31,6 +32,7 @@ package struct ClusterFacts: Sendable {
     package var info: RESPReply {
         let errors = problems.map(\.description) + timeProblems
         let unlinked = status.unlinked.map { RESPReply.integer(Int64(clamping: $0.rawValue)) }
+        let encrypted = status.encryptedPeers.map { RESPReply.integer(Int64(clamping: $0.rawValue)) }
         let leader = status.leader
         let leaderAddress = leader.flatMap { status.configuration.record(of: $0)?.clientAddress } ?? ""
         return .map([
@@ -51,6 +53,8 @@ package struct ClusterFacts: Sendable {
             pair("snapshot_index", status.snapshotIndex.rawValue),
             pair("log_size", UInt64(status.logSizeBytes)),
             RESPReply.Pair(.bulk(text: "unlinked"), .array(unlinked)),
+            RESPReply.Pair(.bulk(text: "encryption"), .bulk(text: status.encryption.rawValue)),
+            RESPReply.Pair(.bulk(text: "encrypted_to"), .array(encrypted)),
             RESPReply.Pair(.bulk(text: "errors"), .array(errors.map { .bulk(text: $0) })),
         ])
     }

@@ -101,6 +101,8 @@ final class CarryingServer: Sendable {
         transport.withLock { $0 }?.numericAddress(for: NodeID(peer))
     }
 
+    func isEncrypted(_ peer: UInt64) -> Bool { transport.withLock { $0 }?.isEncrypted(NodeID(peer)) == true }
+
     func stop() async {
         await system.shutdown()
         transport.withLock { $0 = nil }

@@ -1,0 +1,37 @@
+/// Whether servers encrypt the traffic between them, with TLS 1.3 and keys derived from the cluster secret.
+///
+/// Encryption needs a secret of at least 16 bytes, and OpenSSL 3 on the machine. Without them, a server does not start.
+/// Certificates are not needed.
+///
+/// To encrypt a running cluster, restart one server after the other with `preferred`, and then again with `required`.
+public enum LinkEncryption: String, Sendable, CaseIterable {
+    /// All links are plain text. OpenSSL is not loaded.
+    case off
+    /// Links are encrypted unless the other server has encryption off, or runs release 0.2.0 or older.
+    ///
+    /// An attacker who can change the traffic can force plain text. Use this only on the way to or from `required`.
+    case preferred
+    /// All links are encrypted. Servers that cannot encrypt are refused.
+    case required
+}
+
+extension LinkEncryption {
+    /// Loads OpenSSL, unless encryption is off.
+    package func loadLibrary() throws(TLSError) {
+        if self != .off { _ = try OpenSSL.shared.get() }
+    }
+}
+
+extension Secret {
+    /// Shorter secrets cause a warning, and are refused with encryption.
+    package static let minimumKeyBytes = 16
+
+    package var isTooShortForKey: Bool { revealed.count < Self.minimumKeyBytes }
+}
+
+extension LinkRefusal {
+    package static let encryptionMissing = LinkRefusal(
+        0xFF03,
+        "only one side uses encryption: set it to preferred or required on all servers"
+    )
+}

@@ -1,0 +1,194 @@
+#if canImport(Glibc)
+    import Glibc
+#elseif canImport(Darwin)
+    import Darwin
+#endif
+
+/// The system's OpenSSL 3, set up for TLS 1.3 with shared keys. It is loaded at run time, so a build needs no headers.
+///
+/// The library's symbols stay invisible to the rest of the process, and it is never unloaded.
+// SAFETY: all fields are constant. OpenSSL lets threads share `context`, which nothing changes after `init`.
+package final class OpenSSL: @unchecked Sendable {
+    /// Loaded at the first use.
+    static let shared = Result { () throws(TLSError) in try OpenSSL(from: files) }
+
+    #if canImport(Darwin)
+        // Whole paths, because macOS would look for a bare name in the working directory.
+        private static let files = ["/opt/homebrew/opt/openssl@3", "/usr/local/opt/openssl@3", "/opt/local"].map {
+            "\($0)/lib/libssl.3.dylib"
+        }
+    #else
+        private static let files = ["libssl.so.3"]
+    #endif
+
+    // SAFETY: each type below is the function's prototype in OpenSSL 3, whose binary interface is stable.
+    typealias Object = OpaquePointer
+    typealias Text = UnsafePointer<CChar>
+    typealias Query = @convention(c) (Object) -> CInt
+    typealias Action = @convention(c) (Object) -> Void
+    typealias Read = @convention(c) (Object, UnsafeMutableRawPointer?, CInt) -> CInt
+    typealias Write = @convention(c) (Object, UnsafeRawPointer?, CInt) -> CInt
+    typealias Make = @convention(c) (Object?) -> Object?
+    typealias Method = @convention(c) () -> Object?
+    /// Arguments: the connection, a hint, room for the identity and its size, room for the key and its size.
+    typealias OfferKey =
+        @convention(c) (Object, Text?, UnsafeMutableRawPointer, CUnsignedInt, UnsafeMutableRawPointer, CUnsignedInt)
+        -> CUnsignedInt
+    /// Arguments: the connection, the identity, room for the key and its size.
+    typealias FindKey = @convention(c) (Object, Text?, UnsafeMutableRawPointer, CUnsignedInt) -> CUnsignedInt
+
+    /// An `SSL_CTX`.
+    let context: Object
+    let newConnection: Make
+    let freeConnection: Action
+    let setConnecting: Action
+    let setAccepting: Action
+    let setVerification: @convention(c) (Object, CInt, UnsafeRawPointer?) -> Void
+    let setBuffers: @convention(c) (Object, Object?, Object?) -> Void
+    let setData: @convention(c) (Object, CInt, UnsafeMutableRawPointer?) -> CInt
+    let data: @convention(c) (Object, CInt) -> UnsafeMutableRawPointer?
+    let handshake: Query
+    let usedSharedKey: Query
+    let hasPending: Query
+    let updateKey: @convention(c) (Object, CInt) -> CInt
+    let read: Read
+    let write: Write
+    let outcome: @convention(c) (Object, CInt) -> CInt
+    let memoryMethod: Method
+    let newBuffer: Make
+    let readBuffer: Read
+    let writeBuffer: Write
+    let bufferedBytes: @convention(c) (Object) -> Int
+    let clearErrors: @convention(c) () -> Void
+    private let nextError: @convention(c) () -> CUnsignedLong
+    private let reason: @convention(c) (CUnsignedLong) -> Text?
+
+    /// Loads the first of `files` that exists.
+    init(from files: [String]) throws(TLSError) {
+        let library = try Library(files)
+        newConnection = try library.function("SSL_new")
+        freeConnection = try library.function("SSL_free")
+        setConnecting = try library.function("SSL_set_connect_state")
+        setAccepting = try library.function("SSL_set_accept_state")
+        setVerification = try library.function("SSL_set_verify")
+        setBuffers = try library.function("SSL_set_bio")
+        setData = try library.function("SSL_set_ex_data")
+        data = try library.function("SSL_get_ex_data")
+        handshake = try library.function("SSL_do_handshake")
+        usedSharedKey = try library.function("SSL_session_reused")
+        hasPending = try library.function("SSL_has_pending")
+        updateKey = try library.function("SSL_key_update")
+        read = try library.function("SSL_read")
+        write = try library.function("SSL_write")
+        outcome = try library.function("SSL_get_error")
+        memoryMethod = try library.function("BIO_s_mem")
+        newBuffer = try library.function("BIO_new")
+        readBuffer = try library.function("BIO_read")
+        writeBuffer = try library.function("BIO_write")
+        bufferedBytes = try library.function("BIO_ctrl_pending")
+        clearErrors = try library.function("ERR_clear_error")
+        nextError = try library.function("ERR_get_error")
+        reason = try library.function("ERR_reason_error_string")
+        context = try Self.makeContext(library)
+    }
+
+    /// Returns the reason for this thread's oldest error, and leaves no error behind.
+    func takeReason() -> String {
+        defer { clearErrors() }
+        return reason(nextError()).map { String(cString: $0) } ?? "OpenSSL names no reason"
+    }
+
+    /// The context trusts no certificate authority. It overrides what the machine's `openssl.cnf` says about versions,
+    /// ciphers and key exchange.
+    private static func makeContext(_ library: Library) throws(TLSError) -> Object {
+        let start: @convention(c) (UInt64, UnsafeRawPointer?) -> CInt = try library.function("OPENSSL_init_ssl")
+        let method: Method = try library.function("TLS_method")
+        let make: Make = try library.function("SSL_CTX_new")
+        let control: @convention(c) (Object, CInt, CLong, Text?) -> CLong = try library.function("SSL_CTX_ctrl")
+        let setCiphers: @convention(c) (Object, Text) -> CInt = try library.function("SSL_CTX_set_ciphersuites")
+        let setTickets: @convention(c) (Object, Int) -> CInt = try library.function("SSL_CTX_set_num_tickets")
+        let clearOptions: @convention(c) (Object, UInt64) -> UInt64 = try library.function("SSL_CTX_clear_options")
+        let setOffer: @convention(c) (Object, OfferKey) -> Void = try library.function(
+            "SSL_CTX_set_psk_client_callback"
+        )
+        let setFind: @convention(c) (Object, FindKey) -> Void = try library.function("SSL_CTX_set_psk_server_callback")
+
+        guard start(Number.noExitHandler, nil) == 1, let context = make(method()) else {
+            throw .unavailable("it does not start")
+        }
+        guard control(context, Number.setOldestVersion, Number.version13, nil) == 1,
+            control(context, Number.setNewestVersion, Number.version13, nil) == 1,
+            control(context, Number.setGroups, 0, "X25519") == 1,
+            setCiphers(context, "TLS_AES_128_GCM_SHA256") == 1,
+            setTickets(context, 0) == 1
+        else { throw .unavailable("it does not offer TLS 1.3 with X25519 and AES-128-GCM") }
+        _ = control(context, Number.setSessionCache, 0, nil)
+        _ = clearOptions(context, Number.allowsNoKeyExchange | Number.imitatesVersion12)
+        setOffer(context) { connection, _, identity, identityRoom, key, keyRoom in
+            // SAFETY: OpenSSL passes memory of these sizes, which is valid during the call.
+            let identity = UnsafeMutableRawBufferPointer(start: identity, count: Int(identityRoom))
+            let key = UnsafeMutableRawBufferPointer(start: key, count: Int(keyRoom))
+            return CUnsignedInt(TLSSession.owner(of: connection)?.offer(identity: identity, key: key) ?? 0)
+        }
+        setFind(context) { connection, identity, key, keyRoom in
+            // SAFETY: as above. The identity ends with a zero.
+            let key = UnsafeMutableRawBufferPointer(start: key, count: Int(keyRoom))
+            let identity = identity.map { String(cString: $0) } ?? ""
+            return CUnsignedInt(TLSSession.owner(of: connection)?.find(key: key, for: identity) ?? 0)
+        }
+        return context
+    }
+}
+
+extension OpenSSL {
+    /// The values of OpenSSL's macros.
+    enum Number {
+        /// `OPENSSL_INIT_NO_ATEXIT`. The handler would free the library's state while workers still use it.
+        static let noExitHandler: UInt64 = 0x8_0000
+        /// `SSL_CTRL_SET_SESS_CACHE_MODE`
+        static let setSessionCache: CInt = 44
+        /// `SSL_CTRL_SET_GROUPS_LIST`
+        static let setGroups: CInt = 92
+        /// `SSL_CTRL_SET_MIN_PROTO_VERSION`
+        static let setOldestVersion: CInt = 123
+        /// `SSL_CTRL_SET_MAX_PROTO_VERSION`
+        static let setNewestVersion: CInt = 124
+        /// `TLS1_3_VERSION`
+        static let version13: CLong = 0x0304
+        /// `SSL_OP_ALLOW_NO_DHE_KEX`. With it, a secret that leaks could reveal recorded traffic.
+        static let allowsNoKeyExchange: UInt64 = 1 << 10
+        /// `SSL_OP_ENABLE_MIDDLEBOX_COMPAT`
+        static let imitatesVersion12: UInt64 = 1 << 20
+        /// `SSL_VERIFY_PEER`
+        static let verifiesPeer: CInt = 1
+        /// `SSL_ERROR_WANT_READ`
+        static let wantsInput: CInt = 2
+        /// `SSL_KEY_UPDATE_NOT_REQUESTED`
+        static let ownKeyOnly: CInt = 0
+    }
+}
+
+private struct Library {
+    // SAFETY: a handle from `dlopen` that is never closed.
+    private let handle: UnsafeMutableRawPointer
+
+    init(_ files: [String]) throws(TLSError) {
+        var firstReason: String?
+        for file in files {
+            if let handle = dlopen(file, RTLD_NOW | RTLD_LOCAL) {
+                self.handle = handle
+                return
+            }
+            let reason = dlerror().map { String(cString: $0) }
+            firstReason = firstReason ?? reason
+        }
+        throw .unavailable(firstReason ?? "it was not found")
+    }
+
+    /// Also finds the functions of libcrypto, on which libssl depends.
+    func function<Function>(_ name: String) throws(TLSError) -> Function {
+        guard let address = dlsym(handle, name) else { throw .unavailable("it has no function \(name)") }
+        // SAFETY: callers pass the function's C type, which has the size of a pointer.
+        return unsafeBitCast(address, to: Function.self)
+    }
+}

@@ -1,0 +1,30 @@
+/// Why an encrypted connection ended, or could not be made.
+package enum TLSError: Error, Equatable, Sendable {
+    /// OpenSSL cannot be loaded or set up, for this reason.
+    case unavailable(String)
+    /// The other side closed the connection before it sent a byte.
+    case unanswered
+    /// The handshake failed, for this reason.
+    case handshake(String)
+    /// An established connection failed, for this reason.
+    case record(String)
+}
+
+extension TLSError: CustomStringConvertible {
+    package var description: String {
+        switch self {
+        case .unavailable(let reason):
+            "encryption needs OpenSSL 3, which cannot be used: \(reason). Install it: \(Self.package)"
+        case .unanswered:
+            "the other side closed the connection without answering TLS. If it runs release 0.2.0 or older, upgrade it"
+        case .handshake(let reason): "the TLS handshake failed: \(reason)"
+        case .record(let reason): "encrypted bytes were changed on the way, or TLS failed: \(reason)"
+        }
+    }
+
+    #if canImport(Darwin)
+        private static let package = "brew install openssl@3"
+    #else
+        private static let package = "libssl3 on Debian and Ubuntu, openssl-libs on Fedora"
+    #endif
+}

@@ -1,0 +1,78 @@
+import ConclaveNet
+import ConclaveRaft
+import Foundation
+import RaftCore
+import RaftLog
+import Testing
+
+@testable import ConclaveCommand
+@testable import ConclaveLauncher
+@testable import ConclaveStoreNode
+@testable import ConclaveTorture
+
+@Suite("The option --encryption") final class EncryptionOptionTests {
+    private let folder = FileManager.default.temporaryDirectory.appending(path: "conclave-\(UUID().uuidString)")
+
+    init() throws {
+        try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
+        try Data("fifteen letters\n".utf8).write(to: folder.appending(path: "SHORT"))
+        try Data("sixteen letters.\n".utf8).write(to: folder.appending(path: "LONG"))
+    }
+
+    deinit { try? FileManager.default.removeItem(at: folder) }
+
+    private func parse(_ line: String) throws(UsageError) -> CommandLineRequest {
+        let words = line.split(separator: " ").map(String.init)
+        return try CommandLineRequest(
+            arguments: words.map { ["SHORT", "LONG"].contains($0) ? folder.appending(path: $0).path : $0 }
+        )
+    }
+
+    /// The setting that reaches the Raft node of a launcher's server, or the reason why the launcher does not start.
+    private func outcome(_ options: String) -> String {
+        do throws(UsageError) {
+            guard case .cluster(let cluster) = try parse("cluster \(options)") else { return "not a cluster" }
+            let plan = ClusterPlan(cluster, clusterID: .unnamed)
+            guard case .node(let node) = try CommandLineRequest(arguments: plan.arguments(for: plan.servers[0])) else {
+                return "not a server"
+            }
+            return "runs with \(node.raftOptions(cluster: .unnamed).encryption)"
+        } catch {
+            return error.message
+        }
+    }
+
+    @Test("the setting reaches each server, and needs a long secret")
+    func servers() {
+        let cases = [
+            ("--cluster-secret-file SHORT", "runs with off"), ("--encryption off", "runs with off"),
+            ("--encryption Required --cluster-secret-file LONG", "runs with required"),
+            ("--encryption=preferred --cluster-secret-file LONG", "runs with preferred"),
+            ("--encryption required", "needs --cluster-secret-file"),
+            ("--encryption preferred --cluster-secret-file SHORT", "at least 16 bytes"),
+            ("--encryption required --cluster-secret-file LONG --old-secret-file SHORT", "SHORT. To make a secret"),
+            ("--encryption on", "choose from: off, preferred, required"),
+        ]
+        for (options, expected) in cases { #expect(outcome(options).contains(expected), "\(options)") }
+    }
+
+    @Test("the command that repeats a torture run keeps its encryption")
+    func torture() throws {
+        guard case .torture(let options) = try parse("torture --encryption required") else {
+            Issue.record("not a torture run")
+            return
+        }
+        #expect(options.command(seed: 1).hasSuffix(" --encryption required"))
+    }
+
+    @Test("a failure of TLS is logged once a minute, even if the link was already lost")
+    func news() {
+        var news = LinkNews(of: NodeID(1))
+        let failed = { NetworkEvent.linkFailed(NodeID(2), $0, retryIn: .zero) }
+        let changed = LinkFailure.encryption(.record("bad record mac"))
+        let round = [failed(changed), .peerConnectionEnded(NodeID(2), changed)]
+        let events = [.linked(NodeID(2), hasConflictingTiming: false), failed(.closed)] + round + round
+        let lines = events.compactMap { news.line(for: $0, at: .seconds(5)) }
+        #expect(lines.map { $0.contains("bad record mac") } == [false, true, true])
+    }
+}
