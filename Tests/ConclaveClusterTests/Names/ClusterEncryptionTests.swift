@@ -17,27 +17,32 @@ import Testing
 
     private let patience = Duration.seconds(120)
 
-    @Test("actors talk across servers, and the status says whether that is encrypted", arguments: [false, true])
-    func status(isEncrypted: Bool) async throws {
+    @Test("actors talk over encrypted and plain links, and the status says which is which")
+    func status() async throws {
         let secret = Secret("the secret of this test".utf8)
-        var options = [
-            ActorClusterOptions(secret: secret, directory: "", isNewCluster: true),
-            ActorClusterOptions(joiningAs: NodeID(2), secret: secret, directory: ""),
-        ]
-        for index in options.indices { (options[index].lease, options[index].storage) = (.seconds(20), .memory()) }
-        (options[0].encryption, options[1].encryption) = (.preferred, isEncrypted ? .required : .off)
-        let systems = [ActorSystem("one", workers: 2), ActorSystem("two", workers: 2)]
-        let first = try await ActorCluster(options[0], in: systems[0])
-        let second = try await ActorCluster(options[1], in: systems[1])
-        try await first.add(second.id, at: second.address, timeout: patience)
-        try await second.register(try systems[1].spawn { Doubler() }, as: "doubler", timeout: patience)
-        let found = try await first.find("doubler", of: Doubler.Message.self, timeout: patience)
-        // Raft's status is published at each tick.
-        repeat {
-            #expect(try await found.ask(timeout: patience) { .double(21, $0) } == 42)
-        } while isEncrypted && !first.status.members.allSatisfy(\.isEncrypted)
-        #expect(first.status.members.map(\.isEncrypted) == [true, isEncrypted])
-        #expect(first.status.description.contains("encrypted") == isEncrypted)
-        for system in systems { await system.shutdown() }
+        let settings: [LinkEncryption] = [.preferred, .preferred, .off]
+        var servers: [ActorCluster] = []
+        for (id, encryption) in zip((1 as UInt64)..., settings) {
+            var options =
+                id == 1
+                ? ActorClusterOptions(secret: secret, directory: "", isNewCluster: true)
+                : ActorClusterOptions(joiningAs: NodeID(id), secret: secret, directory: "")
+            (options.lease, options.storage, options.encryption) = (.seconds(20), .memory(), encryption)
+            servers.append(try await ActorCluster(options, in: ActorSystem("server-\(id)", workers: 2)))
+        }
+        let first = servers[0]
+        for server in servers[1...] { try await first.add(server.id, at: server.address, timeout: patience) }
+        try await first.register(try first.system.spawn { Doubler() }, as: "doubler", timeout: patience)
+        for server in servers[1...] {
+            let found = try await server.find("doubler", of: Doubler.Message.self, timeout: patience)
+            // Raft's status is published at each tick.
+            repeat {
+                #expect(try await found.ask(timeout: patience) { .double(21, $0) } == 42)
+            } while first.status.members.count < 3 || !first.status.members[1].isEncrypted
+        }
+        #expect(first.status.members.map(\.isEncrypted) == [true, true, false])
+        #expect(first.status.description.split(separator: "\n").count { $0.contains("encrypted") } == 1)
+        #expect(servers[2].status.members.count { $0.isEncrypted } == 0)
+        for server in servers { await server.system.shutdown() }
     }
 }
