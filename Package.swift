@@ -220,7 +220,12 @@ let package = Package(
             path: "Demos/ConcurrencyTour"
         ),
 
-        .executableTarget(name: "ClusterLoad", dependencies: ["ConclaveCluster"], path: "Tests/Programs/ClusterLoad"),
+        .executableTarget(
+            name: "ClusterLoad",
+            dependencies: ["ConclaveCluster"],
+            path: "Tests/Programs/ClusterLoad",
+            swiftSettings: [.define("HAS_ENCRYPTION")]
+        ),
         .executableTarget(name: "JobLoad", dependencies: ["ConclaveCluster"], path: "Tests/Programs/JobLoad"),
         .executableTarget(name: "Trapping", dependencies: ["Conclave"], path: "Tests/Programs/Trapping"),
         .executableTarget(

@@ -4,6 +4,7 @@
 // It reads one command from each line of its input, and answers with one line of JSON.
 // Its log goes to standard error. The variable LOAD_WORKERS sets its number of workers, and LOAD_RETENTION the seconds
 // for which it keeps request ids. If LOAD_MACHINE is set, it is a `RaftNode` with a state machine of its own instead.
+// LOAD_ENCRYPTION sets the encryption of an `ActorCluster`. The manifest of 0.2.0 does not define HAS_ENCRYPTION.
 
 import ConclaveCluster
 import Foundation
@@ -35,6 +36,7 @@ struct Failure: Error, CustomStringConvertible {
         if let seconds = ProcessInfo.processInfo.environment["LOAD_RETENTION"].flatMap({ Int($0) }) {
             options.requestIDRetention = .seconds(seconds)
         }
+        if let mode = ProcessInfo.processInfo.environment["LOAD_ENCRYPTION"] { try encrypt(&options, mode) }
         let workers = ProcessInfo.processInfo.environment["LOAD_WORKERS"].flatMap { Int($0) }
         let system = ActorSystem("load", workers: workers ?? ActorSystem.processorCount, failureOutput: .none)
         system.onLog { FileHandle.standardError.write(Data("\(now() / 1_000_000) \($0.level): \($0.text)\n".utf8)) }
@@ -47,6 +49,13 @@ struct Failure: Error, CustomStringConvertible {
             try await serve(ClusterLoad(cluster: cluster, directory: words[1], journal: journal, bank: bank).run)
         }
         await system.shutdown()
+    }
+
+    private static func encrypt(_ options: inout ActorClusterOptions, _ mode: String) throws {
+        #if HAS_ENCRYPTION
+            if let encryption = LinkEncryption(rawValue: mode) { return options.encryption = encryption }
+        #endif
+        throw Failure(description: "this build has no encryption '\(mode)'")
     }
 
     private static func serve(_ run: (_ command: String, _ numbers: [Int]) async throws -> Figures) async throws {
@@ -107,7 +116,13 @@ struct Failure: Error, CustomStringConvertible {
 
     private func status() async -> Figures {
         let status = cluster.status
+        #if HAS_ENCRYPTION
+            let encrypted = status.members.count(where: \.isEncrypted)
+        #else
+            let encrypted = 0
+        #endif
         return [
+            "encrypted": Double(encrypted),
             "ready": Double(status.members.count { $0.isActive && $0.isConnected }),
             "leader": Double(status.leader?.rawValue ?? 0),
             "singleton": Double(status.singletons.first?.server?.rawValue ?? 0),
