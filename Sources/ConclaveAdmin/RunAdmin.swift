@@ -194,7 +194,7 @@ private func takeSnapshots(_ options: AdminOptions, _ write: (String) -> Void) t
 
 func showStatus(_ options: AdminOptions, _ write: (String) -> Void) throws(CommandFailure) -> ExitCode {
     let answers = try askAll(options, ["RAFT.INFO"])
-    let showsEncryption = answers.contains { $0.reply.map(encryptionCells)?.first ?? "off" != "off" }
+    let showsEncryption = options.json || answers.contains { $0.reply.map(encryptionCells)?.first ?? "off" != "off" }
     let columns =
         ["endpoint", "id", "version", "size", "leader", "learner", "term", "index", "applied"]
         + (showsEncryption ? ["encryption", "encrypted to"] : []) + ["errors"]

@@ -86,6 +86,8 @@ private struct OpenedServer: Sendable {
         (links.patience, links.patienceOfUntimedPeers) = (options.remote.patience, .seconds(3))
         (links.secret, links.oldSecret) = (options.secret, options.oldSecret)
         links.encryption = options.encryption
+        let failures = TLSFailureLog(options.id, links: "the actors' link", in: system)
+        links.onEvent = { failures.note($0) }
         transport = TCPTransport(listeningOn: actorPort.socket, links, events: events)
     }
 }

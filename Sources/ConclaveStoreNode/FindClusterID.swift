@@ -10,6 +10,13 @@ extension NodeOptions {
         let disk = try PosixDisk(directory: dataDirectory, createIfMissing: true)
         if let known = try clusterID ?? WriteAheadLog.identity(on: disk)?.cluster { return known }
         guard let join else { return .unnamed }
+        guard access.encryption != .required else {
+            throw CommandFailure(
+                code: .usage,
+                message: "--join would send the password in plain text to ask for the cluster's id. With --encryption "
+                    + "required, also pass --cluster-id: it is cluster_id in the RAFT.INFO of any server"
+            )
+        }
         var connection = try RESPClient.open(
             ClientOptions(host: join.host, port: join.port, resp3: true, password: access.password)
         )

@@ -1,8 +1,11 @@
+import Conclave
 import ConclaveNet
+import ConclaveProgram
 import ConclaveRaft
 import Foundation
 import RaftCore
 import RaftLog
+import Synchronization
 import Testing
 
 @testable import ConclaveCommand
@@ -54,6 +57,35 @@ import Testing
             ("--encryption on", "choose from: off, preferred, required"),
         ]
         for (options, expected) in cases { #expect(outcome(options).contains(expected), "\(options)") }
+    }
+
+    @Test("with required, a server that joins sends no password in plain text")
+    func join() throws {
+        let socket = try Socket.listen(on: .loopback(port: 0))
+        let line = "node --id 4 --join \(try #require(socket.localAddress)) --data \(folder.path)/4"
+        guard case .node(let node) = try parse(line + " --encryption required --cluster-secret-file LONG") else {
+            Issue.record("not a server")
+            return
+        }
+        let failure = #expect(throws: CommandFailure.self) { try node.findClusterID() }
+        #expect(failure?.message.contains("also pass --cluster-id") == true)
+    }
+
+    @Test("an embedded node warns of each kind of TLS failure once a minute")
+    func embeddedLog() async {
+        let (system, levels) = (ActorSystem("log", workers: 1), Mutex<[LogLine.Level]>([]))
+        system.onLog(from: .debug) { line in
+            if line.text.contains("the link") { levels.withLock { $0.append(line.level) } }
+        }
+        let log = TLSFailureLog(NodeID(1), links: "the link", in: system)
+        let changed = LinkFailure.encryption(.record("bad record mac"))
+        let round: [NetworkEvent] = [
+            .linkFailed(NodeID(2), .encryption(.unanswered), retryIn: .zero),
+            .linkFailed(NodeID(2), changed, retryIn: .zero), .peerConnectionEnded(NodeID(2), changed),
+        ]
+        for event in round + round + [.linkFailed(NodeID(2), .closed, retryIn: .zero)] { log.note(event) }
+        await system.shutdown()
+        #expect(levels.withLock { $0 } == [.warning, .warning, .warning, .debug, .debug, .debug])
     }
 
     @Test("the command that repeats a torture run keeps its encryption")

@@ -10,12 +10,14 @@ final class NodePublisher: NodeObserver {
     private let id: NodeID
     private let lines: Topic<LogLine>
     private let hasAwaitedFounders = Atomic(false)
-    /// Peers for which a failure of authentication, TLS or a name was logged since their link was last up.
+    private let tlsFailures: TLSFailureLog
+    /// Peers for which an authentication failure or an unresolved name was logged since their link was last up.
     private let troubledPeers = Mutex<[NodeID: LogLine.Level]>([:])
 
     init(_ id: NodeID, in system: ActorSystem) {
         self.id = id
         lines = system.logLines
+        tlsFailures = TLSFailureLog(id, links: "the link", in: system)
     }
 
     func log(_ level: LogLine.Level, _ text: String) {
@@ -46,6 +48,7 @@ final class NodePublisher: NodeObserver {
     }
 
     func note(_ event: NetworkEvent) {
+        if tlsFailures.note(event) { return }
         if let peer = event.refusedForIncarnation { publish(.refused(by: peer)) }
         if let peer = event.differsInTiming { publish(.timingDiffers(from: peer)) }
         switch event {
@@ -56,20 +59,12 @@ final class NodePublisher: NodeObserver {
         case .linkFailed(let peer, let failure, _):
             var level = failure.concernsSecret ? LogLine.Level.error : .debug
             if case .unresolved = failure { level = .warning }
-            if case .encryption = failure { level = .warning }
-            logOnce(level, about: peer, "the link to \(peer) failed: \(failure)")
-        case .peerConnectionEnded(let peer?, .encryption(let error)):
-            logOnce(.warning, about: peer, "the connection from \(peer) ended: \(error)")
+            let isNews = level != .debug && troubledPeers.withLock { $0.updateValue(level, forKey: peer) != level }
+            log(isNews ? level : .debug, "the link to \(peer) failed: \(failure)")
         case .peerConnectionEnded(_, let failure): log(.debug, "a connection to this node ended: \(failure)")
         case .framesDropped(let peer, let total): log(.debug, "\(total) frames to \(peer) were discarded")
         case .listener(let event): log(.warning, "the listener for other nodes reports: \(event)")
         }
-    }
-
-    /// Repetitions are logged for debugging only.
-    private func logOnce(_ level: LogLine.Level, about peer: NodeID, _ text: String) {
-        let isNews = level != .debug && troubledPeers.withLock { $0.updateValue(level, forKey: peer) != level }
-        log(isNews ? level : .debug, text)
     }
 }
 
