@@ -53,6 +53,9 @@ public struct ActorSnapshot: Sendable {
     public let overflowCount: Int
     /// What only the actor itself knows; nil if it did not answer in time.
     public let details: Details?
+    package let behaviorType: Any.Type
+    /// Unique among its siblings, and the same after a restart.
+    package let number: UInt64
     /// Its children, oldest first.
     public internal(set) var children: [ActorSnapshot] {
         get { branch.children ?? [] }
@@ -84,6 +87,10 @@ public struct ActorSnapshot: Sendable {
         public let monitoring: [String]
         /// The paths of the actors that it is linked with.
         public let links: [String]
+        /// Messages received, without timers, replies and DOWNs. A restart may reset it.
+        package let messageCount: Int
+        /// Whether an asynchronous handler or hook has not returned.
+        package let isAwaiting: Bool
     }
 
     /// The highest depth reported for an unbounded mailbox.

@@ -11,6 +11,8 @@ struct Incarnation: ~Copyable {
     @usableFromInline let header: CellPointer
     /// Not nil if `isAbandoned`.
     var abandoned: AbandonedCode?
+    /// The messages received so far. Updated at the end of each batch.
+    @usableFromInline var messageCount = 0
     /// The actor has continued without this incarnation. Read it only outside of the actor's code.
     @usableFromInline var isAbandoned = false
     /// The behaviour exists: from a successful start to the end of the incarnation.

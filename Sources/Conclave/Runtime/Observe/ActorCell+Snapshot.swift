@@ -18,7 +18,9 @@ extension ActorCell {
             timerCount: relations?.timers.count ?? 0,
             watcherCount: relations.map { $0.listings.count + $0.watches.count } ?? 0,
             monitoring: relations?.monitoring.all.map(\.target.path) ?? [],
-            links: relations?.links.all.compactMap { $0.first(where: \.isActive)?.other(than: self).path } ?? []
+            links: relations?.links.all.compactMap { $0.first(where: \.isActive)?.other(than: self).path } ?? [],
+            messageCount: incarnation.pointee.messageCount,
+            isAwaiting: incarnation.pointee.isAwaiting
         )
         inquiry.answer(.alive(describe(state, details: details)))
     }
@@ -46,7 +48,9 @@ extension ActorCell {
             mailboxDepth: lane?.counts.waiting ?? (details == nil ? nil : countMailbox()),
             mailboxCapacity: lane?.capacity == .max ? nil : lane?.capacity,
             overflowCount: lane?.counts.overflows ?? 0,
-            details: details
+            details: details,
+            behaviorType: header.pointee.runtime,
+            number: number.value
         )
     }
 
@@ -68,7 +72,9 @@ extension ActorSnapshot {
         mailboxDepth: 0,
         mailboxCapacity: nil,
         overflowCount: 0,
-        details: nil
+        details: nil,
+        behaviorType: Never.self,
+        number: 0
     )
 }
 

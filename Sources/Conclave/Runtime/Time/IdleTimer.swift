@@ -62,13 +62,12 @@ final class IdleTimer: TimerEntry, @unchecked Sendable {
 }
 
 extension IncarnationPointer {
-    /// Notifies the idle timer, if any, of messages received since the last call.
+    /// Counts the messages received since the last call, and notifies the idle timer, if any.
     @inlinable @inline(__always)
     func noteActivity(_ messages: inout Int) {
-        if pointee.notesActivity, messages > 0 {
-            messages = 0
-            tellIdleTimer()
-        }
+        pointee.messageCount &+= messages
+        if pointee.notesActivity, messages > 0 { tellIdleTimer() }
+        messages = 0
     }
 
     @usableFromInline @inline(never)
