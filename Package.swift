@@ -99,9 +99,13 @@ let package = Package(
         .target(name: "ConclaveClusterSimulation", dependencies: ["ConclaveCluster", "ConclaveSimulation"]),
         // The HTML, CSS and JavaScript of the live page, embedded by the C compiler.
         .target(name: "PageAssets", exclude: ["Web"]),
+        // The HTTP server of both pages.
+        .target(name: "ConclaveHTTP", dependencies: ["Conclave", "ConclaveNet"]),
         .target(
             name: "ClusterPage",
-            dependencies: ["Conclave", "ConclaveNet", "ConclaveRaft", "KeyValue", "PageAssets", "RaftCore"]
+            dependencies: [
+                "Conclave", "ConclaveHTTP", "ConclaveNet", "ConclaveRaft", "KeyValue", "PageAssets", "RaftCore",
+            ]
         ),
 
         // The parts of the `conclave` command. New modules begin with "Conclave": a module's name must be unique among
@@ -290,7 +294,7 @@ let package = Package(
                 "RaftLog", "SocketTestSupport", "TestSupport", "ClockTestSupport",
             ]
         ),
-        .testTarget(name: "ClusterPageTests", dependencies: ["ClusterPage", "TestSupport"]),
+        .testTarget(name: "ClusterPageTests", dependencies: ["ClusterPage", "ConclaveHTTP", "TestSupport"]),
         .testTarget(name: "ActorBenchTests", dependencies: ["ActorBench"]),
         .testTarget(name: "ConcurrencyTourTests", dependencies: ["ConcurrencyTour", "Conclave"]),
         .testTarget(

@@ -1,4 +1,5 @@
 package import Conclave
+import ConclaveHTTP
 package import ConclaveNet
 
 /// Serves the live page, the metrics and the probes over HTTP.
@@ -14,10 +15,10 @@ package struct PageServer: Sendable {
         case faults([PageFault])
     }
 
-    /// The limit for each of three kinds: viewers, scrapes, and probes or connections without an accepted request.
-    static let connectionsOfAKind = 16
+    /// The limit for viewers, and for scrapes.
+    static let connectionsOfAKind = (maximumConnections - HTTPConnection.maximumStrangers) / 2
     /// Further connections are closed at once.
-    package static let maximumConnections = 3 * connectionsOfAKind
+    package static let maximumConnections = HTTPConnection.maximumConnections
     private static let outputLimitBytes = 1 << 20
 
     let hub: ActorRef<PageHub.Message>
@@ -36,11 +37,9 @@ package struct PageServer: Sendable {
     ) throws -> PageServer {
         let router = Router(password: password, faultTargets: faultTargets)
         let hub = try system.spawn("page") { PageHub(request: request) }
-        let unproven = UnprovenConnections(limit: connectionsOfAKind, dismissal: HTTPConnection.Message.displaced)
+        let service = PageService(router: router, hub: hub)
         try system.spawn("http", options: .permanent) {
-            Listener(on: socket, maximumConnections: maximumConnections, outputLimitBytes: outputLimitBytes) {
-                HTTPConnection($0, router: router, hub: hub, unproven: unproven)
-            }
+            HTTPConnection.listener(on: socket, outputLimitBytes: outputLimitBytes, service: service)
         }
         return PageServer(hub: hub)
     }
@@ -50,4 +49,26 @@ package struct PageServer: Sendable {
     package func answerProbes(isReady: Bool) { hub.send(.readiness(isReady)) }
 
     package func show(_ change: PageFrame.Change) { hub.send(.change(change)) }
+}
+
+private struct PageService: HTTPService {
+    let router: Router
+    let hub: ActorRef<PageHub.Message>
+
+    func answer(_ request: HTTPRequest, isFromLoopback: Bool, to client: HTTPConnection.Client) throws(HTTPRefusal)
+        -> HTTPConnection.Answer
+    {
+        switch try router.route(request, isFromLoopback: isFromLoopback) {
+        case .file(let response): return .now(response)
+        case .metrics: hub.send(.scrape(client))
+        case .readiness: hub.send(.probe(client))
+        case .events(let mayInjectFaults):
+            hub.send(.view(client, mayInjectFaults: mayInjectFaults))
+            return .stream
+        case .faults(let faults):
+            hub.send(.inject(faults))
+            return .now(HTTPResponse(status: "202 Accepted", body: ""))
+        }
+        return .later
+    }
 }

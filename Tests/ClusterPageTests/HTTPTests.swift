@@ -1,3 +1,4 @@
+import ConclaveHTTP
 import ConclaveNet
 import TestSupport
 import Testing

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveHTTP
 import RaftCore
 import TestSupport
 import Testing
@@ -31,7 +32,7 @@ struct InspectionTests {
             _ message: consuming HTTPConnection.Message,
             _ context: borrowing Context<HTTPConnection.Message>
         ) {
-            if case .frame = message { context.stop() }
+            if case .frame(let bytes) = message, bytes.starts(with: "data:".utf8) { context.stop() }
         }
     }
 

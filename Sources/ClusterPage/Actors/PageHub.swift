@@ -1,9 +1,10 @@
 import Conclave
+import ConclaveHTTP
 import ConclaveRaft
 
 /// Collects the servers' reports for all viewers and scrapes. Without either, it has no timer and asks for nothing.
 struct PageHub: Behavior {
-    typealias Client = ActorRef<HTTPConnection.Message>
+    typealias Client = HTTPConnection.Client
 
     enum Message: Sendable {
         case view(Client, mayInjectFaults: Bool)
@@ -92,7 +93,7 @@ struct PageHub: Behavior {
     private mutating func finishScrape(_ number: Int) {
         guard let (client, reports) = scrapes.removeValue(forKey: number) else { return }
         let text = Metrics(servers: frame.processes.keys.sorted(), reports: reports).text
-        client.send(.respond(HTTPResponse(type: "text/plain; version=0.0.4", body: text)))
+        client.send(.respond(HTTPResponse(metrics: text)))
     }
 
     // MARK: Viewers
@@ -102,7 +103,8 @@ struct PageHub: Behavior {
         lastNumber += 1
         viewers[lastNumber] = client
         context.monitor(client) { [lastNumber] _ in .viewerLeft(lastNumber) }
-        client.send(.beginStream(mayInjectFaults: mayInjectFaults))
+        let hello = "retry: 2000\nevent: hello\ndata: {\"mayInjectFaults\":\(mayInjectFaults)}\n\n"
+        client.send(.frame(HTTPResponse.eventStream.bytes + Array(hello.utf8)))
         hurry(context)
     }
 

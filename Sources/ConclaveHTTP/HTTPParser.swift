@@ -1,29 +1,31 @@
-struct HTTPRequest: Equatable {
-    enum Method: String {
+package struct HTTPRequest: Equatable, Sendable {
+    package enum Method: String, Sendable {
         case get = "GET"
         case head = "HEAD"
         case post = "POST"
     }
 
-    var method: Method
+    package var method: Method
     /// Without the query.
-    var path: String
+    package var path: String
+    /// The bytes after the question mark, still encoded. See `HTTPQuery`.
+    package var query: [UInt8] = []
     /// The host and port of an absolute target, such as `http://localhost:7080/metrics`.
     var authority: String?
     /// HTTP/1.0 does not require a Host header.
     var needsHost = true
     /// By name in lower case. Of a repeated header, only the last value is kept.
     var headers: [String: String] = [:]
-    var body = ""
+    package var body = ""
 }
 
 /// Reads one request in a strict subset of HTTP/1.1 (RFC 9112).
 ///
 /// A connection carries only one request. There are no chunks and no folded lines, so the end of a request is never
 /// ambiguous.
-struct HTTPParser {
+package struct HTTPParser {
     /// Browsers also send the cookies of all other programs on the same host.
-    static let maximumHeadBytes = 16 << 10
+    package static let maximumHeadBytes = 16 << 10
     static let maximumBodyBytes = 256
     /// The headers that the server reads. Two different values would be ambiguous. Proxies repeat other headers.
     private static let decisiveHeaders: Set = [
@@ -37,12 +39,14 @@ struct HTTPParser {
     /// Nil before the end of the head.
     private var bodyBytes: Int?
 
+    package init() {}
+
     /// Whether the response must have no body, even if it is a refusal.
     var isHead: Bool { request?.method == .head }
 
     /// Returns the request once it is complete, and ignores the bytes after it. Do not call this method again after it
     /// has returned a request or thrown.
-    mutating func append(_ bytes: [UInt8]) throws(HTTPRefusal) -> HTTPRequest? {
+    package mutating func append(_ bytes: [UInt8]) throws(HTTPRefusal) -> HTTPRequest? {
         for byte in bytes {
             if bodyBytes == nil { try appendToHead(byte) } else { line.append(byte) }
             if line.count == bodyBytes {
@@ -82,7 +86,8 @@ struct HTTPParser {
         guard let method = HTTPRequest.Method(rawValue: String(decoding: words[0], as: UTF8.self)) else {
             throw .unknownMethod
         }
-        return HTTPRequest(method: method, path: path, authority: authority, needsHost: needsHost)
+        let query = Array(words[1].drop { $0 != UInt8(ascii: "?") }.dropFirst())
+        return HTTPRequest(method: method, path: path, query: query, authority: authority, needsHost: needsHost)
     }
 
     /// Takes a path or an absolute target (RFC 9112, section 3.2), without the query.

@@ -1,0 +1,118 @@
+package import Conclave
+package import ConclaveNet
+
+/// What a server does with its requests.
+package protocol HTTPService: Sendable {
+    /// Called on the connection's actor, which is `client`. Must not block.
+    func answer(_ request: HTTPRequest, isFromLoopback: Bool, to client: HTTPConnection.Client) throws(HTTPRefusal)
+        -> HTTPConnection.Answer
+}
+
+/// Serves one request.
+package struct HTTPConnection: ConnectionBehavior {
+    package typealias Client = ActorRef<Message>
+
+    package enum Message: Sendable {
+        case respond(HTTPResponse)
+        /// A part of a stream. The first one has the response's head.
+        case frame([UInt8])
+        case timedOut
+        case displaced
+    }
+
+    package enum Answer {
+        case now(HTTPResponse)
+        /// Another actor sends `respond`.
+        case later
+        /// Runs in a task, which is cancelled if the connection ends.
+        case task(@Sendable () async -> HTTPResponse)
+        /// Another actor sends frames, or `respond`.
+        case stream
+    }
+
+    /// The limit for probes and for connections without an accepted request.
+    package static let maximumStrangers = 16
+    /// Further connections are closed at once.
+    package static let maximumConnections = 48
+    /// The time limit for reading a request and sending its response. A stream has no limit.
+    private static let patience = Duration.seconds(10)
+
+    package let connection: Connection
+    private let service: any HTTPService
+    private let unproven: UnprovenConnections<Message>
+    private var parser = HTTPParser()
+    /// False once the request is complete or refused.
+    private var isReading = true
+    private var isProven = false
+    private var isStream = false
+    /// Whether the request is accepted, and one response will follow.
+    private var getsResponse = false
+
+    /// The actor that accepts the connections.
+    /// - Parameter outputLimitBytes: the size of the largest response.
+    package static func listener(on socket: Socket, outputLimitBytes: Int, service: any HTTPService) -> Listener<Self> {
+        let unproven = UnprovenConnections(limit: maximumStrangers, dismissal: Message.displaced)
+        return Listener(on: socket, maximumConnections: maximumConnections, outputLimitBytes: outputLimitBytes) {
+            Self($0, service: service, unproven: unproven)
+        }
+    }
+
+    private init(_ connection: Connection, service: any HTTPService, unproven: UnprovenConnections<Message>) {
+        (self.connection, self.service, self.unproven) = (connection, service, unproven)
+    }
+
+    package mutating func started(_ context: borrowing Context<Message>) {
+        context.after(Self.patience, send: .timedOut)
+        unproven.add(context.myself, from: connection.remoteAddress)
+    }
+
+    package mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) {
+        unproven.remove(context.myself)
+    }
+
+    package mutating func bytesReceived(_ bytes: [UInt8], _ context: borrowing Context<Message>) {
+        guard isReading else { return }
+        do throws(HTTPRefusal) {
+            guard let request = try parser.append(bytes) else { return }
+            let isFromLoopback = connection.remoteAddress?.isLoopback ?? false
+            let answer = try service.answer(request, isFromLoopback: isFromLoopback, to: context.myself)
+            // Any client can send a probe, so a probe stays under the limit for strangers.
+            isProven = !request.isProbe
+            if isProven { unproven.remove(context.myself) }
+            switch answer {
+            case .now(let response): respond(response, context)
+            case .task(let work): context.run(work) { .respond((try? $0.get()) ?? .notReady) }
+            case .stream: isStream = true
+            case .later: break
+            }
+            getsResponse = !isStream
+        } catch {
+            respond(error.response, context)
+        }
+        isReading = false
+    }
+
+    package mutating func inputEnded(_ failure: SocketError?, _ context: borrowing Context<Message>) {
+        // A client that has half-closed the connection can still read the response.
+        if failure != nil || !getsResponse { context.stop() }
+    }
+
+    package mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
+        switch consume message {
+        case .respond(let response): respond(response, context)
+        case .frame(let bytes): send(bytes, context)
+        case .displaced: if !isProven { context.stop() }
+        case .timedOut: if !isStream { context.stop() }
+        }
+    }
+
+    private func respond(_ response: HTTPResponse, _ context: borrowing Context<Message>) {
+        send(parser.isHead ? response.head : response.bytes, context)
+        connection.finish()
+    }
+
+    /// Disconnects a client that does not read.
+    private func send(_ bytes: [UInt8], _ context: borrowing Context<Message>) {
+        do { try connection.send(bytes) } catch { context.stop() }
+    }
+}
