@@ -71,12 +71,31 @@ public struct DurableDirectory: Sendable {
     ///
     /// Only keys that start with `prefix` are returned. The call reads all keys of the kind.
     public func keys(of kind: String, prefix: String = "", timeout: Duration = .seconds(10)) async throws -> [String] {
+        try await keys(of: kind, prefix: prefix, after: nil, limit: .max, timeout: timeout)
+    }
+
+    /// One page of the keys: the first `limit` that come after the key `after`.
+    ///
+    /// For the next page, pass the last key of this one. A page with fewer than `limit` keys is the last. Each call
+    /// reads all keys of the kind, but takes memory only for its page.
+    public func keys(
+        of kind: String,
+        prefix: String = "",
+        after: String? = nil,
+        limit: Int,
+        timeout: Duration = .seconds(10)
+    ) async throws -> [String] {
         let (kind, prefix) = (try ClusterName(kind, as: "a kind"), Array(prefix.utf8))
-        let shards = try await read(timeout) { $0.shards }.filter { $0.key.kind == kind }.values
-        return shards.flatMap { shard in
-            (Array(shard.states.keys) + shard.inboxes.keys.filter { shard.states[$0] == nil })
-                .filter { $0.bytes.starts(with: prefix) }
-        }.sorted().map(\.text)
+        let after = try after.map { try ClusterName($0, as: "a key") }
+        var page = Lowest<ClusterName>(limit: limit, by: <)
+        let shards = try await read(timeout) { $0.contents(of: kind) }
+        for shard in shards {
+            for key in [Array(shard.states.keys), shard.inboxes.keys.filter { shard.states[$0] == nil }].joined()
+            where after.map({ $0 < key }) != false && page.admits(key) && key.bytes.starts(with: prefix) {
+                page.add(key)
+            }
+        }
+        return page.sorted.map(\.text)
     }
 
     /// The owner, the state and the inbox of one key.
@@ -97,10 +116,25 @@ public struct DurableDirectory: Sendable {
     /// The oldest `limit` messages that were set aside, of all kinds.
     public func setAsideMessages(limit: Int = 1000, timeout: Duration = .seconds(10)) async throws -> [SetAsideMessage]
     {
-        let found = try await read(timeout) { $0.shards }.flatMap { id, shard in
-            shard.inboxes.flatMap { key, inbox in inbox.setAside.map { (kind: id.kind, key: key, item: $0) } }
+        try await setAsideMessages(after: 0, limit: limit, timeout: timeout)
+    }
+
+    /// One page of the messages that were set aside: the oldest `limit` whose id is above `id`.
+    ///
+    /// For the next page, pass the last id of this one. Each call reads all inboxes.
+    public func setAsideMessages(after id: UInt64, limit: Int = 1000, timeout: Duration = .seconds(10)) async throws
+        -> [SetAsideMessage]
+    {
+        var page = Lowest<(kind: ClusterName, key: ClusterName, item: InboxItem)>(limit: limit) {
+            $0.item.id < $1.item.id
         }
-        return found.sorted { $0.item.id < $1.item.id }.prefix(max(limit, 0)).map {
+        let shards = try await read(timeout) { $0.shards.mapValues(\.inboxes) }
+        for (shard, inboxes) in shards {
+            for (key, inbox) in inboxes {
+                for item in inbox.setAside where item.id > id { page.add((shard.kind, key, item)) }
+            }
+        }
+        return page.sorted.map {
             SetAsideMessage(
                 id: $0.item.id,
                 kind: $0.kind.text,
@@ -123,12 +157,12 @@ public struct DurableDirectory: Sendable {
         try await submit(.discard(ActorKey(kind: message.kind, key: message.key), item: message.id), timeout)
     }
 
-    private static func json(_ bytes: [UInt8]) -> String {
+    static func json(_ bytes: [UInt8]) -> String {
         (try? WireFormat.json(bytes) { $0.jsonQuoted }) ?? "null"
     }
 
     /// `body` runs on the applier, so it only takes copies.
-    private func read<Value: Sendable>(
+    func read<Value: Sendable>(
         _ timeout: Duration,
         _ body: @escaping @Sendable (DurableTable) -> Value
     ) async throws -> Value {
@@ -151,4 +185,10 @@ public struct DurableDirectory: Sendable {
 
 private final class Found<Value: Sendable>: Sendable {
     let value = Mutex<Value?>(nil)
+}
+
+extension DurableTable {
+    fileprivate func contents(of kind: ClusterName) -> [Content] {
+        (0..<ShardID.count).compactMap { shards[ShardID(kind: kind, index: $0)] }
+    }
 }

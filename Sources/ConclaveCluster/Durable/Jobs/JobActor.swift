@@ -26,6 +26,8 @@ struct JobActor<Job: DurableJob>: DurableBehavior {
         case claim(JobClaim, mayRunAlone: Bool, Reply<Answer>)
         /// Without `mayWait`, a value goes straight to the starter, which saves a commit. A full inbox refuses that.
         case report(JobReport, by: JobClaim, isAbandoned: Bool, mayWait: Bool, Reply<Done>)
+        /// The reply tells whether the job existed.
+        case intervene(JobIntervention, Reply<Bool>)
     }
 
     enum Answer: Codable, Sendable {
@@ -54,6 +56,11 @@ struct JobActor<Job: DurableJob>: DurableBehavior {
                 try finish(end, mayWait: mayWait, &turn)
             }
             reply()
+        case .intervene(let intervention, let reply):
+            reply(order != nil)
+            guard order != nil else { return }
+            if intervention == .retry { return status.endPause(at: turn.time) }
+            if let end = status.cancel() { try finish(end, &turn) }
         }
     }
 

@@ -126,6 +126,9 @@ struct JobStatus: Codable, Equatable, Sendable {
         return claim == nil ? .cancelled : nil
     }
 
+    /// The wait for a failed server remains, because the work may have ended that server.
+    mutating func endPause(at now: Microseconds) { if lost.isEmpty { notBefore = min(notBefore, now) } }
+
     /// When a runner should ask for a claim. Nil while another one holds.
     func claimsAt(_ ownership: Ownership) -> Microseconds? {
         claim.flatMap { ownership.membership(epoch: $0.epoch) } == nil ? notBefore : nil

@@ -1,0 +1,185 @@
+import Conclave
+import ConclaveBytes
+import ConclaveCoding
+import RaftCore
+
+/// All kinds, and all that needs an operator, at one point of the log.
+package struct DurableInspection: Sendable {
+    package static let shownMessageBytes = 16 << 10
+    /// A job counts as failing once this many attempts have failed or have lost their server.
+    private static let failingAfter = 3
+    /// A page of messages ends early once it shows this much.
+    private static let pageBytes = 256 << 10
+
+    private struct Shard: Sendable {
+        let id: ShardID
+        let owner: NodeID?
+        let keyCount: Int
+        let inboxes: [ClusterName: Inbox]
+        /// Empty for other kinds. The applier would have to copy their states while the scan holds them.
+        let jobs: [ClusterName: StoredState]
+    }
+
+    /// The part of a `JobActor`'s state that does not depend on the job's type.
+    private struct StoredJob: Decodable, Sendable {
+        struct Order: Decodable { let starterKind: String, starterKey: String }
+
+        let order: Order
+        let status: JobStatus
+    }
+
+    /// Sorted by name.
+    package private(set) var kinds: [KindReport] = []
+    /// The number of inboxes and jobs that the scan has read.
+    package private(set) var size = 0
+    private let cluster: ActorCluster
+    /// Ascending by id.
+    private var setAside: [(actor: ActorKey, item: InboxItem)] = []
+    /// Ascending by key. A job's key is unique among all kinds.
+    private var failingJobs: [(actor: ActorKey, job: StoredJob)] = []
+
+    /// Throws what `DurableDirectory` throws.
+    package init(of cluster: ActorCluster, timeout: Duration) async throws {
+        self.cluster = cluster
+        let (table, ownership) = try await cluster.durableActors.read(timeout) { [parts = cluster.parts] table in
+            let contents = table.shards.map { id, content in
+                (id, content.states.count, content.inboxes, id.kind.isKindOfJob ? content.states : [:])
+            }
+            return ((map: table.map, contents: contents), parts.replicaView.content.ownership)
+        }
+        var reports: [ClusterName: KindReport] = [:]
+        for (name, kind) in table.map.kinds {
+            let owners = kind.shards.compactMap { ownership.membership(epoch: $0.owner)?.server }
+            let counts = Dictionary(owners.map { ($0.rawValue, 1) }, uniquingKeysWith: +).sorted { $0.key < $1.key }
+            reports[name, default: KindReport(name)].shares = counts.map { .init(server: $0.key, shards: $0.value) }
+        }
+        for (id, keyCount, inboxes, jobs) in table.contents {
+            let owner = ownership.membership(epoch: table.map[id].owner)?.server
+            let shard = Shard(id: id, owner: owner, keyCount: keyCount, inboxes: inboxes, jobs: jobs)
+            scan(shard, into: &reports[id.kind, default: KindReport(id.kind)])
+        }
+        kinds = reports.sorted { $0.key < $1.key }.map(\.value)
+        setAside.sort { $0.item.id < $1.item.id }
+        failingJobs.sort { $0.actor.key < $1.actor.key }
+    }
+
+    private mutating func scan(_ shard: Shard, into report: inout KindReport) {
+        size += shard.inboxes.count + shard.jobs.count
+        report.keys += shard.keyCount
+        if let index = report.shares.firstIndex(where: { $0.server == shard.owner?.rawValue }) {
+            report.shares[index].keys += shard.keyCount
+        }
+        for (key, inbox) in shard.inboxes {
+            report.waiting += inbox.mail.count
+            report.timers += inbox.timers.count
+            report.setAside += inbox.setAside.count
+            for item in inbox.setAside { setAside.append((ActorKey(kind: shard.id.kind, key: key), item)) }
+        }
+        for (key, state) in shard.jobs {
+            let job = try? state.bytes.withUnsafeBytes { try WireFormat.decode(StoredJob.self, from: $0, context: nil) }
+            guard let job, job.status.failures + job.status.lost.count >= Self.failingAfter else { continue }
+            report.failingJobs += 1
+            failingJobs.append((ActorKey(kind: shard.id.kind, key: key), job))
+        }
+    }
+
+    package func setAsideMessages(after id: UInt64, limit: Int) -> ReportPage<MessageReport> {
+        let rest = setAside.drop { $0.item.id <= id }
+        let rows = Self.reports(rest.prefix(limit), in: cluster)
+        return ReportPage(
+            rows: rows,
+            total: setAside.count,
+            next: rows.count < rest.count ? rows.last?.id.description : nil
+        )
+    }
+
+    package func failingJobs(after key: String, limit: Int) -> ReportPage<JobFailureReport> {
+        let rest = failingJobs.drop { !key.utf8.lexicographicallyPrecedes($0.actor.key.bytes) }
+        let (ownership, now) = (cluster.parts.replicaView.content.ownership, cluster.parts.replicaView.timeOfDay)
+        let rows = rest.prefix(limit).map { actor, job in
+            let due = job.status.claimsAt(ownership)
+            return JobFailureReport(
+                kind: actor.kind.text,
+                key: actor.key.text,
+                starterKind: job.order.starterKind,
+                starterKey: job.order.starterKey,
+                attempts: job.status.attempts,
+                failures: job.status.failures,
+                error: job.status.lastError ?? "the server of an attempt has failed",
+                runsOn: due == nil ? job.status.claim?.server : nil,
+                dueInSeconds: due.map { Self.seconds(from: now, to: $0) },
+                isCancelled: job.status.isCancelled
+            )
+        }
+        return ReportPage(rows: rows, total: failingJobs.count, next: rows.count < rest.count ? rows.last?.key : nil)
+    }
+
+    /// Reads one key, with the part of its inbox that follows the first `skipped` messages.
+    package static func key(
+        _ key: String,
+        of kind: String,
+        in cluster: ActorCluster,
+        skipped: Int,
+        limit: Int,
+        timeout: Duration
+    ) async throws -> KeyReport {
+        let actor = try ActorKey(kind: kind, key: key)
+        let found = try await cluster.durableActors.read(timeout) { [parts = cluster.parts] table in
+            let owner = parts.replicaView.content.ownership.membership(epoch: table.map[actor.shard].owner)
+            return (owner: owner?.server, state: table.state(of: actor), inbox: table.inbox(of: actor) ?? Inbox())
+        }
+        let items = [found.inbox.setAside[...], found.inbox.timers[...], found.inbox.mail].joined().dropFirst(skipped)
+        let rows = reports(items.prefix(limit).map { (actor: actor, item: $0) }[...], in: cluster)
+        let state = found.state.map { ReadableJSON(cluster).state($0, of: actor.kind) }
+        let (total, end) = (found.inbox.count, skipped + rows.count)
+        return KeyReport(
+            kind: kind,
+            key: key,
+            owner: found.owner?.rawValue,
+            stateJSON: state?.json,
+            isTyped: state?.isTyped ?? false,
+            revision: found.state.map {
+                var digest = FNV1a()
+                digest.add($0.bytes)
+                return String(digest.value, radix: 16)
+            },
+            inbox: ReportPage(rows: rows, total: total, next: end < total ? "\(end)" : nil)
+        )
+    }
+
+    private static func reports(_ items: ArraySlice<(actor: ActorKey, item: InboxItem)>, in cluster: ActorCluster)
+        -> [MessageReport]
+    {
+        let (readable, now) = (ReadableJSON(cluster), cluster.parts.replicaView.timeOfDay)
+        var (rows, shownBytes) = ([MessageReport](), 0)
+        for (actor, item) in items where shownBytes < pageBytes {
+            let (isShown, isSetAside) = (item.message.count <= shownMessageBytes, !item.reason.isEmpty)
+            shownBytes += item.reason.count + (isShown ? item.message.count : 0)
+            rows.append(
+                MessageReport(
+                    id: item.id,
+                    kind: actor.kind.text,
+                    key: actor.key.text,
+                    place: isSetAside ? .setAside : item.timer == nil ? .waiting : .timer,
+                    messageJSON: isShown ? readable.message(item.message, to: actor.kind) : nil,
+                    bytes: item.message.count,
+                    timer: item.timer?.text,
+                    dueInSeconds: isSetAside || item.due == 0 ? nil : seconds(from: now, to: item.due),
+                    intervalSeconds: item.interval == 0 ? nil : seconds(from: 0, to: item.interval),
+                    failures: item.failures,
+                    reason: isSetAside ? String(decoding: item.reason, as: UTF8.self) : nil
+                )
+            )
+        }
+        return rows
+    }
+
+    /// Rounded to milliseconds.
+    private static func seconds(from start: Microseconds, to end: Microseconds) -> Double {
+        (Double(end / 1000) - Double(start / 1000)) / 1000
+    }
+}
+
+extension KindReport {
+    fileprivate init(_ kind: ClusterName) { self.init(name: kind.text, isJob: kind.isKindOfJob) }
+}
