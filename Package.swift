@@ -10,6 +10,7 @@ let package = Package(
         .library(name: "ConclaveRaft", targets: ["ConclaveRaft", "RaftCore"]),
         .library(name: "ConclaveCluster", targets: ["ConclaveCluster"]),
         .library(name: "ConclaveDistributed", targets: ["ConclaveDistributed"]),
+        .library(name: "ConclaveInspector", targets: ["ConclaveInspector"]),
         .library(name: "ConclaveActorSimulation", targets: ["ConclaveActorSimulation"]),
         .library(name: "ConclaveSimulation", targets: ["ConclaveSimulation"]),
         .executable(name: "conclave", targets: ["ConclaveMain"]),
@@ -97,10 +98,14 @@ let package = Package(
         ),
         // Programs for a simulated actor cluster, with their operators and checkers.
         .target(name: "ConclaveClusterSimulation", dependencies: ["ConclaveCluster", "ConclaveSimulation"]),
-        // The HTML, CSS and JavaScript of the live page, embedded by the C compiler.
-        .target(name: "PageAssets", exclude: ["Web"]),
+        // The HTML, CSS and JavaScript of the live page and the inspector, embedded by the C compiler.
+        .target(name: "PageAssets", exclude: ["Web", "Inspector"]),
         // The HTTP server of both pages.
         .target(name: "ConclaveHTTP", dependencies: ["Conclave", "ConclaveNet"]),
+        .target(
+            name: "ConclaveInspector",
+            dependencies: ["Conclave", "ConclaveCluster", "ConclaveHTTP", "ConclaveNet", "ConclaveText", "PageAssets"]
+        ),
         .target(
             name: "ClusterPage",
             dependencies: [
@@ -166,7 +171,7 @@ let package = Package(
                 "ConclaveAdmin", "ConclaveCheck", "ConclaveClusterSimulation", "ConclaveLauncher", "ConclaveNet",
                 "ConclaveProgram", "ConclaveRaft", "ConclaveRecovery", "ConclaveRedisClient", "ConclaveSimulation",
                 "ConclaveSimulator", "ConclaveStoreNode", "ConclaveText", "ConclaveTorture", "KeyValue", "RaftCore",
-                "RaftLog",
+                "RaftLog", "ConclaveCluster", "ConclaveHTTP", "ConclaveInspector",
             ]
         ),
         .executableTarget(name: "ConclaveMain", dependencies: ["ConclaveCommand"]),
@@ -214,7 +219,7 @@ let package = Package(
         ),
         .executableTarget(
             name: "ConclaveShopDemo",
-            dependencies: ["ConclaveCluster", "DemoSupport"],
+            dependencies: ["ConclaveCluster", "ConclaveInspector", "DemoSupport"],
             path: "Demos/ConclaveShopDemo"
         ),
 
@@ -231,6 +236,7 @@ let package = Package(
             swiftSettings: [.define("HAS_ENCRYPTION")]
         ),
         .executableTarget(name: "JobLoad", dependencies: ["ConclaveCluster"], path: "Tests/Programs/JobLoad"),
+        .executableTarget(name: "CrowdLoad", dependencies: ["ConclaveInspector"], path: "Tests/Programs/CrowdLoad"),
         .executableTarget(name: "Trapping", dependencies: ["Conclave"], path: "Tests/Programs/Trapping"),
         .executableTarget(
             name: "PlantedConclave",
@@ -291,10 +297,14 @@ let package = Package(
                 "ConclaveCommand", "ConclaveFaultProxy", "ConclaveLauncher", "ConclaveNet", "ConclaveProgram",
                 "ConclaveRaft", "ConclaveRecovery", "ConclaveRedisClient", "ConclaveSimulation", "ConclaveSimulator",
                 "ConclaveStoreNode", "ConclaveText", "ConclaveTorture", "KeyValue", "PlantedBugs", "RaftCore",
-                "RaftLog", "SocketTestSupport", "TestSupport", "ClockTestSupport",
+                "RaftLog", "SocketTestSupport", "TestSupport", "ClockTestSupport", "ConclaveInspector",
             ]
         ),
         .testTarget(name: "ClusterPageTests", dependencies: ["ClusterPage", "ConclaveHTTP", "TestSupport"]),
+        .testTarget(
+            name: "ConclaveInspectorTests",
+            dependencies: ["ConclaveInspector", "ConclaveSimulation", "SocketTestSupport", "TestSupport"]
+        ),
         .testTarget(name: "ActorBenchTests", dependencies: ["ActorBench"]),
         .testTarget(name: "ConcurrencyTourTests", dependencies: ["ConcurrencyTour", "Conclave"]),
         .testTarget(

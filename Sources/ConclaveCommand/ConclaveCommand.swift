@@ -76,6 +76,8 @@ package enum ConclaveCommand {
             return try runCheck(options) { StandardStreams.writeOutput($0) }
         case .recover(let options):
             return try await recoverCluster(options, ask: askPerson) { StandardStreams.writeOutput($0) }
+        case .inspect(let options):
+            StandardStreams.writeOutput(try await runInspect(options))
         case .admin(let options):
             return try runAdmin(options) { StandardStreams.writeOutput($0) }
         }

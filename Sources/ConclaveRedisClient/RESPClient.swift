@@ -67,14 +67,23 @@ package struct RESPClient: ~Copyable {
         return connection
     }
 
-    private static func connect(host: String, port: UInt16, patienceSeconds: Int) throws(CommandFailure) -> Int32 {
+    /// Returns a blocking socket, which the caller must close. An error ends with `advice`.
+    package static func connect(
+        host: String,
+        port: UInt16,
+        patienceSeconds: Int,
+        advice: String = "Start a cluster with 'conclave cluster', or pass the port of a running server: -p PORT"
+    ) throws(CommandFailure) -> Int32 {
+        func unreachable(_ reason: String) -> CommandFailure {
+            CommandFailure(code: .unavailable, message: "cannot connect to \(host):\(port): \(reason). \(advice)")
+        }
         var hints = addrinfo()
         hints.ai_family = AF_UNSPEC
         hints.ai_socktype = streamSocketType
         var found: UnsafeMutablePointer<addrinfo>?
         let result = getaddrinfo(host, String(port), &hints, &found)
         guard result == 0, let found else {
-            throw unreachable(host, port, String(cString: gai_strerror(result)))
+            throw unreachable(String(cString: gai_strerror(result)))
         }
         defer { freeaddrinfo(found) }
         let addresses = sequence(first: found, next: \.pointee.ai_next).map(\.pointee)
@@ -82,17 +91,7 @@ package struct RESPClient: ~Copyable {
         if let descriptor = attempts.connect(toAnyOf: addresses, within: .seconds(patienceSeconds)) {
             return descriptor
         }
-        throw unreachable(host, port, errorText(attempts.fault))
-    }
-
-    private static func unreachable(_ host: String, _ port: UInt16, _ reason: String) -> CommandFailure {
-        CommandFailure(
-            code: .unavailable,
-            message: """
-                cannot connect to \(host):\(port): \(reason). Start a cluster with 'conclave cluster', or pass the port \
-                of a running server: -p PORT
-                """
-        )
+        throw unreachable(errorText(attempts.fault))
     }
 
     /// Sends a command and waits for its reply. Push messages are skipped.

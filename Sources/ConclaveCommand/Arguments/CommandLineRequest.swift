@@ -21,6 +21,7 @@ enum CommandLineRequest: Equatable {
     case check(CheckOptions)
     case admin(AdminOptions)
     case recover(RecoverOptions)
+    case inspect(InspectOptions)
 
     /// Parses the arguments after the program name.
     init(arguments: [String]) throws(UsageError) {
@@ -44,6 +45,7 @@ enum CommandLineRequest: Equatable {
         switch self {
         case .client(let options): options.warning
         case .admin(let options): options.warning
+        case .inspect(let options): options.warning
         case .simulate(let options) where options.plantsBugs && (options.plan ?? options.scenario) != nil:
             "--planted reads neither --plan nor --scenario"
         case .simulate(let options) where options.scenario != nil && options.plan != nil:
@@ -57,7 +59,7 @@ enum CommandLineRequest: Equatable {
         switch self {
         case .cluster, .node: code
         // A script must still learn that a change was refused, or may have been made.
-        case .client, .admin: code == .success ? .ioError : code
+        case .client, .admin, .inspect: code == .success ? .ioError : code
         default: .ioError
         }
     }
@@ -84,6 +86,7 @@ enum CommandLineRequest: Equatable {
         case .sim: .simulate(try SimulateOptions(scanned))
         case .torture: .torture(try TortureOptions(scanned))
         case .check: .check(try CheckOptions(scanned))
+        case .inspect: .inspect(try InspectOptions(scanned))
         case .recover:
             .recover(
                 RecoverOptions(dataDirectory: try scanned.required("--data"), isConfirmed: scanned.has("--yes"))

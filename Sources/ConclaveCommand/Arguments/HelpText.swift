@@ -47,6 +47,7 @@ enum HelpText {
         case .remove, .promote, .demote, .transfer: orderNotes
         case .snapshot: snapshotNotes
         case .recover: recoverNotes
+        case .inspect: InspectOptions.notes
         }
     }
 

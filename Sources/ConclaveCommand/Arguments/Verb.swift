@@ -22,6 +22,7 @@ enum Verb: String, CaseIterable {
     case health
     case hash
     case recover
+    case inspect
 
     var summary: String {
         switch self {
@@ -43,6 +44,7 @@ enum Verb: String, CaseIterable {
         case .health: "check whether all servers are healthy"
         case .hash: "check whether all servers have the same data"
         case .recover: "start a new cluster from one server's data after a majority is lost"
+        case .inspect: "show the actors, servers and durable state of a program that has started an inspector"
         }
     }
 
@@ -63,6 +65,7 @@ enum Verb: String, CaseIterable {
         case .remove, .promote, .demote: "conclave \(rawValue) ID [options]"
         case .transfer: "conclave transfer [ID] [options]"
         case .recover: "conclave recover --data DIR [--yes]"
+        case .inspect: "conclave inspect [WHAT] [options]"
         case .snapshot: "conclave snapshot [save FILE] [options]"
         case .status, .members, .health, .hash: "conclave \(rawValue) [options]"
         }
@@ -78,6 +81,7 @@ enum Verb: String, CaseIterable {
         case .torture: TortureOptions.specifications + [help]
         case .check: CheckOptions.specifications + [help]
         case .recover: Self.recoverOptions + [help]
+        case .inspect: InspectOptions.specifications + [help]
         case .add: [OptionSpec(name: "--learner", help: "no vote until it is promoted")] + Self.adminOptions + [help]
         case .status:
             [OptionSpec(name: "--watch", help: "refresh every second, until Ctrl-C")] + Self.adminOptions + [help]

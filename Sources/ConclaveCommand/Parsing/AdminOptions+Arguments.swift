@@ -70,7 +70,7 @@ extension AdminAction {
             }
             self = .change(words)
         case .transfer: self = .transfer(to: words.isEmpty ? nil : try id(0))
-        case .cluster, .node, .client, .sim, .torture, .check, .recover:
+        case .cluster, .node, .client, .sim, .torture, .check, .recover, .inspect:
             preconditionFailure("'\(verb.rawValue)' is not an administrative command")
         }
     }

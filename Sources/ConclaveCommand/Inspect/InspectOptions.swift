@@ -1,0 +1,132 @@
+import ConclaveHTTP
+import ConclaveNet
+import ConclaveStoreNode
+
+/// The arguments of `conclave inspect`.
+struct InspectOptions: Equatable {
+    enum Action: Equatable {
+        case overview
+        case actors(under: String?)
+        case cluster
+        case kinds
+        case keys(kind: String, prefix: String?)
+        case show(kind: String, key: String)
+        case setAside
+        case jobs
+        case retry(Int)
+        case discard(Int)
+        case retryJob(kind: String, key: String)
+        case cancelJob(kind: String, key: String)
+    }
+
+    let action: Action
+    let address: HostAddress
+    let password: Secret?
+    let warning: String?
+    let json: Bool
+    let after: String?
+    let limit: Int?
+
+    static let specifications = [
+        OptionSpec(name: "--port", short: "-p", placeholder: "PORT", help: "the inspector's port (default 7080)"),
+        OptionSpec(name: "--host", placeholder: "HOST", help: "name or address to ask (default 127.0.0.1)"),
+        OptionSpec(name: "--password-file", placeholder: "FILE", help: "file with the inspector's password"),
+        OptionSpec(name: "--limit", placeholder: "N", help: "rows of a page, 1 to 1000 (default 100)"),
+        OptionSpec(name: "--after", placeholder: "NEXT", help: "continue a list; the previous page names NEXT"),
+        OptionSpec(name: "--json", help: "print the inspector's JSON"),
+    ]
+
+    static let notes = """
+        Asks a program that has called Inspector.start. WHAT is one of:
+
+          (nothing)             a summary, and what needs you
+          actors [ID]           the supervision tree, or the part below one actor
+          cluster               servers, the leader and singletons
+          kinds                 the kinds of durable actors and jobs, and each server's share of the keys
+          keys KIND [PREFIX]    the keys of a kind
+          show KIND KEY         the state, timers and inbox of one key
+          set-aside             messages that failed too often
+          jobs                  jobs with three or more failed attempts
+          retry ID              put a message back into its inbox
+          discard ID            remove a message for good
+          retry KIND KEY        end a job's pause
+          cancel KIND KEY       cancel a job
+
+        The last four need 'allowsChanges: true'. Put -- before a key that begins with a dash.
+
+        Exit codes: 0 done, 1 refused, with the reason, 4 a change may or may not have been made, 69 no inspector
+        answers, or its server has no majority.
+        """
+
+    init(_ arguments: ScannedArguments) throws(UsageError) {
+        action = try Self.action(arguments.words)
+        let port = UInt16(try arguments.integer("--port", in: portRange) ?? 7080)
+        let host = try arguments.host("--host")
+        address = host?.with(port: port) ?? HostAddress(.loopback(port: port))
+        let passwordFile = try SecretFile("--password-file", in: arguments)
+        (password, warning) = (passwordFile?.secret, passwordFile?.warning)
+        (json, after) = (arguments.has("--json"), arguments.values["--after"])
+        limit = try arguments.integer("--limit", in: 1...1000)
+        if let option = ["--after", "--limit"].first(where: arguments.has), !isPaged {
+            throw UsageError(message: "\(option) is for actors, keys, show, set-aside and jobs", verb: .inspect)
+        }
+    }
+
+    private static func action(_ words: [String]) throws(UsageError) -> Action {
+        guard let first = words.first else { return .overview }
+        let rest = Array(words.dropFirst())
+        func id() throws(UsageError) -> Int {
+            try parseInteger(rest[0], in: 1...Int.max, what: "the id", verb: .inspect)
+        }
+        switch (first, rest.count) {
+        case ("actors", 0...1): return .actors(under: rest.first)
+        case ("cluster", 0): return .cluster
+        case ("kinds", 0): return .kinds
+        case ("keys", 1...2): return .keys(kind: rest[0], prefix: rest.dropFirst().first)
+        case ("show", 2): return .show(kind: rest[0], key: rest[1])
+        case ("set-aside", 0): return .setAside
+        case ("jobs", 0): return .jobs
+        case ("retry", 1): return .retry(try id())
+        case ("discard", 1): return .discard(try id())
+        case ("retry", 2): return .retryJob(kind: rest[0], key: rest[1])
+        case ("cancel", 2): return .cancelJob(kind: rest[0], key: rest[1])
+        default:
+            let known = [
+                "actors", "cluster", "kinds", "keys", "show", "set-aside", "jobs", "retry", "discard", "cancel",
+            ]
+            if known.contains(first) {
+                throw UsageError(message: "wrong number of arguments for '\(first)'", verb: .inspect)
+            }
+            let hint = closestSpelling(to: first, among: known).map { "did you mean '\($0)'?" }
+            let choice = "choose one of: \(known.joined(separator: ", "))"
+            throw UsageError(message: "'inspect' has no '\(first)'; \(hint ?? choice)", verb: .inspect)
+        }
+    }
+
+    private var isPaged: Bool {
+        switch action {
+        case .actors, .keys, .show, .setAside, .jobs: true
+        default: false
+        }
+    }
+
+    /// The request's path and query.
+    var target: String {
+        let (path, parameters): (String, KeyValuePairs<String, String?>) =
+            switch action {
+            case .overview, .cluster: ("status", [:])
+            case .actors(let id): ("actors", ["under": id, "depth": "8"])
+            case .kinds: ("kinds", [:])
+            case .keys(let kind, let prefix): ("keys", ["kind": kind, "prefix": prefix])
+            case .show(let kind, let key): ("key", ["kind": kind, "key": key])
+            case .setAside: ("set-aside", [:])
+            case .jobs: ("jobs", [:])
+            case .retry(let id): ("retry", ["id": "\(id)"])
+            case .discard(let id): ("discard", ["id": "\(id)"])
+            case .retryJob(let kind, let key): ("retry-job", ["kind": kind, "key": key])
+            case .cancelJob(let kind, let key): ("cancel-job", ["kind": kind, "key": key])
+            }
+        let page = HTTPQuery.text(["after": after, "limit": limit?.description])
+        return "/api/\(path)?" + [HTTPQuery.text(parameters), page].filter { !$0.isEmpty }.joined(separator: "&")
+    }
+}

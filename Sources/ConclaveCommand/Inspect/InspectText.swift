@@ -1,0 +1,147 @@
+import ConclaveAdmin
+import ConclaveCluster
+import ConclaveInspector
+import ConclaveText
+
+/// An inspector's reports for a terminal. `AdminTable` escapes its cells; other text is escaped here.
+enum InspectText {
+    static func overview(_ status: StatusReport, _ tree: TreeReport, _ kinds: [KindReport]) -> String {
+        var text = "\(status.system.printable): " + summary(tree)
+        text += "\(status.restarts) restarts, \(status.failures) failures, \(status.deadLetters) dead letters\n"
+        text += urgent(tree)
+        guard let report = status.cluster else { return text }
+        text += "\n" + cluster(report)
+        if !kinds.isEmpty { text += "\n" + self.kinds(ReportPage(rows: kinds)) }
+        if kinds.contains(where: { $0.setAside > 0 }) {
+            text += "\nMessages were set aside: conclave inspect set-aside\n"
+        }
+        if kinds.contains(where: { $0.failingJobs > 0 }) { text += "\nJobs are failing: conclave inspect jobs\n" }
+        return text
+    }
+
+    // MARK: Actors
+
+    static func actors(_ tree: TreeReport) -> String {
+        var rows = [cells(tree.top, name: tree.top.path)]
+        func add(below actor: ActorReport, indent: String, omitted: Int) {
+            for (index, child) in actor.children.enumerated() {
+                let isLast = index == actor.children.count - 1 && omitted <= 0
+                rows.append(cells(child, name: indent + (isLast ? "└─ " : "├─ ") + child.name))
+                add(
+                    below: child,
+                    indent: indent + (isLast ? "   " : "│  "),
+                    omitted: child.childCount &- child.children.count
+                )
+            }
+            guard omitted > 0 else { return }
+            rows.append(["\(indent)└─ \(omitted) more", "", "", "", "", "", "conclave inspect actors \(actor.id)"])
+        }
+        add(below: tree.top, indent: "", omitted: 0)
+        return summary(tree) + urgent(tree) + "\n" + AdminTable(actorColumns, rows).text + more(tree.next)
+    }
+
+    private static let actorColumns = ["actor", "id", "mailbox", "messages/s", "restarts", "state", "type"]
+
+    private static func cells(_ actor: ActorReport, name: String) -> [String] {
+        let mailbox = (actor.mailbox?.description ?? "?") + (actor.capacity.map { " of \($0)" } ?? "")
+        let state = actor.isStuck ? "STUCK for \(time(actor.busySeconds ?? 0))" : actor.state
+        return [
+            name, actor.id, mailbox, actor.messagesPerSecond.map(whole) ?? "?", "\(actor.restarts)", state, actor.type,
+        ]
+    }
+
+    private static func summary(_ tree: TreeReport) -> String {
+        let totals = tree.totals
+        return "\(tree.isTruncated ? "more than " : "")\(totals.actors) actors, \(totals.stuck) stuck, "
+            + "\(totals.mailbox) messages waiting, \(whole(totals.messagesPerSecond)) messages/s\n"
+    }
+
+    private static func urgent(_ tree: TreeReport) -> String {
+        tree.urgent.isEmpty ? "" : "\n" + AdminTable(actorColumns, tree.urgent.map { cells($0, name: $0.path) }).text
+    }
+
+    // MARK: The cluster
+
+    static func cluster(_ cluster: StatusReport.Cluster) -> String {
+        let leader = cluster.leader.map { "server \($0) leads" } ?? "no leader is known"
+        var text = "server \(cluster.id) has \(cluster.hasMajority ? "a" : "NO") majority; \(leader)\n\n"
+        let servers = cluster.servers.map { server in
+            let role = server.id == cluster.leader ? "leader" : server.isVoter ? "voter" : "learner"
+            let state = [server.isActive ? "active" : "NOT active", server.isConnected ? "connected" : "NOT connected"]
+            return [
+                "\(server.id)", role, state.joined(separator: ", "), "\(server.messagesSent)",
+                "\(server.messagesReceived)",
+            ]
+        }
+        text += AdminTable(["server", "role", "state", "sent", "received"], servers).text
+        let singletons = cluster.singletons.map { [$0.name, $0.server?.description ?? "none", "\($0.token)"] }
+        return text + (singletons.isEmpty ? "" : "\n" + AdminTable(["singleton", "server", "token"], singletons).text)
+    }
+
+    static func kinds(_ page: ReportPage<KindReport>) -> String {
+        let rows = page.rows.map { kind in
+            let shares = kind.shares.map { "\($0.server): \($0.keys)" }.joined(separator: ", ")
+            return [kind.name] + [kind.keys, kind.waiting, kind.timers, kind.setAside].map(\.description)
+                + [kind.isJob ? "\(kind.failingJobs)" : "", shares.isEmpty ? "NO server hosts it" : shares]
+        }
+        return AdminTable(["kind", "keys", "waiting", "timers", "set aside", "failing", "keys by server"], rows).text
+    }
+
+    // MARK: Durable actors
+
+    static func keys(_ page: ReportPage<String>) -> String {
+        page.rows.map { $0.printable + "\n" }.joined() + more(page.next)
+    }
+
+    static func key(_ report: KeyReport) -> String {
+        let place = report.owner.map { "on server \($0)" } ?? "on no server"
+        var text = "\(report.kind.printable) \(report.key.jsonQuoted) \(place)\n"
+        text += (report.stateJSON?.printable ?? "no stored state") + "\n"
+        if report.stateJSON != nil, !report.isTyped {
+            text += "(as stored: this server has no type that reads all of it)\n"
+        }
+        guard !report.inbox.rows.isEmpty else { return text }
+        let rows = report.inbox.rows.map { item in
+            let place = item.place == .setAside ? "set aside" : item.timer.map { "timer \($0)" } ?? "waiting"
+            let due = (item.dueInSeconds.map(due) ?? "") + (item.intervalSeconds.map { ", every \(time($0))" } ?? "")
+            return ["\(item.id)", place, due, "\(item.failures)", message(item), item.reason ?? ""]
+        }
+        return text + "\n" + AdminTable(["id", "inbox", "due", "failures", "message", "error"], rows).text
+            + more(report.inbox.next)
+    }
+
+    static func setAside(_ page: ReportPage<MessageReport>) -> String {
+        guard !page.rows.isEmpty else { return "no message is set aside\n" }
+        let rows = page.rows.map { ["\($0.id)", $0.kind, $0.key, message($0), $0.reason ?? ""] }
+        return AdminTable(["id", "kind", "key", "message", "error"], rows).text + more(page.next)
+    }
+
+    static func jobs(_ page: ReportPage<JobFailureReport>) -> String {
+        guard !page.rows.isEmpty else { return "no job is failing\n" }
+        let rows = page.rows.map { job in
+            let next = job.runsOn.map { "runs on server \($0)" } ?? job.dueInSeconds.map(due) ?? ""
+            let starter = "\(job.starterKind) \(job.starterKey)"
+            return [job.kind, job.key, starter, "\(job.attempts)", job.isCancelled ? "cancelled" : next, job.error]
+        }
+        return AdminTable(["kind", "key", "started by", "attempts", "next", "error"], rows).text + more(page.next)
+    }
+
+    private static func message(_ item: MessageReport) -> String { item.messageJSON ?? "(\(item.bytes) bytes)" }
+
+    /// Quotes the value for a shell. Only the form `$'…'` turns escapes back into control characters.
+    private static func more(_ next: String?) -> String {
+        guard let next else { return "" }
+        let escaped = next.unicodeScalars.map { $0 == "\\" || $0 == "'" ? "\\\($0)" : String($0).printable }.joined()
+        return "\nFor the next page, add --after=\(escaped == next ? "" : "$")'\(escaped)'\n"
+    }
+
+    private static func due(_ seconds: Double) -> String { seconds > 0 ? "in \(time(seconds))" : "now" }
+
+    private static func time(_ seconds: Double) -> String {
+        let units = [(86_400.0, "d"), (3600, "h"), (60, "min")]
+        let (size, unit) = units.first { seconds >= 2 * $0.0 } ?? (1, "s")
+        return "\(whole(seconds / size)) \(unit)"
+    }
+
+    private static func whole(_ number: Double) -> String { Int(exactly: number.rounded())?.description ?? "\(number)" }
+}

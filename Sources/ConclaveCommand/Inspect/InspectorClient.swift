@@ -1,0 +1,103 @@
+import ConclaveNet
+import ConclaveProgram
+import ConclaveRedisClient
+import ConclaveText
+
+#if canImport(FoundationEssentials)
+    import FoundationEssentials
+#else
+    import Foundation
+#endif
+#if canImport(Glibc)
+    import Glibc
+#else
+    import Darwin
+#endif
+
+/// Sends one blocking request at a time to an inspector.
+struct InspectorClient {
+    /// Above the inspector's own limits.
+    private static let maximumResponseBytes = 16 << 20
+    private static let patienceSeconds = 15
+    private static let advice = "Pass the port that the program has given to Inspector.start: -p PORT"
+
+    let address: HostAddress
+    let password: Secret?
+
+    /// Returns the value and its JSON.
+    func ask<Value: Decodable>(_ target: String, for type: Value.Type, isChange: Bool = false) throws(CommandFailure)
+        -> (value: Value, json: String)
+    {
+        var lines = ["\(isChange ? "POST" : "GET") \(target) HTTP/1.1", "Host: \(address)"]
+        if let password {
+            lines.append("Authorization: Basic " + Data("conclave:".utf8 + password.revealed).base64EncodedString())
+        }
+        let response = try exchange(Array((lines + ["", ""]).joined(separator: "\r\n").utf8), isChange: isChange)
+        return try Self.decode(response, as: type, isChange: isChange)
+    }
+
+    static func decode<Value: Decodable>(_ response: [UInt8], as type: Value.Type, isChange: Bool)
+        throws(CommandFailure) -> (value: Value, json: String)
+    {
+        let lost = isChange ? ExitCode.unknownOutcome : .unavailable
+        let stranger = CommandFailure(code: lost, message: "the answer is incomplete, or not an inspector's. \(advice)")
+        guard response.starts(with: "HTTP/1.".utf8), let gap = response.firstRange(of: Array("\r\n\r\n".utf8)),
+            let status = Int(String(decoding: response.dropFirst(9).prefix(3), as: UTF8.self))
+        else { throw stranger }
+        let body = response[gap.upperBound...]
+        let text = String(decoding: body, as: UTF8.self)
+        if status == 200 {
+            guard let value = try? JSONDecoder().decode(type, from: Data(body)) else { throw stranger }
+            return (value, text)
+        }
+        let reason = text.trimmed.printable(limitBytes: 1200)
+        switch status {
+        case 401:
+            throw CommandFailure(
+                code: .errorReply,
+                message: "the password is missing or wrong: pass --password-file FILE"
+            )
+        // The store's page has the same default port.
+        case 404 where reason.hasPrefix("This path"):
+            throw CommandFailure(code: .unavailable, message: stranger.message)
+        case 400..<500: throw CommandFailure(code: .errorReply, message: reason)
+        case 503: throw CommandFailure(code: .unavailable, message: reason)
+        default: throw CommandFailure(code: lost, message: reason)
+        }
+    }
+
+    /// Reads until the inspector closes the connection.
+    private func exchange(_ request: [UInt8], isChange: Bool) throws(CommandFailure) -> [UInt8] {
+        let seconds = Self.patienceSeconds
+        let descriptor = try RESPClient.connect(
+            host: address.host,
+            port: address.port,
+            patienceSeconds: seconds,
+            advice: Self.advice
+        )
+        defer { close(descriptor) }
+        var patience = timeval(tv_sec: seconds, tv_usec: 0)
+        for option in [SO_RCVTIMEO, SO_SNDTIMEO] {
+            setsockopt(descriptor, SOL_SOCKET, option, &patience, socklen_t(MemoryLayout<timeval>.size))
+        }
+        guard request.withUnsafeBytes({ writeFully($0.baseAddress, count: $0.count, to: descriptor) }) else {
+            throw CommandFailure(code: .unavailable, message: "the connection failed: \(errorText(errno))")
+        }
+        var (response, chunk) = ([UInt8](), [UInt8](repeating: 0, count: 64 << 10))
+        while true {
+            let count = chunk.withUnsafeMutableBytes { read(descriptor, $0.baseAddress, $0.count) }
+            let fault = errno
+            if count == 0 { return response }
+            if count < 0, fault == EINTR { continue }
+            guard count > 0, response.count + count <= Self.maximumResponseBytes else {
+                let reason =
+                    count > 0
+                    ? "the answer has more than \(Self.maximumResponseBytes) bytes"
+                    : fault == EAGAIN ? "no answer within \(seconds) s" : "the connection failed: \(errorText(fault))"
+                guard isChange else { throw CommandFailure(code: .unavailable, message: reason) }
+                throw CommandFailure(code: .unknownOutcome, message: "\(reason). The change may have been made")
+            }
+            response += chunk[..<count]
+        }
+    }
+}

@@ -1,0 +1,50 @@
+import ConclaveCluster
+import ConclaveInspector
+import ConclaveProgram
+
+/// Returns the output of `conclave inspect`.
+func runInspect(_ options: InspectOptions) async throws -> String {
+    let client = InspectorClient(address: options.address, password: options.password)
+    func show<Report: Decodable>(isChange: Bool = false, _ text: (Report) throws -> String) throws -> String {
+        let (report, json) = try client.ask(options.target, for: Report.self, isChange: isChange)
+        return options.json ? json : try text(report)
+    }
+    func change(_ text: String) throws -> String { try show(isChange: true) { (_: [String: Bool]) in text + "\n" } }
+    /// Rates and stuck handlers follow from two scans.
+    func prepareRates() async throws {
+        let tree = try client.ask("/api/actors?depth=1&limit=1", for: TreeReport.self).value
+        if !tree.hasRates { try await Task.sleep(for: .seconds(min(max(tree.refreshSeconds, 0), 30))) }
+    }
+    switch options.action {
+    case .overview:
+        if !options.json { try await prepareRates() }
+        return try show { (status: StatusReport) in
+            let tree = try client.ask("/api/actors?depth=1&limit=1", for: TreeReport.self).value
+            let isReadable = status.cluster?.hasMajority == true
+            let kinds = isReadable ? try client.ask("/api/kinds", for: ReportPage<KindReport>.self).value.rows : []
+            return InspectText.overview(status, tree, kinds)
+        }
+    case .actors:
+        try await prepareRates()
+        return try show(InspectText.actors)
+    case .cluster:
+        return try show { (status: StatusReport) in
+            guard let cluster = status.cluster else {
+                throw CommandFailure(
+                    code: .errorReply,
+                    message: "this inspector has no cluster. Pass one to Inspector.start"
+                )
+            }
+            return InspectText.cluster(cluster)
+        }
+    case .kinds: return try show(InspectText.kinds)
+    case .keys: return try show(InspectText.keys)
+    case .show: return try show(InspectText.key)
+    case .setAside: return try show(InspectText.setAside)
+    case .jobs: return try show(InspectText.jobs)
+    case .retry(let id): return try change("message \(id) is back in its inbox")
+    case .discard(let id): return try change("message \(id) is discarded")
+    case .retryJob: return try change("the job's pause has ended, unless it waits for a failed server")
+    case .cancelJob: return try change("the job is cancelled; an attempt that runs may still succeed")
+    }
+}

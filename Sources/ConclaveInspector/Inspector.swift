@@ -1,0 +1,61 @@
+public import Conclave
+public import ConclaveCluster
+import ConclaveHTTP
+public import ConclaveNet
+
+/// Shows a running program to its operator: as a live page, as JSON, and as metrics.
+///
+///     let inspector = try Inspector.start(on: .loopback(port: 7080), in: system, cluster: cluster)
+///     print("The inspector is at \(inspector.url)")
+///
+/// It does no work between requests.
+public struct Inspector: Sendable {
+    /// Enough for a state of 256 KiB and a page of messages, even if JSON must escape each byte twice.
+    private static let outputLimitBytes = 8 << 20
+
+    /// Where it listens, with the port that the kernel has chosen for port 0.
+    public let address: SocketAddress
+    private let supervisor: ActorRef<Never>
+
+    /// The page's address, such as `http://127.0.0.1:7080/`.
+    public var url: String { "http://\(address)/" }
+
+    /// Starts the inspector's actors, below a supervisor named `inspector`. They run until `stop` or the shutdown.
+    ///
+    /// - Parameters:
+    ///   - address: where to listen.
+    ///   - system: the actors to show.
+    ///   - cluster: the servers and durable actors to show, if the system has a cluster.
+    ///   - password: required in every request except `/livez` and `/readyz`. HTTP does not encrypt it.
+    ///   - allowsChanges: whether viewers may retry and discard messages that were set aside, and retry and cancel
+    ///     jobs.
+    /// - Throws: `ClusterError` with `invalid` if the address is neither 127.0.0.1 nor ::1 and there is no password;
+    ///   `SocketError` if the port cannot be used; `SpawnError` if the system has an inspector or has ended.
+    @discardableResult
+    public static func start(
+        on address: SocketAddress,
+        in system: ActorSystem,
+        cluster: ActorCluster? = nil,
+        password: Secret? = nil,
+        allowsChanges: Bool = false
+    ) throws -> Inspector {
+        guard address.isLoopback || password != nil else {
+            throw ClusterError(.invalid, "an inspector on \(address) needs a password. Pass one, or use 127.0.0.1")
+        }
+        let socket = try Socket.listen(on: address)
+        let (supervisor, _) = try system.spawnSupervisor("inspector") { context in
+            let program = try InspectedProgram(cluster: cluster, allowsChanges: allowsChanges, under: context)
+            let service = InspectorService(program: program, password: password)
+            try context.spawn("http", options: .permanent) {
+                HTTPConnection.listener(on: socket, outputLimitBytes: outputLimitBytes, service: service)
+            }
+        }
+        return Inspector(address: socket.localAddress ?? address, supervisor: supervisor)
+    }
+
+    /// Ends all connections, and stops the inspector's actors. The rest of the program continues.
+    public func stop() async {
+        supervisor.stop()
+        _ = await supervisor.terminatedRegardless()
+    }
+}

@@ -1,0 +1,54 @@
+import ConclaveCluster
+import ConclaveText
+
+/// Metrics in the text format of Prometheus, version 0.0.4. None of them needs a snapshot of the actors.
+struct InspectorMetrics {
+    private(set) var text = ""
+
+    /// - Parameter kinds: empty without a majority.
+    init(_ status: StatusReport, kinds: [KindReport]) {
+        add("dead_letters_total", "Messages that no actor received.", status.deadLetters)
+        add("actor_failures_total", "Handlers and starts that threw.", status.failures)
+        add("actor_restarts_total", "Restarts of actors.", status.restarts)
+        add("mailbox_overflows_total", "Messages that found a bounded mailbox full.", status.overflows)
+        add("late_replies_total", "Replies that came after their ask was over.", status.lateReplies)
+        guard let cluster = status.cluster else { return }
+        add("cluster_has_majority", "Whether the server reaches a majority.", cluster.hasMajority ? 1 : 0)
+        add("cluster_is_leader", "Whether the server leads.", cluster.leader == cluster.id ? 1 : 0)
+        add("cluster_servers", "Servers of the cluster.", cluster.servers.count)
+        add("cluster_voters", "Servers that vote.", cluster.servers.count(where: \.isVoter))
+        add("cluster_active_servers", "Servers that may own names and keys.", cluster.servers.count(where: \.isActive))
+        add("cluster_names", "Registered names.", cluster.names)
+        let (turns, attempts) = (cluster.turns, cluster.jobAttempts)
+        add("turns_total", "Turns of durable actors on this server.", turns.mapValues(\.total))
+        add("turn_failures_total", "Turns that failed on this server.", turns.mapValues(\.failed))
+        add("job_attempts_total", "Attempts of jobs on this server.", attempts.mapValues(\.total))
+        add("job_attempt_failures_total", "Attempts that failed on this server.", attempts.mapValues(\.failed))
+        func byKind(_ kinds: [KindReport], _ value: (KindReport) -> Int) -> [String: Int] {
+            Dictionary(kinds.map { ($0.name, value($0)) }, uniquingKeysWith: +)
+        }
+        add("durable_keys", "Keys with state in the whole cluster.", byKind(kinds, \.keys))
+        add("durable_waiting_messages", "Sends that wait in inboxes.", byKind(kinds, \.waiting))
+        add("durable_set_aside_messages", "Messages that were set aside.", byKind(kinds, \.setAside))
+        add("failing_jobs", "Jobs with three or more failed attempts.", byKind(kinds.filter(\.isJob), \.failingJobs))
+    }
+
+    private mutating func add(_ name: String, _ help: String, _ value: Int) {
+        begin(name, help)
+        text += "conclave_\(name) \(value)\n"
+    }
+
+    private mutating func add(_ name: String, _ help: String, _ values: [String: Int]) {
+        guard !values.isEmpty else { return }
+        begin(name, help)
+        for (kind, value) in values.sorted(by: { $0.key < $1.key }) {
+            // After `printable`, only quotes and backslashes are left to escape, as in JSON.
+            text += "conclave_\(name){kind=\(kind.printable.jsonQuoted)} \(value)\n"
+        }
+    }
+
+    private mutating func begin(_ name: String, _ help: String) {
+        let type = name.hasSuffix("_total") ? "counter" : "gauge"
+        text += "# HELP conclave_\(name) \(help)\n# TYPE conclave_\(name) \(type)\n"
+    }
+}

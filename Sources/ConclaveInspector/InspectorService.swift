@@ -1,0 +1,106 @@
+import Conclave
+import ConclaveCluster
+import ConclaveHTTP
+import ConclaveNet
+import PageAssets
+
+/// Maps a request to its response.
+struct InspectorService: HTTPService {
+    let program: InspectedProgram
+    let password: Secret?
+
+    func answer(_ request: HTTPRequest, isFromLoopback: Bool, to client: HTTPConnection.Client) throws(HTTPRefusal)
+        -> HTTPConnection.Answer
+    {
+        let question = try Question(
+            request,
+            isFromLoopback: isFromLoopback,
+            password: password,
+            allowsChanges: program.allowsChanges
+        )
+        if let response = program.immediateResponse(to: question) { return .now(response) }
+        return .task { await program.response(to: question) }
+    }
+}
+
+/// What an allowed request asks for.
+enum Question: Equatable, Sendable {
+    static let maximumRows = 1000
+
+    case file(HTTPResponse)
+    case readiness
+    case metrics
+    case status
+    case actors(ActorTree.Selection)
+    case kinds
+    case keys(kind: String, prefix: String, after: String?, limit: Int)
+    case key(String, kind: String, skipped: Int, limit: Int)
+    case setAside(after: UInt64, limit: Int)
+    case jobs(after: String, limit: Int)
+    case retry(UInt64)
+    case discard(UInt64)
+    case intervene(JobIntervention, key: String, kind: String)
+
+    init(_ request: HTTPRequest, isFromLoopback: Bool, password: Secret?, allowsChanges: Bool) throws(HTTPRefusal) {
+        try request.checkAccess(isFromLoopback: isFromLoopback, password: password, otherwise: .needsPassword)
+        guard ["/api/retry", "/api/discard", "/api/retry-job", "/api/cancel-job"].contains(request.path) else {
+            self = try Self.reading(request)
+            try request.require(.get)
+            return
+        }
+        try request.require(.post)
+        guard allowsChanges else { throw .readOnly }
+        if request.path.hasSuffix("-job") {
+            let query = try HTTPQuery(request.query, allowed: ["kind", "key"])
+            let (key, kind) = (try query.required("key"), try query.required("kind"))
+            self = .intervene(request.path == "/api/retry-job" ? .retry : .cancel, key: key, kind: kind)
+        } else {
+            guard let id = try HTTPQuery(request.query, allowed: ["id"]).number("id", in: 1...Int.max) else {
+                throw .badRequest("The parameter 'id' is missing.")
+            }
+            self = request.path == "/api/retry" ? .retry(UInt64(id)) : .discard(UInt64(id))
+        }
+    }
+
+    private static func reading(_ request: HTTPRequest) throws(HTTPRefusal) -> Self {
+        func page(_ others: String...) throws(HTTPRefusal) -> (query: HTTPQuery, limit: Int) {
+            let query = try HTTPQuery(request.query, allowed: others + ["after", "limit"])
+            return (query, try query.number("limit", in: 1...maximumRows) ?? 100)
+        }
+        switch request.path {
+        case "/livez": return .file(.ok)
+        case "/readyz": return .readiness
+        case "/metrics": return .metrics
+        case "/api/status", "/api/kinds":
+            _ = try HTTPQuery(request.query, allowed: [])
+            return request.path == "/api/status" ? .status : .kinds
+        case "/api/actors":
+            let (query, limit) = try page("under", "depth", "toggled")
+            return .actors(try ActorTree.Selection(query, limit: limit))
+        case "/api/keys":
+            let (query, limit) = try page("kind", "prefix")
+            let kind = try query.required("kind")
+            return .keys(kind: kind, prefix: query["prefix"] ?? "", after: query["after"], limit: limit)
+        case "/api/key":
+            let (query, limit) = try page("kind", "key")
+            let skipped = try query.number("after", in: 0...Int(Int32.max)) ?? 0
+            return .key(try query.required("key"), kind: try query.required("kind"), skipped: skipped, limit: limit)
+        case "/api/set-aside":
+            let (query, limit) = try page()
+            return .setAside(after: UInt64(try query.number("after", in: 0...Int.max) ?? 0), limit: limit)
+        case "/api/jobs":
+            let (query, limit) = try page()
+            return .jobs(after: query["after"] ?? "", limit: limit)
+        default:
+            // SAFETY: the pointer is to a constant that ends with a zero byte.
+            guard let text = conclave_inspector_asset(request.path) else { throw .unknownPath }
+            return .file(HTTPResponse(file: request.path, text: text))
+        }
+    }
+}
+
+extension HTTPRefusal {
+    static let needsPassword = unauthorized("Send the inspector's password, with any user name.")
+    static let readOnly = forbidden("This inspector only reads. Start it with 'allowsChanges: true'.")
+    static let noCluster = notFound("This inspector has no cluster. Pass one to 'Inspector.start'.")
+}

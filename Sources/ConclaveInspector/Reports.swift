@@ -1,0 +1,128 @@
+// What the inspector shows of a system and its cluster. The names of the properties are those of its JSON, and must
+// stay.
+
+import Conclave
+import ConclaveCluster
+import RaftCore
+
+/// What this process knows without asking any actor.
+package struct StatusReport: Codable, Equatable, Sendable {
+    package struct Server: Codable, Equatable, Sendable {
+        package let id: UInt64
+        package let isVoter: Bool
+        package let isActive: Bool
+        package let isConnected: Bool
+        package let messagesSent: Int
+        package let messagesReceived: Int
+        package let queuedBytes: Int
+    }
+
+    package struct Singleton: Codable, Equatable, Sendable {
+        package let name: String
+        package let server: UInt64?
+        package let token: UInt64
+    }
+
+    package struct Count: Codable, Equatable, Sendable {
+        package let total: Int
+        package let failed: Int
+    }
+
+    package struct Cluster: Codable, Equatable, Sendable {
+        package let id: UInt64
+        package let hasMajority: Bool
+        package let leader: UInt64?
+        package let servers: [Server]
+        package let singletons: [Singleton]
+        package let names: Int
+        package let turns: [String: Count]
+        package let jobAttempts: [String: Count]
+    }
+
+    package let system: String
+    package let allowsChanges: Bool
+    package let deadLetters: Int
+    package let failures: Int
+    package let restarts: Int
+    package let overflows: Int
+    package let lateReplies: Int
+    package let cluster: Cluster?
+
+    init(_ system: ActorSystem, _ status: ClusterStatus?, allowsChanges: Bool) {
+        let counts = system.counts
+        (self.system, self.allowsChanges) = (system.name, allowsChanges)
+        (deadLetters, failures, restarts) = (counts.deadLetters, counts.failures, counts.restarts)
+        (overflows, lateReplies) = (counts.overflows, counts.lateReplies)
+        cluster = status.map { status in
+            Cluster(
+                id: status.id.rawValue,
+                hasMajority: status.hasMajority,
+                leader: status.leader?.rawValue,
+                servers: status.members.map {
+                    Server(
+                        id: $0.id.rawValue,
+                        isVoter: $0.isVoter,
+                        isActive: $0.isActive,
+                        isConnected: $0.isConnected,
+                        messagesSent: $0.messagesSent,
+                        messagesReceived: $0.messagesReceived,
+                        queuedBytes: $0.queuedBytes
+                    )
+                },
+                singletons: status.singletons.map {
+                    Singleton(name: $0.name, server: $0.server?.rawValue, token: $0.token)
+                },
+                names: status.nameCount,
+                turns: status.turns.mapValues { Count(total: $0.total, failed: $0.failed) },
+                jobAttempts: status.jobAttempts.mapValues { Count(total: $0.total, failed: $0.failed) }
+            )
+        }
+    }
+}
+
+package struct ActorReport: Codable, Equatable, Sendable {
+    /// Sums over an actor and all actors below it.
+    package struct Totals: Codable, Equatable, Sendable {
+        package var actors = 1
+        package var stuck = 0
+        package var mailbox = 0
+        package var restarts = 0
+        package var messagesPerSecond = 0.0
+    }
+
+    /// The numbers of its ancestors and its own, such as `3.1.17`. The root has `0`.
+    package let id: String
+    package let name: String
+    package let path: String
+    package let type: String
+    /// An `ActorSnapshot.State`, or `awaiting` in an asynchronous handler.
+    package let state: String
+    /// A lower bound on the time in its current handler.
+    package let busySeconds: Double?
+    package let isStuck: Bool
+    /// Nil if the actor was too busy to count it.
+    package let mailbox: Int?
+    package let capacity: Int?
+    package let restarts: Int
+    /// Nil until two scans have reached the actor.
+    package let messagesPerSecond: Double?
+    package let totals: Totals
+    package let childCount: Int
+    /// Some of the children, the urgent ones first.
+    package var children: [ActorReport] = []
+}
+
+package struct TreeReport: Codable, Equatable, Sendable {
+    /// Of the whole system.
+    package let totals: ActorReport.Totals
+    /// Whether the system has more than `ActorTree.maximumActors`.
+    package let isTruncated: Bool
+    /// False in the first scan.
+    package let hasRates: Bool
+    package let refreshSeconds: Double
+    /// The first actors that are stuck or have a long mailbox, in the whole system.
+    package let urgent: [ActorReport]
+    package let top: ActorReport
+    /// The value of `after` for further children of `top`.
+    package let next: String?
+}

@@ -1,0 +1,73 @@
+import Conclave
+import ConclaveCluster
+import ConclaveHTTP
+
+/// The result of reading many actors.
+protocol Scan: Sendable {
+    /// How many it has read.
+    var size: Int { get }
+}
+
+extension Scan {
+    /// How long viewers share the result. It grows with the size, so scans take a bounded part of the processor's time.
+    var lifetime: Duration { max(.seconds(1), .microseconds(100) * size) }
+}
+
+extension DurableInspection: Scan {}
+
+/// Scans only when it is asked, and gives all viewers the same result.
+struct SharedScan<Value: Scan>: Behavior {
+    enum Message: Sendable {
+        case get(Reply<Value>)
+        case finished(Result<Value, any Error>)
+        /// Later questions must see a change that was just made.
+        case outdated
+        case unused
+    }
+
+    /// How long an expired result is kept, so that the next scan can compare with it.
+    private static var keptFor: Duration { .seconds(30) }
+
+    private let scan: @Sendable (_ previous: Value?) async throws -> Value
+    private var latest: (value: Value, expiry: ActorClock.Instant, timer: ActorTimer)?
+    private var work: BackgroundWork?
+    /// Invariant: empty without `work`.
+    private var waiting: [Reply<Value>] = []
+
+    init(_ scan: @escaping @Sendable (_ previous: Value?) async throws -> Value) { self.scan = scan }
+
+    mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
+        switch consume message {
+        case .get(let reply):
+            if let latest, context.system.clock.now < latest.expiry { return reply(latest.value) }
+            guard waiting.count < HTTPConnection.maximumConnections else { return reply(throwing: HTTPRefusal.busy) }
+            waiting.append(reply)
+            if work == nil { begin(context) }
+        case .finished(let result):
+            work = nil
+            for reply in exchange(&waiting, with: []) { reply(with: result) }
+            guard case .success(let value) = result else { return }
+            forget(context)
+            let timer = context.after(value.lifetime + Self.keptFor, send: .unused)
+            latest = (value, context.system.clock.now.advanced(by: value.lifetime), timer)
+        case .outdated:
+            forget(context)
+            guard let work else { return }
+            context.cancel(work)
+            begin(context)
+        case .unused: latest = nil
+        }
+    }
+
+    private mutating func begin(_ context: borrowing Context<Message>) {
+        work = context.run { [scan, previous = latest?.value] in
+            try await scan(previous)
+        } then: {
+            .finished($0)
+        }
+    }
+
+    private mutating func forget(_ context: borrowing Context<Message>) {
+        if let timer = latest.take()?.timer { context.cancel(timer) }
+    }
+}

@@ -1,0 +1,89 @@
+// Messages that were set aside and jobs that fail, with the buttons that change them.
+
+import { button, count, element, number } from "./dom.js";
+import { alert, due, hint, jobName, keyLink, pill, request, Source, text } from "./parts.js";
+
+export const messageView = ({ messageJSON, bytes }) =>
+  (messageJSON === undefined ? hint(`A message of ${number(bytes)} bytes`) : text(messageJSON, { class: "json" }));
+
+export class Attention {
+  /** The item whose removal waits for a second click. */
+  #doubted;
+  #isBusy = false;
+  #error;
+
+  constructor(status, isReadable, draw) {
+    Object.assign(this, { status, draw });
+    this.messages = new Source("set-aside", () => isReadable() && { limit: 5 }, draw);
+    this.jobs = new Source("jobs", () => isReadable() && { limit: 5 }, draw);
+  }
+
+  get total() { return (this.messages.data?.total ?? 0) + (this.jobs.data?.total ?? 0); }
+
+  async #change(path, parameters) {
+    [this.#doubted, this.#isBusy] = [undefined, true];
+    this.draw();
+    this.#error = await request(path, parameters, "POST").then(() => undefined, error => error.message);
+    await Promise.all([this.messages.load(), this.jobs.load()]);
+    this.#isBusy = false;
+    this.draw();
+  }
+
+  #buttons(item, parameters, [retryLabel, retryPath], [removeLabel, question, removePath]) {
+    if (!this.status.data?.allowsChanges) return false;
+    const change = path => !this.#isBusy && (() => this.#change(path, parameters));
+    const doubt = value => () => {
+      this.#doubted = value;
+      this.draw();
+    };
+    // "Keep" takes the place of the first click, so that a double click removes nothing.
+    return element("p", { class: "row actions" }, this.#doubted === item
+      ? [button(question, change(removePath), { class: "bad" }), button("Keep", doubt(undefined))]
+      : [button(retryLabel, change(retryPath), { class: "good" }), button(removeLabel, doubt(item))]);
+  }
+
+  messageButtons({ id }) {
+    return this.#buttons(`message ${id}`, { id }, ["Retry", "retry"], ["Discard", "Discard for good", "discard"]);
+  }
+
+  #message(message) {
+    const { kind, key, reason } = message;
+    return element("li", { class: "message" },
+      element("div", {},
+        element("p", { class: "row" },
+          pill("gold", "set aside"), keyLink(kind, key, text(kind), " ", text(key)), messageView(message)),
+        element("p", { class: "error" }, text(reason))),
+      this.messageButtons(message));
+  }
+
+  #job({ kind, key, starterKind, starterKey, attempts, error, runsOn, dueInSeconds, isCancelled }) {
+    const next = isCancelled ? "cancelled" : runsOn ? `runs on server ${runsOn}` : `next one ${due(dueInSeconds)}`;
+    return element("li", { class: "job" },
+      element("div", {},
+        element("p", { class: "row" },
+          pill("vote", "failing job"), keyLink(kind, key, text(jobName(kind))), element("small", {}, "of"),
+          keyLink(starterKind, starterKey, text(starterKind), " ", text(starterKey)),
+          element("small", {}, `${count(attempts, "attempt")} · ${next}`)),
+        element("p", { class: "error" }, text(error))),
+      this.#buttons(`job ${key}`, { kind, key }, ["Run now", "retry-job"], ["Cancel", "Cancel the job", "cancel-job"]));
+  }
+
+  view() {
+    const [messages, jobs] = [this.messages.data, this.jobs.data];
+    const counts = this.total > 0 && messages && jobs
+      && `${count(messages.total, "message")} set aside · ${count(jobs.total, "failing job")}`;
+    const hasMajority = this.status.data.cluster.hasMajority;
+    return [
+      element("h2", {}, "Needs you", element("small", {}, counts)),
+      element("div", {}, alert(hasMajority ? this.#error ?? this.messages.error ?? this.jobs.error
+        : "Without a majority, this server cannot read durable actors. The page shows what it has last read.")),
+      messages && jobs && this.total === 0
+        ? element("p", { class: "calm good" }, "No message is set aside, and no job is failing.")
+        : element("div", {},
+          element("ul", { class: "items" }, messages?.rows.map(message => this.#message(message))),
+          element("div", {}, this.messages.pager(messages?.next)),
+          element("ul", { class: "items" }, jobs?.rows.map(job => this.#job(job))),
+          element("div", {}, this.jobs.pager(jobs?.next))),
+    ];
+  }
+}

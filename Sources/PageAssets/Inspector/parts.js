@@ -1,0 +1,101 @@
+// What the inspector's views share.
+
+import { button, element, number, rounded } from "./dom.js";
+
+/** The text with escapes for characters that are invisible, or that change the direction of the text after them. */
+export const visible = text => text.replace(/[\0-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069]/g,
+  character => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`);
+
+/** Text from the program. It cannot change the direction of the text around it. */
+export const text = (content, attributes = {}) => element("bdi", attributes, visible(content));
+
+export const pill = (tone, ...words) => element("span", { class: `pill ${tone}` }, words);
+export const hint = (...words) => element("p", { class: "hint" }, words);
+export const alert = words => words && element("p", { class: "alert", role: "alert" }, visible(words));
+export const amount = value => (value > 0 && value < 10 || value >= 100_000 ? rounded(value) : number(value));
+export const clock = () => new Date().toLocaleTimeString("en-GB");
+export const jobName = kind => kind.replace(/^conclave\.job\//, "");
+
+export function span(seconds) {
+  const [size, unit] = [[86_400, "days"], [3600, "h"], [60, "min"]].find(([size]) => seconds >= 2 * size) ?? [1, "s"];
+  return `${number(seconds / size)} ${unit}`;
+}
+
+export const due = seconds => (seconds >= 0.5 ? `in ${span(seconds)}` : "now");
+
+/** A link to the view of one key. */
+export const keyLink = (kind, key, ...label) =>
+  element("a", { class: "key", href: `#${new URLSearchParams({ kind, key })}` }, label);
+
+/** A horizontal bar. Each part has a tone and a share of the whole width. */
+export function bar(parts) {
+  let x = 0;
+  return element("svg", { class: "bar", viewBox: "0 0 100 1", preserveAspectRatio: "none", "aria-hidden": true },
+    parts.map(([tone, share]) => {
+      x += 100 * share;
+      return element("rect", { class: tone, x: x - 100 * share, width: 100 * share, height: 1 });
+    }));
+}
+
+/** Returns the JSON, or throws an error whose message is for the operator. */
+export async function request(path, parameters = {}, method = "GET") {
+  // Without the user name and password, which `fetch` refuses in an address.
+  const address = new URL(`api/${path}`, location.origin + location.pathname);
+  address.search = new URLSearchParams(Object.entries(parameters).filter(([, value]) => value !== undefined));
+  const signal = AbortSignal.timeout(path === "status" ? 5000 : 12_000);
+  const response = await fetch(address, { method, signal }).catch(() => {
+    throw new Error("The inspector does not answer.");
+  });
+  if (!response.ok) throw new Error((await response.text()).trim());
+  return response.json();
+}
+
+/** The latest answer to one question. It keeps an old answer during a failure. */
+export class Source {
+  data;
+  error;
+  isAsked = false;
+  /** The values of `after` that have led to this page. */
+  trail = [];
+  #ticket = 0;
+  #timer;
+
+  /** `parameters` returns nothing while the question cannot be asked. */
+  constructor(path, parameters, changed, { isLive = true } = {}) {
+    Object.assign(this, { path, parameters, changed, isLive });
+  }
+
+  /** Asks now, and a second after each answer. A hidden page asks nothing. */
+  async load() {
+    clearTimeout(this.#timer);
+    const ticket = ++this.#ticket;
+    if (document.hidden) return;
+    const parameters = this.parameters();
+    if (parameters) {
+      this.isAsked = true;
+      const result = await request(this.path, { ...parameters, after: this.trail.at(-1) })
+        .then(data => ({ data, error: undefined }), error => ({ error: error.message }));
+      if (ticket !== this.#ticket) return;
+      Object.assign(this, result);
+      this.changed(result.data);
+    }
+    if (this.isLive) this.#timer = setTimeout(() => this.load(), 1000);
+  }
+
+  /** For other parameters. */
+  restart() {
+    this.trail = [];
+    this.load();
+  }
+
+  pager(next) {
+    const turn = trail => () => {
+      this.trail = trail;
+      this.load();
+    };
+    return (next !== undefined || this.trail.length > 0) && element("p", { class: "row pager" },
+      button("Previous", this.trail.length > 0 && turn(this.trail.slice(0, -1))),
+      element("small", {}, `page ${this.trail.length + 1}`),
+      button("Next", next !== undefined && turn([...this.trail, next])));
+  }
+}

@@ -1,0 +1,100 @@
+import ConclaveInspector
+import ConclaveProgram
+import Foundation
+import SocketTestSupport
+import TestSupport
+import Testing
+
+@testable import ConclaveCommand
+
+@Suite("conclave inspect")
+struct InspectTests {
+    private struct Idle: Behavior {
+        func receive(_ message: consuming Int, _ context: borrowing Context<Int>) {}
+    }
+
+    private func options(_ words: [String]) throws -> InspectOptions {
+        try InspectOptions(ScannedArguments(words, verb: .inspect))
+    }
+
+    private func decode<Report: Decodable>(_ json: String) throws -> Report {
+        try JSONDecoder().decode(Report.self, from: Data(json.utf8))
+    }
+
+    @Test("the words choose a request, in which keys are encoded")
+    func targets() throws {
+        let cases = [
+            ([], "status?"), (["keys", "a", "b&c", "--limit", "5"], "keys?kind=a&prefix=b%26c&limit=5"),
+            (["show", "--", "a", "-\r\n"], "key?kind=a&key=%2D%0D%0A"), (["retry", "17"], "retry?id=17"),
+            (["retry", "a", "b"], "retry-job?kind=a&key=b"), (["set-aside", "--after=9"], "set-aside?after=9"),
+        ]
+        for (words, target) in cases { #expect(try options(words).target == "/api/" + target) }
+        for words in [
+            ["actor"], ["show", "a"], ["retry", "x"], ["kinds", "--limit", "1"], ["jobs", "--limit", "1001"],
+        ] {
+            #expect(throws: UsageError.self) { try options(words) }
+        }
+    }
+
+    @Test("line feeds and escape codes in a program's text do not reach the terminal")
+    func escaping() throws {
+        let odd = #""\u001b[2J\n\u202e""#
+        let item =
+            #"{"id":1,"kind":\#(odd),"key":\#(odd),"place":"timer","timer":\#(odd),"reason":\#(odd),"#
+            + #""messageJSON":\#(odd),"bytes":1,"failures":0}"#
+        let key = #"{"kind":\#(odd),"key":\#(odd),"stateJSON":\#(odd),"isTyped":true,"inbox":{"rows":[\#(item)]}}"#
+        let texts = [
+            InspectText.key(try decode(key)), InspectText.setAside(try decode(#"{"rows":[\#(item)]}"#)),
+            InspectText.keys(try decode(#"{"rows":[\#(odd)],"next":\#(odd)}"#)),
+        ]
+        #expect(texts.map { $0.count(where: \.isNewline) } == [5, 2, 3])
+        #expect(texts[2].hasSuffix(#"--after=$'\u001b[2J\n\u202e'"# + "\n"))
+        #expect(texts.allSatisfy { $0.contains(#"\u001b[2J\n\u202e"#) && !$0.contains("\u{1B}") })
+    }
+
+    @Test("a damaged response is an error, and for a change an unknown outcome")
+    func garbage() {
+        var random = TestRandom.seeded()
+        let sample = Array("HTTP/1.1 200 OK\r\nA: b\r\n\r\n{\"rows\":[\"a\"],\"next\":\"a\"}".utf8)
+        func code(_ bytes: [UInt8], isChange: Bool) -> ExitCode {
+            do { _ = try InspectorClient.decode(bytes, as: ReportPage<String>.self, isChange: isChange) } catch {
+                return error.code
+            }
+            return .success
+        }
+        #expect(code(sample, isChange: false) == .success)
+        #expect(sample.indices.allSatisfy { code(Array(sample[..<$0]), isChange: true) == .unknownOutcome })
+        for _ in 0..<testSize(quick: 500, full: 5000) {
+            var bytes = sample
+            let place = random.below(bytes.count)
+            bytes.replaceSubrange(place..<place + random.below(2), with: random.bytes(random.below(4)))
+            #expect(code(bytes, isChange: false) != .unknownOutcome)
+        }
+    }
+
+    @Test("the client sends its password, and the tree says how to see more children")
+    func client() async throws {
+        let (system, password) = (ActorSystem.pauseless("inspected"), Secret("se:cret \u{1}".utf8))
+        _ = try system.spawnSupervisor("team") { context in
+            for number in 0..<12 { try context.spawn("n\(number)") { Idle() } }
+        }
+        let address = HostAddress(try Inspector.start(on: .loopback(port: 0), in: system, password: password).address)
+        // The client blocks, and the inspector answers in tasks.
+        func tree(_ password: Secret?) async throws -> TreeReport {
+            try await withCheckedThrowingContinuation { continuation in
+                Thread.detachNewThread {
+                    let client = InspectorClient(address: address, password: password)
+                    continuation.resume(with: Result { try client.ask("/api/actors", for: TreeReport.self).value })
+                }
+            }
+        }
+        let text = InspectText.actors(try await tree(password))
+        #expect(
+            text.contains("│  ├─ n9 ") && text.contains("│  └─ 2 more") && text.contains("inspect actors 1\n"),
+            "\(text)"
+        )
+        let failure = await #expect(throws: CommandFailure.self) { try await tree(nil) }
+        #expect(failure?.code == .errorReply)
+        await system.shutdown()
+    }
+}

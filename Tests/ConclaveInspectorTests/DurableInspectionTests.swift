@@ -1,0 +1,219 @@
+import ConclaveHTTP
+import ConclaveSimulation
+import Foundation
+import Synchronization
+import Testing
+
+@testable import ConclaveInspector
+
+private struct Wallet: DurableBehavior {
+    static let kind = "wallet"
+    enum Message: Codable {
+        case fill(Decimal, Reply<Done>)
+        /// Sends itself these messages.
+        case order([Message], Reply<Done>)
+        case pay(Decimal)
+        case note(String)
+        case remind(Reply<Done>)
+        case mail(Reply<Done>)
+        case mailed(JobOutcome<Done>)
+    }
+    /// Has the stored names of a `Decimal`.
+    struct Lookalike: Codable { var exponent = -2, length = 1, isNegative = false, isCompact = true, mantissa = [1999] }
+    struct Empty: Error {}
+
+    var credit = Decimal(0)
+    var lookalike = Lookalike()
+    var opened = Date(timeIntervalSince1970: 86_400.5)
+    var outcomes: [JobOutcome<Done>] = []
+
+    mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
+        switch message {
+        case .fill(let amount, let reply):
+            credit += amount
+            reply()
+        case .order(let messages, let reply):
+            for message in messages { try turn.send(message, to: Self.self, key: turn.key) }
+            reply()
+        case .pay(let amount):
+            guard amount <= credit else { throw Empty() }
+            credit -= amount
+        case .note: throw Empty()
+        case .remind(let reply):
+            try turn.startTimer("rent", every: .seconds(1000), send: .pay(price))
+            reply()
+        case .mail(let reply):
+            try turn.start(Mail())
+            reply()
+        case .mailed(let outcome): outcomes.append(outcome)
+        }
+    }
+}
+
+/// An older build of `Wallet`.
+private struct OldWallet: DurableBehavior {
+    static let kind = "wallet"
+    var credit = Decimal(0)
+
+    mutating func receive(_ message: consuming Done, _ turn: inout Turn<Self>) {}
+}
+
+private struct Mail: DurableJob {
+    static let kind = "mail"
+    func message(for outcome: JobOutcome<Done>) -> Wallet.Message { .mailed(outcome) }
+}
+
+private let price = Decimal(1999) / 100
+
+@Suite("The inspector's durable actors")
+struct DurableInspectionTests {
+    private final class Post: Sendable { let isOpen = Atomic(false) }
+
+    private let simulation = Simulation(seed: 1)
+    private let post = Post()
+    private let servers: SimulatedActorCluster<InspectedProgram>
+
+    /// Server 3 has an older type, and hosts nothing.
+    init() throws {
+        servers = try SimulatedActorCluster(simulation, servers: 3) { [post] cluster in
+            if cluster.id == NodeID(3) {
+                _ = try cluster.reference(to: OldWallet.self)
+            } else {
+                _ = try cluster.host(Wallet.self)
+                try cluster.run(Mail.self, backoff: RestartBackoff(.seconds(4), upTo: .seconds(1000))) { _, _ in
+                    guard post.isOpen.load(ordering: .relaxed) else { throw Wallet.Empty() }
+                    return Done()
+                }
+            }
+            return try .start(in: cluster.system, cluster: cluster)
+        }
+        try simulation.advance(by: .seconds(3))
+    }
+
+    private func viewer(_ server: UInt64 = 1) throws -> Viewer {
+        Viewer(simulation: simulation, program: try #require(servers.program(on: NodeID(server))))
+    }
+
+    private func ask(_ key: String, _ message: @escaping @Sendable (Reply<Done>) -> Wallet.Message) throws {
+        let wallets = try #require(servers.cluster(on: NodeID(1))).host(Wallet.self)
+        _ = try simulation.run { try await wallets.ask(key) { message($0) } }
+    }
+
+    private func show(_ key: String, on server: UInt64 = 1, _ more: String = "") throws -> KeyReport {
+        try viewer(server).get("/api/key?" + HTTPQuery.text(["kind": "wallet", "key": key]) + more)
+    }
+
+    private func setAside(_ query: String = "") throws -> ReportPage<MessageReport> {
+        try viewer().get("/api/set-aside?" + query)
+    }
+
+    @Test("a state is shown through its type, and as stored if the type would hide fields")
+    func state() throws {
+        let key = "<script>\u{1B}[31m&a=+%é"
+        #expect(try show(key).stateJSON == nil)
+        try ask(key) { .fill(price, $0) }
+        try ask(key) { .remind($0) }
+        let (typed, stored) = (try show(key), try show(key, on: 3))
+        #expect(typed.key == key && typed.isTyped && [1, 2].contains(typed.owner))
+        let json = try #require(typed.stateJSON)
+        #expect(json.hasPrefix(#"{"credit":19.99,"lookalike":{"exponent":-2,"#), "\(json)")
+        #expect(json.contains(#""opened":"1970-01-02T00:00:00.500Z""#), "\(json)")
+        let timer = try #require(typed.inbox.rows.first)
+        #expect(timer.messageJSON == #"{"pay":{"_0":19.99}}"# && timer.timer == "rent" && timer.intervalSeconds == 1000)
+        #expect((990...1000).contains(timer.dueInSeconds ?? 0))
+        #expect(!stored.isTyped && stored.stateJSON?.contains("lookalike") == true)
+        #expect(stored.revision == typed.revision && stored.inbox.rows.first?.messageJSON?.contains("mantissa") == true)
+        try ask(key) { .fill(1, $0) }
+        #expect(try show(key).revision != typed.revision)
+    }
+
+    @Test("keys come in pages, and the servers' shares add up")
+    func keys() throws {
+        let all = (0..<45).map { "k\($0)" } + ["other"]
+        for key in all { try ask(key) { .fill(1, $0) } }
+        var (pages, query) = ([[String]](), String?.some(""))
+        while let after = query {
+            let page: ReportPage<String> = try viewer(3).get("/api/keys?kind=wallet&prefix=k&limit=15" + after)
+            pages.append(page.rows)
+            query = page.next.map { "&after=\($0)" }
+        }
+        #expect(pages.map(\.count) == [15, 15, 15] && Array(pages.joined()) == all.dropLast().sorted())
+        let directory = try #require(servers.cluster(on: NodeID(2))).durableActors
+        #expect(try simulation.run { try await directory.keys(of: "wallet", after: "k7", limit: 2) } == ["k8", "k9"])
+        #expect(try simulation.run { try await directory.keys(of: "wallet", limit: -1) }.isEmpty)
+        let kind = try #require(try viewer().get("/api/kinds", as: ReportPage<KindReport>.self).rows.last)
+        let owners = try all.map { try show($0).owner }
+        #expect(kind.keys == 46 && kind.shares.map(\.server) == [1, 2])
+        #expect(kind.shares.map(\.keys) == [1, 2].map { server in owners.count { $0 == server } })
+        #expect(try viewer().code("/api/keys?kind=") == 400)
+        #expect(try viewer().code("/api/key?kind=wallet&key=" + String(repeating: "k", count: 256)) == 400)
+    }
+
+    @Test("a message that was set aside can be retried or discarded, each once")
+    func retrying() throws {
+        for key in ["a", "b", "c"] { try ask(key) { .order([.pay(price)], $0) } }
+        try simulation.advance(by: .seconds(20))
+        let first = try setAside("limit=2")
+        let second = try setAside("limit=2&after=\(try #require(first.next))")
+        #expect((first.rows + second.rows).map(\.key) == ["a", "b", "c"] && first.total == 3 && second.next == nil)
+        #expect(first.rows[0].reason?.contains("Empty") == true)
+        #expect(try viewer().send("/metrics").body?.contains(#"set_aside_messages{kind="wallet"} 3"#) == true)
+        for key in ["a", "b"] { try ask(key) { .fill(20, $0) } }
+        let targets = ["/api/retry?id=\(first.rows[0].id)", "/api/discard?id=\(first.rows[1].id)"]
+        #expect(try (targets + targets).map { try viewer().code($0, method: "POST") } == [200, 200, 404, 404])
+        #expect(try setAside().rows.map(\.key) == ["c"])
+        try simulation.advance(by: .seconds(1))
+        #expect(
+            try ["a", "b"].map { try show($0).stateJSON?.prefix { $0 != "," } } == [
+                #"{"credit":0.01"#, #"{"credit":20"#,
+            ]
+        )
+    }
+
+    @Test("a page of large messages ends early, and leaves out the largest")
+    func largeMessages() throws {
+        let sizes = [20_000] + Array(repeating: 16_000, count: 20)
+        try ask("a") { .order(sizes.map { .note(String(repeating: "x", count: $0)) }, $0) }
+        let inbox = try show("a").inbox
+        #expect(inbox.rows[0].messageJSON == nil && inbox.rows[1].messageJSON != nil)
+        #expect(inbox.total == 21 && inbox.next == "18")
+        #expect(try show("a", "&after=18").inbox.rows.count == 3)
+    }
+
+    @Test("a job that has failed three times is shown, and can run at once or be cancelled")
+    func jobs() throws {
+        for key in ["a", "b"] { try ask(key) { .mail($0) } }
+        try simulation.advance(by: .seconds(8))
+        #expect(try viewer().get("/api/jobs", as: ReportPage<JobFailureReport>.self).total == 0)
+        try simulation.advance(by: .seconds(8))
+        let first: ReportPage<JobFailureReport> = try viewer().get("/api/jobs?limit=1")
+        let second: ReportPage<JobFailureReport> = try viewer().get("/api/jobs?after=\(try #require(first.next))")
+        let jobs = (first.rows + second.rows).sorted { $0.starterKey < $1.starterKey }
+        try #require(jobs.map(\.starterKey) == ["a", "b"])
+        #expect(jobs.allSatisfy { $0.attempts == 3 && $0.error == "Empty()" && $0.dueInSeconds ?? 0 > 4 })
+        post.isOpen.store(true, ordering: .relaxed)
+        let targets = zip(["retry-job", "cancel-job"], jobs).map { path, job in
+            "/api/\(path)?" + HTTPQuery.text(["kind": job.kind, "key": job.key])
+        }
+        #expect(try viewer(3).send(targets[0], method: "POST").body?.contains("runs no jobs") == true)
+        #expect(try targets.map { try viewer().code($0, method: "POST") } == [200, 200])
+        try simulation.advance(by: .seconds(2))
+        #expect(try show("a").stateJSON?.contains(#""outcomes":[{"done""#) == true)
+        #expect(try show("b").stateJSON?.contains(#""outcomes":[{"cancelled""#) == true)
+        #expect(try targets.map { try viewer().code($0, method: "POST") } == [404, 404])
+        #expect(try viewer().get("/api/jobs", as: ReportPage<JobFailureReport>.self).total == 0)
+    }
+
+    @Test("without a majority, a server is not ready, but shows its tree and its servers")
+    func minority() throws {
+        #expect(try viewer().code("/readyz") == 200)
+        servers.partition([NodeID(1)])
+        try simulation.advance(by: .seconds(10))
+        let targets = ["/readyz", "/api/kinds", "/api/key?kind=wallet&key=a", "/livez", "/api/actors", "/metrics"]
+        #expect(try targets.map { try viewer().code($0) } == [503, 503, 503, 200, 200, 200])
+        #expect(try viewer().code("/api/cancel-job?kind=conclave.job/mail&key=a", method: "POST") == 504)
+        #expect(try viewer().get("/api/status", as: StatusReport.self).cluster?.hasMajority == false)
+        let others = try #require(try viewer(2).get("/api/status", as: StatusReport.self).cluster)
+        #expect(others.servers.map(\.isActive) == [false, true, true])
+    }
+}

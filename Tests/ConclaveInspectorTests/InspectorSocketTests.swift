@@ -1,0 +1,175 @@
+import ConclaveHTTP
+import ConclaveNet
+import Dispatch
+import SocketTestSupport
+import TestSupport
+import Testing
+
+@testable import ConclaveInspector
+
+#if canImport(Glibc)
+    import Glibc
+#else
+    import Darwin
+#endif
+
+/// Each test talks only to an inspector that it has started on loopback.
+@Suite("The inspector's port")
+struct InspectorSocketTests {
+    private let system = ActorSystem.pauseless("inspected")
+
+    private static let changes = ["retry?id=1", "discard?id=1", "retry-job?kind=a&key=b", "cancel-job?kind=a&key=b"]
+
+    private func request(_ line: String, host: String = "localhost", _ headers: String...) -> [UInt8] {
+        Array("\(line) HTTP/1.1\r\nHost: \(host)\r\n\(headers.map { $0 + "\r\n" }.joined())\r\n".utf8)
+    }
+
+    /// Blocks a thread of its own, because the inspector answers in tasks.
+    private func responses(_ inspector: Inspector, _ requests: [[UInt8]]) async -> [String] {
+        await withCheckedContinuation { continuation in
+            DispatchQueue(label: "client").async {
+                let texts = requests.map { bytes in
+                    guard let client = try? RawClient(to: inspector.address) else { return "refused" }
+                    _ = send(bytes, on: client.socket)
+                    endOutput(of: client.socket)
+                    return String(decoding: client.untilClosed() ?? [], as: UTF8.self)
+                }
+                continuation.resume(returning: texts)
+            }
+        }
+    }
+
+    private func codes(_ inspector: Inspector, _ requests: [[UInt8]]) async -> [Int?] {
+        await responses(inspector, requests).map { Int($0.dropFirst(9).prefix(3)) }
+    }
+
+    @Test("it serves its own files and the shared ones, and frees its port when it stops")
+    func serving() async throws {
+        let inspector = try Inspector.start(on: .loopback(port: 0), in: system)
+        #expect(inspector.url == "http://127.0.0.1:\(inspector.address.port)/" && inspector.address.port != 0)
+        let paths = ["/", "/page.css", "/dom.js", "/keys.js", "/api/actors", "/metrics", "/livez", "/readyz"]
+        #expect(await codes(inspector, paths.map { request("GET " + $0) }) == paths.map { _ in 200 })
+        #expect(
+            await codes(inspector, ["/main.js", "/events", "/../x"].map { request("GET " + $0) }) == [404, 404, 404]
+        )
+        await inspector.stop()
+        try Inspector.start(on: inspector.address, in: system)
+        await system.shutdown()
+    }
+
+    @Test("other sites can neither read nor act, also by DNS rebinding")
+    func otherSites() async throws {
+        let inspector = try Inspector.start(on: .loopback(port: 0), in: system, allowsChanges: true)
+        for line in ["GET /api/actors", "GET /metrics"] + Self.changes.map({ "POST /api/" + $0 }) {
+            let hostile = [
+                request(line, "Origin: http://evil.test"), request(line, "Origin: null"),
+                request(line, "Origin: http://localhost:1"), request(line, "Sec-Fetch-Site: cross-site"),
+                request(line, host: "evil.test", "Origin: http://evil.test", "Sec-Fetch-Site: same-origin"),
+            ]
+            #expect(await codes(inspector, hostile) == hostile.map { _ in 403 }, "\(line)")
+            #expect(
+                await codes(inspector, [request(line, "Origin: http://localhost")]) == [
+                    line.hasPrefix("GET") ? 200 : 404
+                ]
+            )
+        }
+        // An image or a link sends GET.
+        #expect(await codes(inspector, Self.changes.map { request("GET /api/" + $0) }) == [405, 405, 405, 405])
+        await system.shutdown()
+    }
+
+    @Test("it only reads by default")
+    func readOnly() async throws {
+        let inspector = try Inspector.start(on: .loopback(port: 0), in: system)
+        let texts = await responses(inspector, Self.changes.map { request("POST /api/" + $0) })
+        #expect(texts.allSatisfy { $0.hasPrefix("HTTP/1.1 403") && $0.contains("only reads") })
+        await system.shutdown()
+    }
+
+    @Test("an address other than loopback needs a password, and only probes omit it")
+    func password() async throws {
+        for text in ["0.0.0.0:0", "[::]:0", "127.0.0.2:0"] {
+            let address = try SocketAddress(text, loopbackOnly: false)
+            let error = #expect(throws: ClusterError.self) { try Inspector.start(on: address, in: system) }
+            #expect(error?.reason == .invalid)
+        }
+        let inspector = try Inspector.start(on: .loopback(port: 0), in: system, password: Secret("secret".utf8))
+        let closed = ["GET /", "GET /api/status", "GET /metrics", "POST /api/retry?id=1"].map { request($0) }
+        #expect(
+            await codes(inspector, closed + [request("GET /", "Authorization: Bearer secre")]) == [
+                401, 401, 401, 401, 401,
+            ]
+        )
+        let open = [
+            request("GET /livez"), request("GET /api/status", host: "shop.test", "Authorization: Bearer secret"),
+        ]
+        #expect(await codes(inspector, open) == [200, 200])
+        var parser = HTTPParser()
+        let local = try #require(try parser.append(request("GET /")))
+        #expect(throws: HTTPRefusal.notLocal) {
+            try Question(local, isFromLoopback: false, password: nil, allowsChanges: false)
+        }
+        await system.shutdown()
+    }
+
+    @Test("bad parameters are refused with their reason")
+    func parameters() async throws {
+        let inspector = try Inspector.start(on: .loopback(port: 0), in: system)
+        let cases = [
+            ("actors?limit=0", "from 1 to 1000"), ("actors?limit=1001", "from 1 to 1000"),
+            ("actors?after=-1", "from 0"),
+            ("actors?under=1..2", "numbers and dots"), ("actors?depth=1&depth=1", "repeated"), ("keys", "missing"),
+            ("keys?kind=%ff", "UTF-8"), ("keys?kind=%4", "UTF-8"), ("status?a", "no parameters"),
+            ("jobs?a=1", "only these"),
+        ]
+        for (text, reason) in zip(await responses(inspector, cases.map { request("GET /api/" + $0.0) }), cases.map(\.1))
+        {
+            #expect(text.hasPrefix("HTTP/1.1 400") && text.contains(reason), "\(text)")
+        }
+        await system.shutdown()
+    }
+
+    @Test("a query gives back any text that was encoded into it")
+    func queries() throws {
+        var random = TestRandom.seeded()
+        for _ in 0..<testSize(quick: 300, full: 3000) {
+            let text = String(decoding: random.bytes(random.below(12)), as: UTF8.self)
+            let query = try HTTPQuery(
+                Array(HTTPQuery.text(["a": text, "b": nil, "c": "+"]).utf8),
+                allowed: ["a", "c"]
+            )
+            #expect(query["a"].map { Array($0.utf8) } == Array(text.utf8) && query["c"] == "+")
+        }
+    }
+
+    @Test("damaged requests make no actor fail")
+    func garbage() async throws {
+        var random = TestRandom.seeded()
+        let inspector = try Inspector.start(on: .loopback(port: 0), in: system, allowsChanges: true)
+        let samples = [
+            request("GET /api/actors?under=1&after=1&limit=10&depth=2&toggled=1.1,2"),
+            request("GET /api/key?kind=a%20b&key=%C3%A9+&after=2147483647"),
+            request("POST /api/retry?id=9223372036854775807", "Content-Length: 0"),
+        ]
+        let requests = (0..<testSize(quick: 300, full: 2000)).map { _ in
+            var bytes = samples[random.below(samples.count)]
+            for _ in 0...random.below(3) {
+                let place = random.below(bytes.count)
+                let noise = random.below(3) == 0 ? random.bytes(random.below(4)) : [bytes[random.below(bytes.count)]]
+                bytes.replaceSubrange(place..<place + random.below(2), with: noise)
+            }
+            return bytes
+        }
+        let found = Set(await codes(inspector, requests))
+        #expect(
+            found.isSuperset(of: [400, 404]) && found.isSubset(of: [nil, 200, 400, 403, 404, 413, 501]),
+            "\(found)"
+        )
+        #expect(await codes(inspector, [request("GET /api/actors")]) == [200])
+        #expect(system.counts.failures == 0)
+        await system.shutdown()
+    }
+}
+
+/// An incomplete request then ends at once.
+private func endOutput(of socket: Socket) { shutdown(socket.descriptor, Int32(SHUT_WR)) }

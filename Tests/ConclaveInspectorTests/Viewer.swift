@@ -1,0 +1,42 @@
+import ConclaveHTTP
+import ConclaveSimulation
+import Foundation
+import Testing
+
+@testable import ConclaveInspector
+
+/// Sends requests to an inspector in a simulation, without sockets.
+struct Viewer: Sendable {
+    let simulation: Simulation
+    let program: InspectedProgram
+
+    func send(_ target: String, method: String = "GET") throws -> HTTPResponse {
+        var parser = HTTPParser()
+        let request = try #require(
+            try parser.append(Array("\(method) \(target) HTTP/1.1\r\nHost: localhost\r\n\r\n".utf8))
+        )
+        let question: Question
+        do {
+            question = try Question(request, isFromLoopback: true, password: nil, allowsChanges: program.allowsChanges)
+        } catch {
+            return error.response
+        }
+        return try simulation.run { await program.response(to: question) }
+    }
+
+    func code(_ target: String, method: String = "GET") throws -> Int? {
+        Int(try send(target, method: method).status.prefix(3))
+    }
+
+    func get<Report: Decodable>(_ target: String, as type: Report.Type = Report.self) throws -> Report {
+        let response = try send(target)
+        try #require(response.status == "200 OK", "\(response)")
+        return try JSONDecoder().decode(type, from: Data((response.body ?? "").utf8))
+    }
+}
+
+extension InspectedProgram {
+    static func start(in system: ActorSystem, cluster: ActorCluster? = nil) throws -> Self {
+        try system.spawnSupervisor("inspector") { try Self(cluster: cluster, allowsChanges: true, under: $0) }.children
+    }
+}
