@@ -20,9 +20,9 @@ struct ShopDemo {
             about: """
                 Shop: orders on three processes reserve stock, are charged, and are refunded if shipping fails. The
                 payment service is slow and fails at times, and the demo kills each process in turn. No order is
-                charged twice.
+                charged twice. Each process has an inspector; --stay SECONDS keeps the shop open so that you can look.
                 """,
-            options: ["orders": 60],
+            options: ["orders": 60, "stay": 1],
             hidden: ["server": 0]
         )
         do {
@@ -39,10 +39,12 @@ struct ShopDemo {
 
     init(_ demo: Demo) throws {
         self.demo = demo
+        func ports() throws -> [UInt64: UInt16] {
+            Dictionary(uniqueKeysWithValues: try Self.ids.map { ($0, try reservePort { try RaftPort().number }) })
+        }
         plan = Plan(
-            ports: Dictionary(
-                uniqueKeysWithValues: try Self.ids.map { ($0, try reservePort { try RaftPort().number }) }
-            ),
+            ports: try ports(),
+            inspectorPorts: try ports(),
             directory: FileManager.default.temporaryDirectory.appending(path: "demo-shop-\(UUID())")
         )
         try FileManager.default.createDirectory(at: plan.directory, withIntermediateDirectories: true)
@@ -64,16 +66,40 @@ struct ShopDemo {
             placed = total
             try start(victim)
         }
-        for server in servers.values { server.process.crash() }
-        try FileManager.default.removeItem(at: plan.directory)
         judge(audit)
+        if let seconds = demo.numbers["stay"], seconds > 1 { try await stayOpen(seconds, after: placed) }
+        for server in servers.values where server.process.isRunning { server.process.crash() }
+        try FileManager.default.removeItem(at: plan.directory)
+    }
+
+    /// Sells something each second, and restarts a server five seconds after its end.
+    private mutating func stayOpen(_ seconds: Int, after placed: Int) async throws {
+        demo.part("The shop stays open for \(seconds) s. Open an inspector, and kill a server if you like")
+        for id in Self.ids { printAddress(id) }
+        try servers[Self.ids[0]]?.process.send(Command.registerCustomers)
+        var secondsDown: [UInt64: Int] = [:]
+        for second in 1...seconds {
+            for id in Self.ids {
+                secondsDown[id] = servers[id]?.process.isRunning == true ? 0 : secondsDown[id, default: 0] + 1
+                if secondsDown[id] == 5 { try start(id) }
+            }
+            let front = Self.ids.first { secondsDown[$0] == 0 }.flatMap { servers[$0] }
+            try? front?.process.send(Command.sell(placed + second))
+            try await Task.sleep(for: .seconds(1))
+        }
+    }
+
+    private func printAddress(_ id: UInt64) {
+        guard let pid = servers[id]?.process.pid, let port = plan.inspectorPorts[id] else { return }
+        print("   \(NodeID(id)) has the pid \(pid), and its inspector at http://127.0.0.1:\(port)/")
+        fflush(nil)
     }
 
     private mutating func start(_ id: UInt64) throws {
         let process = try ChildProcess(server: id)
         try process.send(plan)
         servers[id] = Server(process, partners)
-        print("   \(NodeID(id)) starts with the pid \(process.pid)")
+        printAddress(id)
     }
 
     private func judge(_ audit: Audit) {

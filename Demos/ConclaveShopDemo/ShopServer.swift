@@ -1,6 +1,7 @@
 // One of the three processes. It talks to the demo through its standard streams, and ends when its input closes.
 
 import ConclaveCluster
+import ConclaveInspector
 import DemoSupport
 import Foundation
 
@@ -9,6 +10,7 @@ struct Plan: Codable {
     static let items = ["kettle", "lamp", "radio"]
 
     let ports: [UInt64: UInt16]
+    let inspectorPorts: [UInt64: UInt16]
     let directory: URL
 }
 
@@ -20,6 +22,10 @@ enum Command: Codable {
     case watch(Int)
     /// Answered with an `Audit`, when these orders are finished.
     case audit(Range<Int>)
+    /// Restocks an item and orders it. Not answered, and not repeated if it fails.
+    case sell(Int)
+    /// Not answered.
+    case registerCustomers
     case partnerAnswer(call: Int, PartnerAnswer)
 }
 
@@ -52,6 +58,9 @@ actor ShopServer: Partners {
         let cluster = try await ActorCluster(options, in: ActorSystem("\(id)", workers: 2, failureOutput: .none))
         let server = ShopServer(cluster)
         try openShop(on: cluster, server)
+        try serveCustomers(on: cluster)
+        let address = SocketAddress.loopback(port: plan.inspectorPorts[id.rawValue] ?? 0)
+        try Inspector.start(on: address, in: cluster.system, cluster: cluster, allowsChanges: true)
         let (lines, input) = AsyncStream.makeStream(of: String.self)
         Thread.detachNewThread {
             while let line = readLine() { input.yield(line) }
@@ -74,6 +83,14 @@ actor ShopServer: Partners {
             tell(.answer(nil))
         case .watch(let number): watcher = Task { try await watch(number) }
         case .audit(let numbers): tell(.answer(try await audit(numbers)))
+        case .sell(let number):
+            let item = Plan.items[number % Plan.items.count]
+            try cluster.host(Stock.self).send(.to(item, .putBack))
+            _ = try? await cluster.host(Order.self).ask("\(number)") { .place(item: item, cents: 500, $0) }
+        case .registerCustomers:
+            for name in Customer.names {
+                _ = try? await cluster.host(Customer.self).ask(name, timeout: .seconds(600)) { .register($0) }
+            }
         case .partnerAnswer(let call, let answer): calls[call]?.yield(answer)
         }
     }

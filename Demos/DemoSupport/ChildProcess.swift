@@ -24,6 +24,9 @@ public struct ChildProcess: Sendable {
     /// The operating system's number for the process.
     public var pid: Int32 { process.processIdentifier }
 
+    /// False once the process has ended.
+    public var isRunning: Bool { process.isRunning }
+
     /// Writes one line to the process.
     public func send(_ value: some Encodable) throws {
         // The process prints to the same terminal, so earlier lines must be out.
