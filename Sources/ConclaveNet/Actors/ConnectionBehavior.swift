@@ -126,7 +126,7 @@ extension ConnectionBehavior {
         actor.run { (behavior: inout Self, context) in
             let myself = context.myself
             behavior.connection.attach {
-                myself.run { (behavior: inout Self, context) in try behavior.takeTurn(context) }
+                myself.wake { (behavior: inout Self, context) in try behavior.takeTurn(context) }
             }
             try behavior.takeTurn(context)
         }

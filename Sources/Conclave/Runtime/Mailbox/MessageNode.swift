@@ -51,8 +51,10 @@ class Signal {
         fatalError("Signal.makeMessage is abstract")
     }
 
-    /// Whether this is a closure for `run`. Discarding one produces a dead letter.
+    /// Whether this is a closure for `run`.
     @usableFromInline var isCode: Bool { false }
+    /// Whether discarding it produces a dead letter.
+    var isLostIfDiscarded: Bool { isCode }
 
     /// What to bind around the handler.
     @usableFromInline var baggage: Baggage? { nil }
