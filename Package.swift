@@ -297,13 +297,17 @@ let package = Package(
                 "ConclaveCommand", "ConclaveFaultProxy", "ConclaveLauncher", "ConclaveNet", "ConclaveProgram",
                 "ConclaveRaft", "ConclaveRecovery", "ConclaveRedisClient", "ConclaveSimulation", "ConclaveSimulator",
                 "ConclaveStoreNode", "ConclaveText", "ConclaveTorture", "KeyValue", "PlantedBugs", "RaftCore",
-                "RaftLog", "SocketTestSupport", "TestSupport", "ClockTestSupport", "ConclaveInspector",
+                "RaftLog", "SocketTestSupport", "TestSupport", "ClockTestSupport", "ConclaveCluster",
+                "ConclaveInspector",
             ]
         ),
         .testTarget(name: "ClusterPageTests", dependencies: ["ClusterPage", "ConclaveHTTP", "TestSupport"]),
         .testTarget(
             name: "ConclaveInspectorTests",
-            dependencies: ["ConclaveInspector", "ConclaveSimulation", "SocketTestSupport", "TestSupport"]
+            dependencies: [
+                "ConclaveCluster", "ConclaveHTTP", "ConclaveInspector", "ConclaveSimulation", "SocketTestSupport",
+                "TestSupport",
+            ]
         ),
         .testTarget(name: "ActorBenchTests", dependencies: ["ActorBench"]),
         .testTarget(name: "ConcurrencyTourTests", dependencies: ["ConcurrencyTour", "Conclave"]),

@@ -25,7 +25,9 @@ struct InspectedProgram: Sendable {
         (self.system, self.allowsChanges) = (system, allowsChanges)
         trees = try context.spawn("actors", options: .permanent) {
             SharedScan<ActorTree> { previous in
-                let snapshot = await system.snapshot(maximumActors: ActorTree.maximumActors)
+                // Each actor needs a worker for its answer.
+                let patience = max(.milliseconds(100), Duration.microseconds(10) * min(system.liveCellCount, 200_000))
+                let snapshot = await system.snapshot(patience: patience, maximumActors: ActorTree.maximumActors)
                 return ActorTree(snapshot, at: system.clock.now, after: previous)
             }
         }
@@ -121,7 +123,8 @@ struct InspectedProgram: Sendable {
 
 extension HTTPRefusal {
     fileprivate init(_ error: any Error) {
-        let text = "\(error)".printable(limitBytes: 1000)
+        var text = "\(error)".printable(limitBytes: 1000)
+        if case AskError.timeout = error { text = "the program is too busy to answer in time. Try again" }
         let advice = text.prefix(1).uppercased() + text.dropFirst() + "."
         let reason = (error as? ClusterError)?.reason
         let refusal = reason == .invalid ? Self.badRequest : reason == .notFound ? Self.notFound : Self.unavailable

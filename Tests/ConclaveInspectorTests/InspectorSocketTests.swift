@@ -142,7 +142,7 @@ struct InspectorSocketTests {
         }
     }
 
-    @Test("damaged requests make no actor fail")
+    @Test("damaged requests cause no failure and no dead letter")
     func garbage() async throws {
         var random = TestRandom.seeded()
         let inspector = try Inspector.start(on: .loopback(port: 0), in: system, allowsChanges: true)
@@ -166,7 +166,8 @@ struct InspectorSocketTests {
             "\(found)"
         )
         #expect(await codes(inspector, [request("GET /api/actors")]) == [200])
-        #expect(system.counts.failures == 0)
+        // A viewer must not raise the counts that it reads.
+        #expect(system.counts.failures == 0 && system.counts.deadLetters == 0)
         await system.shutdown()
     }
 }

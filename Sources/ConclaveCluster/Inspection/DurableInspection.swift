@@ -166,7 +166,7 @@ package struct DurableInspection: Sendable {
                     timer: item.timer?.text,
                     dueInSeconds: isSetAside || item.due == 0 ? nil : seconds(from: now, to: item.due),
                     intervalSeconds: item.interval == 0 ? nil : seconds(from: 0, to: item.interval),
-                    failures: item.failures,
+                    failures: isSetAside ? nil : item.failures,
                     reason: isSetAside ? String(decoding: item.reason, as: UTF8.self) : nil
                 )
             )

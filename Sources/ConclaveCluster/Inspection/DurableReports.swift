@@ -45,7 +45,8 @@ package struct MessageReport: Codable, Equatable, Sendable {
     /// Negative if it is overdue. Nil for a send that has not failed.
     package let dueInSeconds: Double?
     package let intervalSeconds: Double?
-    package let failures: UInt64
+    /// Nil once it is set aside.
+    package let failures: UInt64?
     package let reason: String?
 }
 

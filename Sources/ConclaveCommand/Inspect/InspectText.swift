@@ -104,7 +104,7 @@ enum InspectText {
         let rows = report.inbox.rows.map { item in
             let place = item.place == .setAside ? "set aside" : item.timer.map { "timer \($0)" } ?? "waiting"
             let due = (item.dueInSeconds.map(due) ?? "") + (item.intervalSeconds.map { ", every \(time($0))" } ?? "")
-            return ["\(item.id)", place, due, "\(item.failures)", message(item), item.reason ?? ""]
+            return ["\(item.id)", place, due, item.failures?.description ?? "", message(item), item.reason ?? ""]
         }
         return text + "\n" + AdminTable(["id", "inbox", "due", "failures", "message", "error"], rows).text
             + more(report.inbox.next)

@@ -31,12 +31,12 @@ export class Attention {
 
   #buttons(item, parameters, [retryLabel, retryPath], [removeLabel, question, removePath]) {
     if (!this.status.data?.allowsChanges) return false;
-    const change = path => !this.#isBusy && (() => this.#change(path, parameters));
+    // The second half of a double click would hit the row that has moved up.
+    const change = path => !this.#isBusy && (event => { if (event.detail < 2) this.#change(path, parameters); });
     const doubt = value => () => {
       this.#doubted = value;
       this.draw();
     };
-    // "Keep" takes the place of the first click, so that a double click removes nothing.
     return element("p", { class: "row actions" }, this.#doubted === item
       ? [button(question, change(removePath), { class: "bad" }), button("Keep", doubt(undefined))]
       : [button(retryLabel, change(retryPath), { class: "good" }), button(removeLabel, doubt(item))]);

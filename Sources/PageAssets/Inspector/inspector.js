@@ -31,8 +31,9 @@ class Series {
   view() {
     const most = Math.max(1, ...this.points.map(point => point.value));
     const end = this.points.at(-1)?.time;
+    const width = Math.max(10_000, end - this.points[0]?.time);
     const places = this.points.map(({ time, value }) =>
-      [(120 - 120 * (end - time) / SPAN_MS).toFixed(1), (38 - 35 * value / most).toFixed(1)]);
+      [(120 - 120 * (end - time) / width).toFixed(1), (38 - 35 * value / most).toFixed(1)]);
     const line = places.map(place => place.join(" ")).join("L");
     return element("svg", { viewBox: "0 0 120 40", preserveAspectRatio: "none", "aria-hidden": true },
       element("path", { class: "base", d: "M0 38H120" }),

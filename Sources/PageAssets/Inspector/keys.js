@@ -131,14 +131,14 @@ export class Keys {
     const facts = [
       dueInSeconds !== undefined && due(dueInSeconds),
       intervalSeconds && `every ${span(intervalSeconds)}`,
-      failures > 0 && place !== "setAside" && count(failures, "failure"),
+      failures > 0 && count(failures, "failure"),
     ];
     const [tone, label] = { waiting: ["blue", "waiting"], timer: ["learner", "timer"] }[place] ?? ["gold", "set aside"];
     return element("li", {},
       element("div", {},
         element("p", { class: "row" },
           pill(tone, label), timer !== undefined && text(timer, { class: "name" }),
-          element("small", {}, facts.filter(Boolean).join(" · ")), messageView(item)),
+          facts.some(Boolean) && element("small", {}, facts.filter(Boolean).join(" · ")), messageView(item)),
         reason !== undefined && element("p", { class: "error" }, text(reason))),
       place === "setAside" && this.attention.messageButtons(item));
   }
@@ -165,7 +165,7 @@ export class Keys {
       element("h3", { class: "row" },
         element("span", {}, text(this.#shown.kind), " ", text(this.#shown.key)),
         data && (data.owner ? element("small", {}, `on server ${data.owner}`) : pill("bad", "on no server")),
-        data && !error && pill("good", "live")),
+        data && !error && pill("good live", "live")),
       alert(error),
       data && element("div", { class: "halves" },
         element("div", {}, element("h4", {}, "State"), this.#stateView(data)),

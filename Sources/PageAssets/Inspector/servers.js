@@ -18,8 +18,9 @@ export class ServerEvents {
     const add = (tone, words) => { this.list = [{ time: clock(), tone, words }, ...this.list].slice(0, 5); };
     for (const server of cluster.servers) {
       const before = old.servers.find(each => each.id === server.id);
+      const state = server.id === cluster.id ? "inactive" : "down";
       if (!before) add("blue", `Server ${server.id} joins.`);
-      else if (isUp(before) && !isUp(server)) add("bad", `Server ${server.id} is down.`);
+      else if (isUp(before) && !isUp(server)) add("bad", `Server ${server.id} is ${state}.`);
       else if (!isUp(before) && isUp(server)) add("good", `Server ${server.id} is up.`);
     }
     for (const { id } of old.servers) {
@@ -74,10 +75,10 @@ export function ringView(cluster, kinds) {
 
 export function notesView(cluster, events) {
   const voters = cluster.servers.filter(server => server.isVoter);
-  const up = voters.filter(isUp).length;
+  const up = voters.filter(server => server.isConnected).length;
   return [
     element("p", { class: "hint centred" },
-      `${up} of ${count(voters.length, "voter")} up · a majority is ${Math.floor(voters.length / 2) + 1}`),
+      `${up} of ${count(voters.length, "voter")} connected · a majority is ${Math.floor(voters.length / 2) + 1}`),
     cluster.singletons.length > 0 && element("ul", { class: "lines singletons" },
       cluster.singletons.map(({ name, server, token }) => element("li", {},
         element("small", {}, "singleton"), text(name, { class: "name" }),

@@ -1,7 +1,8 @@
 // A system with many actors and an inspector, for Scripts/inspector and Scripts/bench-inspector.
 //
 // It prints the inspector's address. Then it answers each line of its input with one line: a number of seconds runs
-// the load and prints the messages per second, and `jam` blocks one handler and fills one mailbox.
+// the load and prints the messages per second, and `jam` blocks one handler and fills one mailbox. The variable
+// CROWD_PASSWORD has the inspector's password, if it needs one.
 
 import ConclaveInspector
 import Foundation
@@ -53,7 +54,8 @@ struct Guest: Behavior {
             let options = SpawnOptions(mailbox: .bounded(1000, overflow: .dropNewest))
             return try context.spawn("guest-\(count)", options: options) { Guest() }
         }
-        answer(try Inspector.start(on: .loopback(port: 0), in: system).url)
+        let password = ProcessInfo.processInfo.environment["CROWD_PASSWORD"].map { Secret($0.utf8) }
+        answer(try Inspector.start(on: .loopback(port: 0), in: system, password: password).url)
         while let line = readLine() {
             if let seconds = Double(line) {
                 answer("\(play(players, tally, seconds: seconds))")
