@@ -15,8 +15,10 @@ from cluster import CheckFailed, check, eventually
 class Browser:
     """A context manager. Terminates all of the browser's processes on exit."""
 
-    def __init__(self, program):
+    def __init__(self, program, expects_outages=False):
+        """With expects_outages, a request that fails is no error."""
         self.errors = []
+        self._expects_outages = expects_outages
         # Chromium creates a socket below TMPDIR, and crashes if its path has more than about 100 bytes.
         self._profile = tempfile.mkdtemp(prefix="conclave-browser-", dir="/tmp")
         self._log = tempfile.TemporaryFile("w+", errors="replace")
@@ -80,7 +82,10 @@ class Browser:
         details = event.get("params", {})
         if details.get("name") == "load":
             self._loaded.add(details["loaderId"])
-        if "exceptionDetails" in details or "error" in (details.get("type"), details.get("entry", {}).get("level")):
+        entry = details.get("entry", {})
+        if self._expects_outages and entry.get("source") == "network" and "/api/" in entry.get("url", ""):
+            return
+        if "exceptionDetails" in details or "error" in (details.get("type"), entry.get("level")):
             self.errors.append(details)
 
     def _read(self):
