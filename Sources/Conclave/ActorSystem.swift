@@ -311,7 +311,7 @@ public final class ActorSystem: @unchecked Sendable {
     /// Such a task can ask actors without switching threads. It must not block. It may continue after `shutdown`.
     public var taskExecutor: any TaskExecutor { scheduler }
 
-    /// Actors whose memory is in use, including the root.
+    /// Actors whose memory is in use, including the root. For tests.
     package var liveCellCount: Int { cellCount.sum }
     /// Timers that have neither fired nor been cancelled. For tests.
     package var liveTimerCount: Int { timers.count }

@@ -25,9 +25,14 @@ struct InspectedProgram: Sendable {
         (self.system, self.allowsChanges) = (system, allowsChanges)
         trees = try context.spawn("actors", options: .permanent) {
             SharedScan<ActorTree> { previous in
-                // Each actor needs a worker for its answer.
-                let patience = max(.milliseconds(100), Duration.microseconds(10) * min(system.liveCellCount, 200_000))
-                let snapshot = await system.snapshot(patience: patience, maximumActors: ActorTree.maximumActors)
+                let snapshot = await system.snapshot(
+                    patience: .milliseconds(100),
+                    maximumActors: ActorTree.maximumActors
+                ) {
+                    // This task passes the workers' shared queue behind the questions so far. Otherwise the program's
+                    // own work would wait there behind all questions, which busy workers take slowly.
+                    await Task(executorPreference: system.taskExecutor) {}.value
+                }
                 return ActorTree(snapshot, at: system.clock.now, after: previous)
             }
         }

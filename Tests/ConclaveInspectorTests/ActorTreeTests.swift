@@ -100,6 +100,18 @@ struct ActorTreeTests {
         #expect(try viewer.code("/api/actors?under=99.1") == 404)
     }
 
+    @Test("a scan with pauses reaches each actor")
+    func pauses() throws {
+        for _ in 0..<500 { try system.spawn { Counter() } }
+        let pauses = try simulation.run { [system] in
+            var pauses = 0
+            _ = await system.snapshot(patience: .seconds(1), maximumActors: 1000) { pauses += 1 }
+            return pauses
+        }
+        #expect(pauses == 4)
+        #expect(try tree("limit=1000").top.children.count { $0.name == "Counter" && $0.mailbox == 0 } == 500)
+    }
+
     @Test("without a cluster, the durable routes say so and the system is ready")
     func withoutCluster() throws {
         #expect(try viewer.send("/api/kinds") == HTTPRefusal.noCluster.response)

@@ -12,9 +12,18 @@ extension ActorSystem {
         patience: Duration = .milliseconds(100),
         maximumActors: Int = 10_000
     ) async -> SystemSnapshot {
+        await snapshot(patience: patience, maximumActors: maximumActors, pause: nil)
+    }
+
+    /// Calls `pause` after each 128 questions.
+    package func snapshot(patience: Duration, maximumActors: Int, pause: (() async -> Void)?) async -> SystemSnapshot {
         let (cells, parents, isTruncated) = findActors(maximumActors)
         let inspection = Inspection(count: cells.count)
-        let askedAt = cells.indices.map { inquire(cells[$0], for: inspection, $0) }
+        var askedAt: [UInt64] = []
+        for (index, cell) in cells.enumerated() {
+            if let pause, index % 128 == 127 { await pause() }
+            askedAt.append(inquire(cell, for: inspection, index))
+        }
         await inspection.complete(within: patience, clock)
         let running = inspection.isComplete ? [] : Set(scheduler.runningCells())
         let now = timers.now
