@@ -62,7 +62,8 @@ import Testing
     @Test("with required, a server that joins sends no password in plain text")
     func join() throws {
         let socket = try Socket.listen(on: .loopback(port: 0))
-        let line = "node --id 4 --join \(try #require(socket.localAddress)) --data \(folder.path)/4"
+        let member = try #require(socket.localAddress)
+        let line = "node --id 4 --client-port 7004 --peer-port 7104 --join \(member) --data \(folder.path)/4"
         guard case .node(let node) = try parse(line + " --encryption required --cluster-secret-file LONG") else {
             Issue.record("not a server")
             return
@@ -73,7 +74,8 @@ import Testing
 
     @Test("an embedded node warns of each kind of TLS failure once a minute")
     func embeddedLog() async {
-        let (system, levels) = (ActorSystem("log", workers: 1), Mutex<[LogLine.Level]>([]))
+        let system = ActorSystem("log", workers: 1)
+        let levels = Mutex<[LogLine.Level]>([])
         system.onLog(from: .debug) { line in
             if line.text.contains("the link") { levels.withLock { $0.append(line.level) } }
         }
