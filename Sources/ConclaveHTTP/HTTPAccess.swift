@@ -50,6 +50,11 @@ extension HTTPRequest {
         if let origin = headers["origin"] {
             guard let host = hosts.first, origin == "http://\(host)" || origin == "https://\(host)" else { return true }
         }
+        // Over plain HTTP beyond loopback, a browser sends neither `Sec-Fetch-Site` nor `Origin` for an image.
+        if let referer = headers["referer"]?.lowercased(), path != "/" || method == .post {
+            let origins = hosts.prefix(1).flatMap { ["http://\($0)", "https://\($0)"] }
+            guard origins.contains(where: { referer == $0 || referer.hasPrefix($0 + "/") }) else { return true }
+        }
         guard let site = headers["sec-fetch-site"], site != "same-origin", site != "none" else { return false }
         return path != "/" || headers["sec-fetch-dest"] != "document"
     }

@@ -29,7 +29,7 @@ package struct HTTPParser {
     static let maximumBodyBytes = 256
     /// The headers that the server reads. Two different values would be ambiguous. Proxies repeat other headers.
     private static let decisiveHeaders: Set = [
-        "authorization", "content-length", "origin", "sec-fetch-dest", "sec-fetch-site",
+        "authorization", "content-length", "origin", "referer", "sec-fetch-dest", "sec-fetch-site",
     ]
 
     private var line: [UInt8] = []

@@ -13,6 +13,7 @@ package struct HTTPResponse: Equatable, Sendable {
         "Connection: close",
         "Cache-Control: no-store",
         "X-Content-Type-Options: nosniff",
+        "Cross-Origin-Resource-Policy: same-origin",
         "Content-Security-Policy: default-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
     ]
 
