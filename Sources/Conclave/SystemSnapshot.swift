@@ -89,8 +89,8 @@ public struct ActorSnapshot: Sendable {
         public let links: [String]
         /// Messages received, without timers, replies and DOWNs. A restart may reset it.
         package let messageCount: Int
-        /// Whether an asynchronous handler or hook has not returned.
-        package let isAwaiting: Bool
+        /// The number of the asynchronous handler or hook that has not returned. A restart may reset it.
+        package let awaitedHandler: Int?
     }
 
     /// The highest depth reported for an unbounded mailbox.

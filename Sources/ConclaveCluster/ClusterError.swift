@@ -41,7 +41,7 @@ public struct ClusterError: Error, Hashable, Sendable, CustomStringConvertible {
     }
 
     static let stopped = ClusterError(.stopped, "this server of the cluster has stopped")
-    static let noMajority = ClusterError(
+    package static let noMajority = ClusterError(
         .noMajority,
         "this server does not reach a majority of the cluster. Check that the others run and are reachable"
     )

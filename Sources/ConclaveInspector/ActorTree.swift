@@ -35,7 +35,8 @@ struct ActorTree: Scan {
         let path: String
         let type: Any.Type
         let state: ActorSnapshot.State
-        let isAwaiting: Bool
+        /// See `ActorSnapshot.Details`.
+        let awaitedHandler: Int?
         let mailbox: Int?
         let capacity: Int?
         var restarts = 0
@@ -48,6 +49,8 @@ struct ActorTree: Scan {
         var longestMailbox = 0
         var children: [Int] = []
 
+        var isAwaiting: Bool { awaitedHandler != nil }
+        var isMailboxCapped: Bool { capacity == nil && mailbox == ActorSnapshot.countLimit }
         /// An asynchronous handler may wait for ever on purpose, if it delays no message.
         var isStuck: Bool { busyFor ?? .zero >= ActorTree.stuckAfter && (!isAwaiting || mailbox != 0) }
         var urgency: (Int, Int) { (min(totals.stuck, 1), longestMailbox) }
@@ -90,7 +93,7 @@ struct ActorTree: Scan {
             path: actor.path,
             type: actor.behaviorType,
             state: actor.state,
-            isAwaiting: actor.details?.isAwaiting ?? false,
+            awaitedHandler: actor.details?.awaitedHandler,
             mailbox: actor.mailboxDepth,
             capacity: actor.mailboxCapacity,
             restarts: actor.details?.restartCount ?? old?.restarts ?? 0,
@@ -108,7 +111,9 @@ struct ActorTree: Scan {
             count >= before.messages ? count - before.messages : count, before.at.duration(to: time)
         )
         node.rate = Double(messages) / (elapsed / .seconds(1))
-        if let old, node.isAwaiting, old.isAwaiting, messages == 0 { node.busyFor = (old.busyFor ?? .zero) + elapsed }
+        if let old, node.isAwaiting, node.awaitedHandler == old.awaitedHandler, node.restarts == old.restarts {
+            node.busyFor = (old.busyFor ?? .zero) + elapsed
+        }
         return node
     }
 
@@ -118,6 +123,7 @@ struct ActorTree: Scan {
         let mailbox = node.mailbox ?? 0
         node.totals.stuck = node.isStuck ? 1 : 0
         (node.totals.mailbox, node.totals.restarts) = (mailbox, node.restarts)
+        node.totals.isMailboxCapped = node.isMailboxCapped
         node.totals.messagesPerSecond = node.rate ?? 0
         node.longestMailbox = mailbox >= Self.longMailbox ? mailbox : 0
         for child in node.children {
@@ -178,6 +184,7 @@ struct ActorTree: Scan {
             busySeconds: node.busyFor.map { $0 / .seconds(1) },
             isStuck: node.isStuck,
             mailbox: node.mailbox,
+            isMailboxCapped: node.isMailboxCapped,
             capacity: node.capacity,
             restarts: node.restarts,
             messagesPerSecond: node.rate,
@@ -212,6 +219,7 @@ extension ActorReport.Totals {
         actors += other.actors
         stuck += other.stuck
         mailbox += other.mailbox
+        isMailboxCapped = isMailboxCapped || other.isMailboxCapped
         restarts += other.restarts
         messagesPerSecond += other.messagesPerSecond
     }

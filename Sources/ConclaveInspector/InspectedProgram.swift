@@ -18,9 +18,24 @@ struct InspectedProgram: Sendable {
     let allowsChanges: Bool
     private let system: ActorSystem
     private let trees: ActorRef<SharedScan<ActorTree>.Message>
-    private let durable: (cluster: ActorCluster, scans: ActorRef<SharedScan<DurableInspection>.Message>)?
+    private let durable: Durable?
+    /// Leaves connections for probes.
+    private let waiting = RequestLimit(HTTPConnection.maximumConnections - HTTPConnection.maximumStrangers)
+    /// Each listing reads all keys of a kind.
+    private let listings = RequestLimit(4)
 
-    init(cluster: ActorCluster?, allowsChanges: Bool, under context: borrowing Context<Never>) throws {
+    private struct Durable {
+        let cluster: ActorCluster
+        let scans: ActorRef<SharedScan<DurableInspection>.Message>
+        let readable: ActorRef<ReadableJSON.Message>
+    }
+
+    init(
+        cluster: ActorCluster?,
+        allowsChanges: Bool,
+        isSimulated: Bool = false,
+        under context: borrowing Context<Never>
+    ) throws {
         let system = context.system
         (self.system, self.allowsChanges) = (system, allowsChanges)
         trees = try context.spawn("actors", options: .permanent) {
@@ -43,7 +58,10 @@ struct InspectedProgram: Sendable {
         let scans = try context.spawn("durable", options: .permanent) {
             SharedScan<DurableInspection> { _ in try await DurableInspection(of: cluster, timeout: Self.patience) }
         }
-        durable = (cluster, scans)
+        let readable = try context.spawn("values", options: .permanent) {
+            ReadableJSON(cluster, isSimulated: isSimulated)
+        }
+        durable = Durable(cluster: cluster, scans: scans, readable: readable)
     }
 
     /// Nil if the answer needs other actors.
@@ -57,7 +75,7 @@ struct InspectedProgram: Sendable {
     }
 
     func response(to question: Question) async -> HTTPResponse {
-        do { return try await answer(question) } catch { return HTTPRefusal(error).response }
+        do { return try await waiting.run { try await answer(question) } } catch { return HTTPRefusal(error).response }
     }
 
     private var status: StatusReport { StatusReport(system, durable?.cluster.status, allowsChanges: allowsChanges) }
@@ -69,8 +87,17 @@ struct InspectedProgram: Sendable {
         }
     }
 
+    private var readable: ActorRef<ReadableJSON.Message> {
+        get throws {
+            guard let durable else { throw HTTPRefusal.noCluster }
+            return durable.readable
+        }
+    }
+
     private func scan() async throws -> DurableInspection {
         guard let durable else { throw HTTPRefusal.noCluster }
+        // A shared result may be older than the loss of the majority.
+        guard durable.cluster.status.hasMajority else { throw ClusterError.noMajority }
         return try await durable.scans.ask(timeout: Self.scanPatience) { .get($0) }
     }
 
@@ -84,28 +111,42 @@ struct InspectedProgram: Sendable {
         case .actors(let selection):
             return .json(try await trees.ask(timeout: Self.scanPatience) { .get($0) }.report(selection))
         case .kinds:
-            let kinds = try await scan().kinds
-            return .json(ReportPage(rows: kinds, total: kinds.count))
-        case .setAside(let id, let limit): return .json(try await scan().setAsideMessages(after: id, limit: limit))
+            let scan = try await scan()
+            return .json(ReportPage(rows: scan.kinds, total: scan.kinds.count, ageSeconds: scan.ageSeconds))
+        case .setAside(let id, let limit):
+            return .json(try await scan().setAsideMessages(after: id, limit: limit, readable: readable))
         case .jobs(let key, let limit): return .json(try await scan().failingJobs(after: key, limit: limit))
         case .keys(let kind, let prefix, let after, let limit):
-            let keys = try await cluster.durableActors
-                .keys(of: kind, prefix: prefix, after: after, limit: limit + 1, timeout: Self.patience)
+            let keys = try await listings.run {
+                try await cluster.durableActors
+                    .keys(of: kind.stored(), prefix: prefix, after: after, limit: limit + 1, timeout: Self.patience)
+            }
             return .json(ReportPage(rows: Array(keys.prefix(limit)), next: keys.count > limit ? keys[limit - 1] : nil))
-        case .key(let key, let kind, let skipped, let limit):
+        case .key(let key, let kind, let cursor, let limit):
             return .json(
                 try await DurableInspection
-                    .key(key, of: kind, in: cluster, skipped: skipped, limit: limit, timeout: Self.patience)
+                    .key(
+                        key,
+                        of: kind,
+                        in: cluster,
+                        after: cursor,
+                        limit: limit,
+                        readable: readable,
+                        timeout: Self.patience
+                    )
             )
         case .retry(let id), .discard(let id):
-            let directory = try cluster.durableActors
-            let found = try await directory.setAsideMessages(after: id - 1, limit: 1, timeout: Self.patience)
-            guard let message = found.first, message.id == id else {
-                throw HTTPRefusal.notFound("Message \(id) is not set aside. It may have been retried or discarded.")
-            }
+            let cluster = try cluster
+            let absent = HTTPRefusal.notFound("Message \(id) is not set aside. It may have been retried or discarded.")
+            let found = try await cluster.durableActors.setAsideMessages(
+                after: id - 1,
+                limit: 1,
+                timeout: Self.patience
+            )
+            guard let message = found.first, message.id == id else { throw absent }
             return try await change {
-                if question == .discard(id) { return try await directory.discard(message, timeout: Self.patience) }
-                try await directory.retry(message, timeout: Self.patience)
+                guard try await cluster.resolve(message, discards: question == .discard(id), timeout: Self.patience)
+                else { throw absent }
             }
         case .intervene(let intervention, let key, let kind):
             let cluster = try cluster
@@ -117,9 +158,9 @@ struct InspectedProgram: Sendable {
         }
     }
 
-    private func change(_ body: () async throws -> Void) async throws -> HTTPResponse {
+    func change(_ body: () async throws -> Void) async throws -> HTTPResponse {
         defer { durable?.scans.send(.outdated) }
-        do { try await body() } catch let error where HTTPRefusal(error).isTemporary {
+        do { try await body() } catch let error where !(error is HTTPRefusal) && !RefusedChange.isProven(by: error) {
             throw HTTPRefusal("504 Gateway Timeout", "The change may or may not have been made. It is safe to repeat.")
         }
         return .json(["done": true])
@@ -135,8 +176,6 @@ extension HTTPRefusal {
         let refusal = reason == .invalid ? Self.badRequest : reason == .notFound ? Self.notFound : Self.unavailable
         self = error as? HTTPRefusal ?? refusal(advice)
     }
-
-    fileprivate var isTemporary: Bool { response.status.hasPrefix("503") }
 }
 
 extension HTTPResponse {

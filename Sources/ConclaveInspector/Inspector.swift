@@ -17,8 +17,14 @@ public struct Inspector: Sendable {
     public let address: SocketAddress
     private let supervisor: ActorRef<Never>
 
-    /// The page's address, such as `http://127.0.0.1:7080/`.
-    public var url: String { "http://\(address)/" }
+    /// The page's address, such as `http://127.0.0.1:7080/`. For a wildcard address, it names loopback.
+    public var url: String { Self.url(of: address) }
+
+    static func url(of address: SocketAddress) -> String {
+        let loopback: SocketAddress =
+            address.family == .ipv4 ? .loopback(port: address.port) : .loopbackIPv6(port: address.port)
+        return "http://\(address.isWildcard ? loopback : address)/"
+    }
 
     /// Starts the inspector's actors, below a supervisor named `inspector`. They run until `stop` or the shutdown.
     ///

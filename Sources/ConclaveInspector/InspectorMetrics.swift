@@ -27,10 +27,18 @@ struct InspectorMetrics {
         func byKind(_ kinds: [KindReport], _ value: (KindReport) -> Int) -> [String: Int] {
             Dictionary(kinds.map { ($0.name, value($0)) }, uniquingKeysWith: +)
         }
-        add("durable_keys", "Keys with state in the whole cluster.", byKind(kinds, \.keys))
-        add("durable_waiting_messages", "Sends that wait in inboxes.", byKind(kinds, \.waiting))
-        add("durable_set_aside_messages", "Messages that were set aside.", byKind(kinds, \.setAside))
-        add("failing_jobs", "Jobs with three or more failed attempts.", byKind(kinds.filter(\.isJob), \.failingJobs))
+        let (actors, jobs) = (kinds.filter { !$0.isJob }, kinds.filter(\.isJob))
+        add("durable_keys", "Keys with state in the whole cluster.", byKind(actors, \.keys))
+        add("durable_waiting_messages", "Sends that wait in inboxes.", byKind(actors, \.waiting))
+        add("durable_set_aside_messages", "Messages that were set aside.", byKind(actors, \.setAside))
+        add("jobs", "Jobs without an outcome in the whole cluster.", byKind(jobs, \.keys))
+        add("job_waiting_messages", "Starts, cancellations and outcomes that wait.", byKind(jobs, \.waiting))
+        add(
+            "job_set_aside_messages",
+            "Starts, cancellations and outcomes that were set aside.",
+            byKind(jobs, \.setAside)
+        )
+        add("failing_jobs", "Jobs with three or more failed attempts.", byKind(jobs, \.failingJobs))
     }
 
     private mutating func add(_ name: String, _ help: String, _ value: Int) {

@@ -33,8 +33,8 @@ enum Question: Equatable, Sendable {
     case status
     case actors(ActorTree.Selection)
     case kinds
-    case keys(kind: String, prefix: String, after: String?, limit: Int)
-    case key(String, kind: String, skipped: Int, limit: Int)
+    case keys(kind: KindName, prefix: String, after: String?, limit: Int)
+    case key(String, kind: KindName, after: InboxCursor?, limit: Int)
     case setAside(after: UInt64, limit: Int)
     case jobs(after: String, limit: Int)
     case retry(UInt64)
@@ -78,13 +78,16 @@ enum Question: Equatable, Sendable {
             let (query, limit) = try page("under", "depth", "toggled")
             return .actors(try ActorTree.Selection(query, limit: limit))
         case "/api/keys":
-            let (query, limit) = try page("kind", "prefix")
-            let kind = try query.required("kind")
+            let (query, limit) = try page("kind", "job", "prefix")
+            let kind = try query.kind()
             return .keys(kind: kind, prefix: query["prefix"] ?? "", after: query["after"], limit: limit)
         case "/api/key":
-            let (query, limit) = try page("kind", "key")
-            let skipped = try query.number("after", in: 0...Int(Int32.max)) ?? 0
-            return .key(try query.required("key"), kind: try query.required("kind"), skipped: skipped, limit: limit)
+            let (query, limit) = try page("kind", "job", "key")
+            let cursor = query["after"].flatMap { InboxCursor(text: $0) }
+            guard cursor != nil || query["after"] == nil else {
+                throw .badRequest("The parameter 'after' must be the 'next' of the previous page.")
+            }
+            return .key(try query.required("key"), kind: try query.kind(), after: cursor, limit: limit)
         case "/api/set-aside":
             let (query, limit) = try page()
             return .setAside(after: UInt64(try query.number("after", in: 0...Int.max) ?? 0), limit: limit)
@@ -96,6 +99,14 @@ enum Question: Equatable, Sendable {
             guard let text = conclave_inspector_asset(request.path) else { throw .unknownPath }
             return .file(HTTPResponse(file: request.path, text: text))
         }
+    }
+}
+
+extension HTTPQuery {
+    fileprivate func kind() throws(HTTPRefusal) -> KindName {
+        guard let job = self["job"] else { return KindName(try required("kind"), isJob: false) }
+        guard self["kind"] == nil else { throw .badRequest("Pass either 'kind' or 'job'.") }
+        return KindName(job, isJob: true)
     }
 }
 

@@ -86,6 +86,7 @@ package struct ActorReport: Codable, Equatable, Sendable {
         package var actors = 1
         package var stuck = 0
         package var mailbox = 0
+        package var isMailboxCapped = false
         package var restarts = 0
         package var messagesPerSecond = 0.0
     }
@@ -102,6 +103,8 @@ package struct ActorReport: Codable, Equatable, Sendable {
     package let isStuck: Bool
     /// Nil if the actor was too busy to count it.
     package let mailbox: Int?
+    /// Whether the count has stopped at its limit, so that more messages may wait.
+    package let isMailboxCapped: Bool
     package let capacity: Int?
     package let restarts: Int
     /// Nil until two scans have reached the actor.

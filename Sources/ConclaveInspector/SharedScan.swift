@@ -30,9 +30,11 @@ struct SharedScan<Value: Scan>: Behavior {
 
     private let scan: @Sendable (_ previous: Value?) async throws -> Value
     private var latest: (value: Value, expiry: ActorClock.Instant, timer: ActorTimer)?
-    private var work: BackgroundWork?
-    /// Invariant: empty without `work`.
+    private var isScanning = false
+    /// Invariant: empty unless `isScanning`.
     private var waiting: [Reply<Value>] = []
+    /// Not nil if the running scan is outdated: those who wait for its successor.
+    private var later: [Reply<Value>]?
 
     init(_ scan: @escaping @Sendable (_ previous: Value?) async throws -> Value) { self.scan = scan }
 
@@ -40,27 +42,33 @@ struct SharedScan<Value: Scan>: Behavior {
         switch consume message {
         case .get(let reply):
             if let latest, context.system.clock.now < latest.expiry { return reply(latest.value) }
-            guard waiting.count < HTTPConnection.maximumConnections else { return reply(throwing: HTTPRefusal.busy) }
-            waiting.append(reply)
-            if work == nil { begin(context) }
+            guard waiting.count + (later?.count ?? 0) < HTTPConnection.maximumConnections else {
+                return reply(throwing: HTTPRefusal.busy)
+            }
+            if later == nil { waiting.append(reply) } else { later?.append(reply) }
+            if !isScanning { begin(context) }
         case .finished(let result):
-            work = nil
-            for reply in exchange(&waiting, with: []) { reply(with: result) }
+            isScanning = false
+            for reply in exchange(&waiting, with: later ?? []) { reply(with: result) }
+            guard later.take() == nil else {
+                if !waiting.isEmpty { begin(context) }
+                return
+            }
             guard case .success(let value) = result else { return }
             forget(context)
             let timer = context.after(value.lifetime + Self.keptFor, send: .unused)
             latest = (value, context.system.clock.now.advanced(by: value.lifetime), timer)
         case .outdated:
             forget(context)
-            guard let work else { return }
-            context.cancel(work)
-            begin(context)
+            // A scan does not end when it is cancelled, so a restart would run beside it.
+            if isScanning, later == nil { later = [] }
         case .unused: latest = nil
         }
     }
 
     private mutating func begin(_ context: borrowing Context<Message>) {
-        work = context.run { [scan, previous = latest?.value] in
+        isScanning = true
+        context.run { [scan, previous = latest?.value] in
             try await scan(previous)
         } then: {
             .finished($0)

@@ -27,10 +27,12 @@ struct InspectTests {
             ([], "status?"), (["keys", "a", "b&c", "--limit", "5"], "keys?kind=a&prefix=b%26c&limit=5"),
             (["show", "--", "a", "-\r\n"], "key?kind=a&key=%2D%0D%0A"), (["retry", "17"], "retry?id=17"),
             (["retry", "a", "b"], "retry-job?kind=a&key=b"), (["set-aside", "--after=9"], "set-aside?after=9"),
+            (["show", "--job", "a", "b"], "key?job=a&key=b"),
         ]
         for (words, target) in cases { #expect(try options(words).target == "/api/" + target) }
         for words in [
-            ["actor"], ["show", "a"], ["retry", "x"], ["kinds", "--limit", "1"], ["jobs", "--limit", "1001"],
+            ["actor"], ["show", "a"], ["retry", "x"], ["kinds", "--limit", "1"], ["kinds", "--job"],
+            ["jobs", "--limit", "1001"],
         ] {
             #expect(throws: UsageError.self) { try options(words) }
         }
@@ -40,9 +42,11 @@ struct InspectTests {
     func escaping() throws {
         let odd = #""\u001b[2J\n\u202e""#
         let item =
-            #"{"id":1,"kind":\#(odd),"key":\#(odd),"place":"timer","timer":\#(odd),"reason":\#(odd),"#
+            #"{"id":1,"kind":\#(odd),"key":\#(odd),"isJob":false,"place":"timer","timer":\#(odd),"reason":\#(odd),"#
             + #""messageJSON":\#(odd),"bytes":1,"failures":0}"#
-        let key = #"{"kind":\#(odd),"key":\#(odd),"stateJSON":\#(odd),"isTyped":true,"inbox":{"rows":[\#(item)]}}"#
+        let key =
+            #"{"kind":\#(odd),"key":\#(odd),"stateJSON":\#(odd),"isTyped":true,"isJob":false,"#
+            + #""inbox":{"rows":[\#(item)]}}"#
         let texts = [
             InspectText.key(try decode(key)), InspectText.setAside(try decode(#"{"rows":[\#(item)]}"#)),
             InspectText.keys(try decode(#"{"rows":[\#(odd)],"next":\#(odd)}"#)),
@@ -68,7 +72,10 @@ struct InspectTests {
             var bytes = sample
             let place = random.below(bytes.count)
             bytes.replaceSubrange(place..<place + random.below(2), with: random.bytes(random.below(4)))
-            #expect(code(bytes, isChange: false) != .unknownOutcome)
+            guard code(bytes, isChange: true) == .success else { continue }
+            let body = Data(bytes).range(of: Data("\r\n\r\n".utf8)).map { Data(bytes[$0.upperBound...]) } ?? Data()
+            let isReport = (try? JSONDecoder().decode(ReportPage<String>.self, from: body)) != nil
+            #expect(isReport && Data(bytes).range(of: Data("200".utf8)) != nil, "\(bytes)")
         }
     }
 

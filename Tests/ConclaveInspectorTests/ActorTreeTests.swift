@@ -18,6 +18,16 @@ private struct Worker: AsyncBehavior {
     }
 }
 
+/// Is always in a handler, and always has a tick waiting.
+private struct Ticker: AsyncBehavior {
+    func started(_ context: borrowing Context<Int>) { for number in 0..<3 { context.after(.zero, send: number) } }
+
+    func receive(_ message: consuming Int, _ context: borrowing Context<Int>) async throws {
+        context.after(.zero, send: message)
+        try await context.system.clock.sleep(for: .milliseconds(70))
+    }
+}
+
 private struct Counter: Behavior {
     func receive(_ message: consuming Int, _ context: borrowing Context<Int>) {}
 }
@@ -82,6 +92,47 @@ struct ActorTreeTests {
         #expect(try tree().urgent.map(\.path) == ["/workers/w29", "/workers/w25", "/workers/w20"])
         #expect(team.children[0].isStuck && team.children[0].busySeconds?.rounded() == 2)
         #expect((team.totals.stuck, team.totals.mailbox, team.totals.restarts, team.totals.actors) == (1, 59, 1, 31))
+    }
+
+    @Test("an asynchronous actor that works through timers is not stuck")
+    func timers() throws {
+        try system.spawn("ticker") { Ticker() }
+        for _ in 0..<3 {
+            try simulation.advance(by: .seconds(2))
+            let ticker = try #require(try tree().top.children.first { $0.name == "ticker" })
+            #expect(ticker.state == "awaiting" && ticker.mailbox ?? 0 > 0 && !ticker.isStuck)
+        }
+    }
+
+    @Test("a mailbox that was not counted to its end says so")
+    func cappedMailbox() throws {
+        workers[0].send(.hang)
+        try simulation.settle()
+        for _ in 0...ActorSnapshot.countLimit { workers[0].send(.work) }
+        let team = try team()
+        #expect(team.totals.isMailboxCapped && team.children.prefix(2).map(\.isMailboxCapped) == [true, false])
+    }
+
+    @Test("changes during a scan start one successor, for those who ask after them")
+    func changes() throws {
+        struct Numbered: Scan { let size = 0, number: Int }
+        final class Count: Sendable { let value = Atomic(0) }
+        let (count, clock) = (Count(), system.clock)
+        let scans = try system.spawn {
+            SharedScan<Numbered> { _ in
+                let number = count.value.add(1, ordering: .relaxed).newValue
+                try await clock.sleep(for: .milliseconds(100))
+                return Numbered(number: number)
+            }
+        }
+        let numbers = try simulation.run {
+            async let first: Numbered = scans.ask { .get($0) }
+            try await clock.sleep(for: .milliseconds(10))
+            for _ in 0..<5 { scans.send(.outdated) }
+            let second: Numbered = try await scans.ask { .get($0) }
+            return [try await first.number, second.number]
+        }
+        #expect(numbers == [1, 2] && count.value.load(ordering: .relaxed) == 2)
     }
 
     @Test("the pages of an actor's children hold each child once")

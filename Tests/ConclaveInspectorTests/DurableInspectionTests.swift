@@ -58,6 +58,25 @@ private struct OldWallet: DurableBehavior {
     mutating func receive(_ message: consuming Done, _ turn: inout Turn<Self>) {}
 }
 
+private struct Ticket: DurableBehavior {
+    static let kind = "ticket"
+    var uses = 0
+
+    mutating func receive(_ message: consuming Reply<Done>, _ turn: inout Turn<Self>) {
+        uses += 1
+        message()
+    }
+}
+
+/// A newer build of `Ticket`.
+private struct NewTicket: DurableBehavior {
+    static let kind = "ticket"
+    var uses = 0
+    var serial = UUID()
+
+    mutating func receive(_ message: consuming Done, _ turn: inout Turn<Self>) {}
+}
+
 private struct Mail: DurableJob {
     static let kind = "mail"
     func message(for outcome: JobOutcome<Done>) -> Wallet.Message { .mailed(outcome) }
@@ -176,8 +195,92 @@ struct DurableInspectionTests {
         try ask("a") { .order(sizes.map { .note(String(repeating: "x", count: $0)) }, $0) }
         let inbox = try show("a").inbox
         #expect(inbox.rows[0].messageJSON == nil && inbox.rows[1].messageJSON != nil)
-        #expect(inbox.total == 21 && inbox.next == "18")
-        #expect(try show("a", "&after=18").inbox.rows.count == 3)
+        #expect(inbox.total == 21 && inbox.rows.count == 18)
+        #expect(try show("a", "&after=\(try #require(inbox.next))").inbox.rows.count == 3)
+    }
+
+    @Test("a field that is not stored is not shown with its default")
+    func missingField() throws {
+        _ = try #require(servers.cluster(on: NodeID(3))).reference(to: NewTicket.self)
+        let tickets = try #require(servers.cluster(on: NodeID(1))).host(Ticket.self)
+        _ = try simulation.run { try await tickets.ask("a") { $0 } }
+        let report: KeyReport = try viewer(3).get("/api/key?kind=ticket&key=a")
+        #expect(report.stateJSON == #"{"uses":1}"# && !report.isTyped)
+    }
+
+    @Test("the next page of an inbox skips no row after earlier rows have left")
+    func inboxPages() throws {
+        try ask("a") { .order((1...4).map { .pay(Decimal($0)) }, $0) }
+        let (all, first) = (try show("a").inbox.rows.map(\.id), try show("a", "&limit=2").inbox)
+        try ask("a") { .fill(1, $0) }
+        while try show("a").inbox.total == 4 { try simulation.advance(by: .milliseconds(50)) }
+        let second = try show("a", "&after=\(try #require(first.next))").inbox
+        #expect(second.total == 3 && (first.rows + second.rows).map(\.id) == all)
+        #expect(try viewer().code("/api/key?kind=wallet&key=a&after=2") == 400)
+    }
+
+    @Test("a shared scan counts set-aside messages in its size, and tells its age")
+    func sizeAndAge() throws {
+        try ask("a") { .order([.note("a"), .note("b")], $0) }
+        try simulation.advance(by: .seconds(60))
+        let cluster = try #require(servers.cluster(on: NodeID(1)))
+        #expect(try simulation.run { try await DurableInspection(of: cluster, timeout: .seconds(3)) }.size == 3)
+        _ = try setAside()
+        try simulation.advance(by: .milliseconds(500))
+        #expect(try (0.5..<1).contains(setAside().ageSeconds ?? 0))
+    }
+
+    @Test("of two changes of one message at the same time, only one succeeds")
+    func race() throws {
+        try ask("a") { .order([.note("a")], $0) }
+        try simulation.advance(by: .seconds(20))
+        let id = try #require(try setAside().rows.first).id
+        #expect(try viewer().sendTogether([.retry(id), .discard(id)]).map { $0.status.prefix(3) } == ["200", "404"])
+    }
+
+    @Test("a definite refusal of a change is not reported as an unknown outcome")
+    func refusals() throws {
+        let program = try viewer().program
+        let errors = [ClusterError.Reason.limit, .incompatible, .outcomeUnknown, .timeout].map {
+            ClusterError($0, "no")
+        }
+        let areUnchanged = try errors.map { failure in
+            try simulation.run {
+                do { _ = try await program.change { throw failure } } catch { return error as? ClusterError == failure }
+                return false
+            }
+        }
+        #expect(areUnchanged == [true, true, false, false])
+    }
+
+    @Test("at most 32 requests wait, of which at most 4 list keys")
+    func limits() throws {
+        servers.partition([NodeID(1)])
+        let kind = KindName("wallet", isJob: false)
+        let questions = [
+            Question.key("a", kind: kind, after: nil, limit: 1), .keys(kind: kind, prefix: "", after: nil, limit: 1),
+        ]
+        let refused = try questions.map { question in
+            try viewer().sendTogether(Array(repeating: question, count: 40)).count { $0 == HTTPRefusal.busy.response }
+        }
+        #expect(refused == [8, 36])
+    }
+
+    @Test("a job has its own kind in each report and route")
+    func jobKind() throws {
+        try ask("a") { .mail($0) }
+        try simulation.advance(by: .seconds(16))
+        let job = try #require(try viewer().get("/api/jobs", as: ReportPage<JobFailureReport>.self).rows.first)
+        #expect(
+            try job.kind == "mail" && viewer().get("/api/keys?job=mail", as: ReportPage<String>.self).rows == [job.key]
+        )
+        for target in ["/metrics", "/api/kinds", "/api/key?job=mail&key=\(job.key)"] {
+            let body = try viewer().send(target).body ?? ""
+            #expect(body.contains(#""mail""#) && !body.contains("conclave.job"), "\(body)")
+        }
+        #expect(
+            try ["kind=conclave.job/mail", "kind=a&job=b"].map { try viewer().code("/api/keys?" + $0) } == [400, 400]
+        )
     }
 
     @Test("a job that has failed three times is shown, and can run at once or be cancelled")
@@ -209,9 +312,13 @@ struct DurableInspectionTests {
         #expect(try viewer().code("/readyz") == 200)
         servers.partition([NodeID(1)])
         try simulation.advance(by: .seconds(10))
+        // The refusal comes before any scan, shared or new, so no simulated time passes.
+        let clock = try #require(servers.cluster(on: NodeID(1))).system.clock
+        let before = clock.now
+        #expect(try viewer().code("/api/set-aside") == 503 && before.duration(to: clock.now) < .seconds(1))
         let targets = ["/readyz", "/api/kinds", "/api/key?kind=wallet&key=a", "/livez", "/api/actors", "/metrics"]
         #expect(try targets.map { try viewer().code($0) } == [503, 503, 503, 200, 200, 200])
-        #expect(try viewer().code("/api/cancel-job?kind=conclave.job/mail&key=a", method: "POST") == 504)
+        #expect(try viewer().code("/api/cancel-job?kind=mail&key=a", method: "POST") == 504)
         #expect(try viewer().get("/api/status", as: StatusReport.self).cluster?.hasMajority == false)
         let others = try #require(try viewer(2).get("/api/status", as: StatusReport.self).cluster)
         #expect(others.servers.map(\.isActive) == [false, true, true])

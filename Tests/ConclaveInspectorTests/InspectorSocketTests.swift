@@ -64,6 +64,7 @@ struct InspectorSocketTests {
             let hostile = [
                 request(line, "Origin: http://evil.test"), request(line, "Origin: null"),
                 request(line, "Origin: http://localhost:1"), request(line, "Sec-Fetch-Site: cross-site"),
+                request(line, "Referer: http://evil.test/"), request(line, "Referer: http://localhost.evil.test/"),
                 request(line, host: "evil.test", "Origin: http://evil.test", "Sec-Fetch-Site: same-origin"),
             ]
             #expect(await codes(inspector, hostile) == hostile.map { _ in 403 }, "\(line)")
@@ -73,9 +74,21 @@ struct InspectorSocketTests {
                 ]
             )
         }
+        let allowed = [
+            request("GET /", "Referer: http://wiki.test/"), request("GET /metrics", "Referer: http://localhost/"),
+        ]
+        for text in await responses(inspector, allowed) {
+            #expect(text.hasPrefix("HTTP/1.1 200") && text.contains("Cross-Origin-Resource-Policy: same-origin"))
+        }
         // An image or a link sends GET.
         #expect(await codes(inspector, Self.changes.map { request("GET /api/" + $0) }) == [405, 405, 405, 405])
         await system.shutdown()
+    }
+
+    @Test("the address of the page names loopback in place of a wildcard")
+    func wildcard() throws {
+        let urls = try ["0.0.0.0:1", "[::]:1"].map { Inspector.url(of: try SocketAddress($0, loopbackOnly: false)) }
+        #expect(urls == ["http://127.0.0.1:1/", "http://[::1]:1/"])
     }
 
     @Test("it only reads by default")
@@ -145,10 +158,14 @@ struct InspectorSocketTests {
     @Test("damaged requests cause no failure and no dead letter")
     func garbage() async throws {
         var random = TestRandom.seeded()
-        let inspector = try Inspector.start(on: .loopback(port: 0), in: system, allowsChanges: true)
+        var options = ActorClusterOptions(directory: "", isNewCluster: true)
+        (options.storage, options.lease) = (.memory(), .seconds(20))
+        let cluster = try await ActorCluster(options, in: system)
+        let inspector = try Inspector.start(on: .loopback(port: 0), in: system, cluster: cluster, allowsChanges: true)
         let samples = [
             request("GET /api/actors?under=1&after=1&limit=10&depth=2&toggled=1.1,2"),
-            request("GET /api/key?kind=a%20b&key=%C3%A9+&after=2147483647"),
+            request("GET /api/key?kind=a%20b&key=%C3%A9+&after=1.18446744073709551615.7"),
+            request("GET /api/keys?job=a&prefix=b&after=c&limit=1000"), request("POST /api/cancel-job?kind=a&key=b"),
             request("POST /api/retry?id=9223372036854775807", "Content-Length: 0"),
         ]
         let requests = (0..<testSize(quick: 300, full: 2000)).map { _ in
@@ -162,7 +179,7 @@ struct InspectorSocketTests {
         }
         let found = Set(await codes(inspector, requests))
         #expect(
-            found.isSuperset(of: [400, 404]) && found.isSubset(of: [nil, 200, 400, 403, 404, 413, 501]),
+            found.isSuperset(of: [200, 400, 404]) && found.isSubset(of: [nil, 200, 400, 403, 404, 405, 413, 501]),
             "\(found)"
         )
         #expect(await codes(inspector, [request("GET /api/actors")]) == [200])

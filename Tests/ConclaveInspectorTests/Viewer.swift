@@ -24,6 +24,18 @@ struct Viewer: Sendable {
         return try simulation.run { await program.response(to: question) }
     }
 
+    /// Asks all questions at the same time, and returns the responses in the order of their status.
+    func sendTogether(_ questions: [Question]) throws -> [HTTPResponse] {
+        try simulation.run {
+            await withTaskGroup(of: HTTPResponse.self) { group in
+                for question in questions { group.addTask { await program.response(to: question) } }
+                var responses: [HTTPResponse] = []
+                for await response in group { responses.append(response) }
+                return responses.sorted { $0.status < $1.status }
+            }
+        }
+    }
+
     func code(_ target: String, method: String = "GET") throws -> Int? {
         Int(try send(target, method: method).status.prefix(3))
     }
@@ -37,6 +49,8 @@ struct Viewer: Sendable {
 
 extension InspectedProgram {
     static func start(in system: ActorSystem, cluster: ActorCluster? = nil) throws -> Self {
-        try system.spawnSupervisor("inspector") { try Self(cluster: cluster, allowsChanges: true, under: $0) }.children
+        try system.spawnSupervisor("inspector") {
+            try Self(cluster: cluster, allowsChanges: true, isSimulated: true, under: $0)
+        }.children
     }
 }

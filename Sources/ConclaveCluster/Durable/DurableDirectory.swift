@@ -77,7 +77,8 @@ public struct DurableDirectory: Sendable {
     /// One page of the keys: the first `limit` that come after the key `after`.
     ///
     /// For the next page, pass the last key of this one. A page with fewer than `limit` keys is the last. Each call
-    /// reads all keys of the kind, but takes memory only for its page.
+    /// reads all keys of the kind, shard by shard. If a turn changes a shard that the call has not read yet, the server
+    /// keeps a copy of that shard's index until the call has read it.
     public func keys(
         of kind: String,
         prefix: String = "",
@@ -88,8 +89,9 @@ public struct DurableDirectory: Sendable {
         let (kind, prefix) = (try ClusterName(kind, as: "a kind"), Array(prefix.utf8))
         let after = try after.map { try ClusterName($0, as: "a key") }
         var page = Lowest<ClusterName>(limit: limit, by: <)
-        let shards = try await read(timeout) { $0.contents(of: kind) }
-        for shard in shards {
+        var shards = try await read(timeout) { $0.keyedParts(of: kind) }
+        while let shard = shards.popLast() {
+            try Task.checkCancellation()
             for key in [Array(shard.states.keys), shard.inboxes.keys.filter { shard.states[$0] == nil }].joined()
             where after.map({ $0 < key }) != false && page.admits(key) && key.bytes.starts(with: prefix) {
                 page.add(key)
@@ -188,7 +190,10 @@ private final class Found<Value: Sendable>: Sendable {
 }
 
 extension DurableTable {
-    fileprivate func contents(of kind: ClusterName) -> [Content] {
-        (0..<ShardID.count).compactMap { shards[ShardID(kind: kind, index: $0)] }
+    /// Without the request ids, which the applier would otherwise have to copy too.
+    fileprivate func keyedParts(of kind: ClusterName) -> [(
+        states: [ClusterName: StoredState], inboxes: [ClusterName: Inbox]
+    )] {
+        (0..<ShardID.count).compactMap { shards[ShardID(kind: kind, index: $0)].map { ($0.states, $0.inboxes) } }
     }
 }

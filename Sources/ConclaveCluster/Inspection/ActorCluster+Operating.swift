@@ -11,6 +11,20 @@ package enum JobIntervention: String, Codable, Sendable {
     case cancel
 }
 
+/// An operator's change has certainly not been made.
+package struct RefusedChange: Error, CustomStringConvertible {
+    package let description: String
+
+    /// Whether this error of `intervene` or `resolve` proves that nothing has changed.
+    package static func isProven(by error: any Error) -> Bool {
+        switch error {
+        case is RefusedChange, is RemoteError, AskError.noProcess, AskError.mailboxFull: true
+        case let error as ClusterError: [.invalid, .notFound, .limit, .incompatible].contains(error.reason)
+        default: false
+        }
+    }
+}
+
 extension ActorCluster {
     /// Returns false if the job has its outcome already, or has never existed. Repeating the call is safe.
     ///
@@ -18,11 +32,31 @@ extension ActorCluster {
     package func intervene(_ intervention: JobIntervention, inJob key: String, of kind: String, timeout: Duration)
         async throws -> Bool
     {
-        let actor = try ActorKey(kind: kind, key: key)
+        let actor = try ActorKey(kind: KindName(kind, isJob: true).stored(), key: key)
         guard let known = kinds.withLock({ $0[actor.kind] }), let type = known.type as? any OperatedJob.Type else {
-            throw ClusterError(.notFound, "this server runs no jobs of the kind \(actor.kind). Ask a server that does")
+            throw ClusterError(.notFound, "this server runs no jobs of the kind \(kind). Ask a server that does")
         }
         return try await type.intervene(intervention, in: key, through: known.front, timeout: timeout)
+    }
+
+    /// Retries or discards a message. Returns false if it is no longer set aside.
+    ///
+    /// - Throws: `RefusedChange` if nothing has changed; `ClusterError` if that is not known.
+    package func resolve(_ message: DurableDirectory.SetAsideMessage, discards: Bool, timeout: Duration) async throws
+        -> Bool
+    {
+        let (actor, id) = (try ActorKey(kind: message.kind, key: message.key), message.id)
+        let command: DurableCommand = discards ? .discard(actor, item: id) : .retry(actor, item: id)
+        let answer: ClusterAnswer
+        do { answer = try await client.submit(command.encoded, timeout: timeout) } catch {
+            throw error is NotDone
+                ? RefusedChange(description: "nothing has changed: \(error)") : callError(timedOut: true)
+        }
+        switch answer {
+        case .done: return true
+        case .absent: return false
+        default: throw RefusedChange(description: "the cluster has refused the change. Try again")
+        }
     }
 
     /// Whether this server reaches a majority, and may own names and keys.

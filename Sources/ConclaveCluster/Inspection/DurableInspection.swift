@@ -1,4 +1,4 @@
-import Conclave
+package import Conclave
 import ConclaveBytes
 import ConclaveCoding
 import RaftCore
@@ -28,11 +28,12 @@ package struct DurableInspection: Sendable {
         let status: JobStatus
     }
 
-    /// Sorted by name.
+    /// Sorted by their stored names.
     package private(set) var kinds: [KindReport] = []
-    /// The number of inboxes and jobs that the scan has read.
+    /// The number of inboxes, set-aside messages and jobs that the scan has read.
     package private(set) var size = 0
     private let cluster: ActorCluster
+    private let readAt: ActorClock.Instant
     /// Ascending by id.
     private var setAside: [(actor: ActorKey, item: InboxItem)] = []
     /// Ascending by key. A job's key is unique among all kinds.
@@ -40,7 +41,7 @@ package struct DurableInspection: Sendable {
 
     /// Throws what `DurableDirectory` throws.
     package init(of cluster: ActorCluster, timeout: Duration) async throws {
-        self.cluster = cluster
+        (self.cluster, readAt) = (cluster, cluster.system.clock.now)
         let (table, ownership) = try await cluster.durableActors.read(timeout) { [parts = cluster.parts] table in
             let contents = table.shards.map { id, content in
                 (id, content.states.count, content.inboxes, id.kind.isKindOfJob ? content.states : [:])
@@ -73,6 +74,7 @@ package struct DurableInspection: Sendable {
             report.waiting += inbox.mail.count
             report.timers += inbox.timers.count
             report.setAside += inbox.setAside.count
+            size += inbox.setAside.count
             for item in inbox.setAside { setAside.append((ActorKey(kind: shard.id.kind, key: key), item)) }
         }
         for (key, state) in shard.jobs {
@@ -83,13 +85,22 @@ package struct DurableInspection: Sendable {
         }
     }
 
-    package func setAsideMessages(after id: UInt64, limit: Int) -> ReportPage<MessageReport> {
+    /// Rounded to milliseconds.
+    package var ageSeconds: Double {
+        (readAt.duration(to: cluster.system.clock.now) / .milliseconds(1)).rounded() / 1000
+    }
+
+    package func setAsideMessages(after id: UInt64, limit: Int, readable: ActorRef<ReadableJSON.Message>) async
+        -> ReportPage<MessageReport>
+    {
         let rest = setAside.drop { $0.item.id <= id }
-        let rows = Self.reports(rest.prefix(limit), in: cluster)
+        var reader = ValueReader(readable)
+        let rows = await Self.reports(rest.prefix(limit), in: cluster, &reader)
         return ReportPage(
             rows: rows,
             total: setAside.count,
-            next: rows.count < rest.count ? rows.last?.id.description : nil
+            next: rows.count < rest.count ? rows.last?.id.description : nil,
+            ageSeconds: ageSeconds
         )
     }
 
@@ -99,7 +110,7 @@ package struct DurableInspection: Sendable {
         let rows = rest.prefix(limit).map { actor, job in
             let due = job.status.claimsAt(ownership)
             return JobFailureReport(
-                kind: actor.kind.text,
+                kind: KindName(actor.kind).name,
                 key: actor.key.text,
                 starterKind: job.order.starterKind,
                 starterKey: job.order.starterKey,
@@ -111,29 +122,39 @@ package struct DurableInspection: Sendable {
                 isCancelled: job.status.isCancelled
             )
         }
-        return ReportPage(rows: rows, total: failingJobs.count, next: rows.count < rest.count ? rows.last?.key : nil)
+        return ReportPage(
+            rows: rows,
+            total: failingJobs.count,
+            next: rows.count < rest.count ? rows.last?.key : nil,
+            ageSeconds: ageSeconds
+        )
     }
 
-    /// Reads one key, with the part of its inbox that follows the first `skipped` messages.
+    /// Reads one key, with the part of its inbox that follows `cursor`.
     package static func key(
         _ key: String,
-        of kind: String,
+        of kind: KindName,
         in cluster: ActorCluster,
-        skipped: Int,
+        after cursor: InboxCursor?,
         limit: Int,
+        readable: ActorRef<ReadableJSON.Message>,
         timeout: Duration
     ) async throws -> KeyReport {
-        let actor = try ActorKey(kind: kind, key: key)
+        let actor = try ActorKey(kind: kind.stored(), key: key)
         let found = try await cluster.durableActors.read(timeout) { [parts = cluster.parts] table in
             let owner = parts.replicaView.content.ownership.membership(epoch: table.map[actor.shard].owner)
             return (owner: owner?.server, state: table.state(of: actor), inbox: table.inbox(of: actor) ?? Inbox())
         }
-        let items = [found.inbox.setAside[...], found.inbox.timers[...], found.inbox.mail].joined().dropFirst(skipped)
-        let rows = reports(items.prefix(limit).map { (actor: actor, item: $0) }[...], in: cluster)
-        let state = found.state.map { ReadableJSON(cluster).state($0, of: actor.kind) }
-        let (total, end) = (found.inbox.count, skipped + rows.count)
+        let rest = [found.inbox.setAside.sorted { $0.id < $1.id }[...], found.inbox.timers[...], found.inbox.mail]
+            .joined().filter { item in cursor.map { $0 < InboxCursor(item) } != false }
+        var reader = ValueReader(readable)
+        var state: (json: String, isTyped: Bool)?
+        if let stored = found.state { state = await reader.state(stored, of: actor.kind) }
+        let rows = await reports(rest.prefix(limit).map { (actor: actor, item: $0) }[...], in: cluster, &reader)
+        let next = rows.count < rest.count ? rest.prefix(rows.count).last.map { InboxCursor($0).text } : nil
         return KeyReport(
-            kind: kind,
+            kind: kind.name,
+            isJob: kind.isJob,
             key: key,
             owner: found.owner?.rawValue,
             stateJSON: state?.json,
@@ -143,14 +164,18 @@ package struct DurableInspection: Sendable {
                 digest.add($0.bytes)
                 return String(digest.value, radix: 16)
             },
-            inbox: ReportPage(rows: rows, total: total, next: end < total ? "\(end)" : nil)
+            inbox: ReportPage(rows: rows, total: found.inbox.count, next: next)
         )
     }
 
-    private static func reports(_ items: ArraySlice<(actor: ActorKey, item: InboxItem)>, in cluster: ActorCluster)
+    private static func reports(
+        _ items: ArraySlice<(actor: ActorKey, item: InboxItem)>,
+        in cluster: ActorCluster,
+        _ reader: inout ValueReader
+    ) async
         -> [MessageReport]
     {
-        let (readable, now) = (ReadableJSON(cluster), cluster.parts.replicaView.timeOfDay)
+        let now = cluster.parts.replicaView.timeOfDay
         var (rows, shownBytes) = ([MessageReport](), 0)
         for (actor, item) in items where shownBytes < pageBytes {
             let (isShown, isSetAside) = (item.message.count <= shownMessageBytes, !item.reason.isEmpty)
@@ -158,10 +183,11 @@ package struct DurableInspection: Sendable {
             rows.append(
                 MessageReport(
                     id: item.id,
-                    kind: actor.kind.text,
+                    kind: KindName(actor.kind).name,
+                    isJob: actor.kind.isKindOfJob,
                     key: actor.key.text,
                     place: isSetAside ? .setAside : item.timer == nil ? .waiting : .timer,
-                    messageJSON: isShown ? readable.message(item.message, to: actor.kind) : nil,
+                    messageJSON: isShown ? await reader.message(item, to: actor.kind) : nil,
                     bytes: item.message.count,
                     timer: item.timer?.text,
                     dueInSeconds: isSetAside || item.due == 0 ? nil : seconds(from: now, to: item.due),
@@ -181,5 +207,5 @@ package struct DurableInspection: Sendable {
 }
 
 extension KindReport {
-    fileprivate init(_ kind: ClusterName) { self.init(name: kind.text, isJob: kind.isKindOfJob) }
+    fileprivate init(_ kind: ClusterName) { self.init(name: KindName(kind).name, isJob: kind.isKindOfJob) }
 }

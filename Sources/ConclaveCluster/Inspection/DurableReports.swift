@@ -6,9 +6,11 @@ package struct ReportPage<Row: Codable & Equatable & Sendable>: Codable, Equatab
     /// The length of the whole list, if it is known.
     package var total: Int?
     package var next: String?
+    /// The time since the list was read, if viewers share it.
+    package var ageSeconds: Double?
 
-    package init(rows: [Row], total: Int? = nil, next: String? = nil) {
-        (self.rows, self.total, self.next) = (rows, total, next)
+    package init(rows: [Row], total: Int? = nil, next: String? = nil, ageSeconds: Double? = nil) {
+        (self.rows, self.total, self.next, self.ageSeconds) = (rows, total, next, ageSeconds)
     }
 }
 
@@ -36,6 +38,7 @@ package struct MessageReport: Codable, Equatable, Sendable {
 
     package let id: UInt64
     package let kind: String
+    package let isJob: Bool
     package let key: String
     package let place: Place
     /// Nil if the message has more than `DurableInspection.shownMessageBytes`.
@@ -52,6 +55,7 @@ package struct MessageReport: Codable, Equatable, Sendable {
 
 package struct KeyReport: Codable, Equatable, Sendable {
     package let kind: String
+    package let isJob: Bool
     package let key: String
     package let owner: UInt64?
     package let stateJSON: String?

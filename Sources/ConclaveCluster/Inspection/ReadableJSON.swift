@@ -1,3 +1,4 @@
+package import Conclave
 import ConclaveCoding
 import Synchronization
 
@@ -10,30 +11,141 @@ import Synchronization
 /// Shows stored values to people.
 ///
 /// The stored form has no types: a `Decimal` is a record with a mantissa. So a value is decoded as the type that this
-/// server uses for its kind, and encoded by `JSONEncoder`. If that would hide stored fields, the stored form is shown.
-struct ReadableJSON {
-    private let types: [ClusterName: any DurableBehavior.Type]
-
-    init(_ cluster: ActorCluster) {
-        types = cluster.kinds.withLock { $0.compactMapValues { $0.type as? any DurableBehavior.Type } }
+/// server uses for its kind, and encoded by `JSONEncoder`. If that would hide or add fields, the stored form is shown.
+///
+/// That runs the program's code, which may trap. So each value gets an actor in a system with trap isolation, one value
+/// at a time. That system is not the program's own, whose traps must remain for its actors.
+package struct ReadableJSON: Behavior {
+    package struct Value: Hashable, Sendable {
+        let kind: ClusterName
+        /// Nil for a message.
+        let stateVersion: UInt64?
+        let bytes: [UInt8]
     }
 
-    func state(_ stored: StoredState, of kind: ClusterName) -> (json: String, isTyped: Bool) {
-        let typed = types[kind]?.readableState(stored)
-        return (typed ?? DurableDirectory.json(stored.bytes), typed != nil)
+    package enum Message: Sendable {
+        /// The reply is nil if the stored form must be shown.
+        case show(Value, Reply<String?>)
+        case ended(ActorRef<Void>, isNormal: Bool)
+        case overdue(ActorRef<Void>)
     }
 
-    func message(_ bytes: [UInt8], to kind: ClusterName) -> String {
-        types[kind]?.readableMessage(bytes) ?? DurableDirectory.json(bytes)
+    private final class Output: Sendable { let json = Mutex<String?>(nil) }
+
+    private struct Worker: Behavior {
+        let type: any DurableBehavior.Type
+        let value: Value
+        let output: Output
+
+        func receive(_ message: consuming Void, _ context: borrowing Context<Void>) {
+            let json: String?
+            if let version = value.stateVersion {
+                json = type.readableState(StoredState(version: version, bytes: value.bytes))
+            } else {
+                json = type.readableMessage(value.bytes)
+            }
+            output.json.withLock { $0 = json }
+            context.stop()
+        }
+    }
+
+    /// Each failure may cost a thread. This is well below the number of traps that the guarded system survives.
+    static let failureLimit = TurnRunners.survivedTraps / 4
+    private static let waitingLimit = 64
+    private static let patience = Duration.seconds(10)
+
+    private let cluster: ActorCluster
+    /// Made for the first value.
+    private var guardedSystem: ActorSystem?
+    private var waiting: [(value: Value, reply: Reply<String?>)] = []
+    /// Works on the first of `waiting`.
+    private var current: (worker: ActorRef<Void>, output: Output, timer: ActorTimer)?
+    /// The values whose code has trapped or has not returned.
+    private var failed: Set<Value> = []
+
+    /// - Parameter isSimulated: A simulation has no second system, so the values are decoded without isolation.
+    package init(_ cluster: ActorCluster, isSimulated: Bool) {
+        (self.cluster, guardedSystem) = (cluster, isSimulated ? cluster.system : nil)
+    }
+
+    package mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
+        switch consume message {
+        case .show(let value, let reply):
+            guard waiting.count < Self.waitingLimit else { return reply(nil) }
+            waiting.append((value, reply))
+        case .ended(let worker, let isNormal): finish(worker, hasFailed: !isNormal, context)
+        case .overdue(let worker):
+            worker.kill()
+            finish(worker, hasFailed: true, context)
+        }
+        while current == nil, let next = waiting.first {
+            if !begin(next.value, context) { waiting.removeFirst().reply(nil) }
+        }
+    }
+
+    private mutating func begin(_ value: Value, _ context: borrowing Context<Message>) -> Bool {
+        guard failed.count < Self.failureLimit, !failed.contains(value),
+            let type = cluster.kinds.withLock({ $0[value.kind]?.type as? any DurableBehavior.Type })
+        else { return false }
+        #if os(Linux)
+            if guardedSystem == nil { guardedSystem = try? context.startGuardedSystem(cluster.parts) }
+        #endif
+        let output = Output()
+        let behavior = Worker(type: type, value: value, output: output)
+        guard let worker = try? guardedSystem?.spawn(options: SpawnOptions(restart: .temporary), { behavior }) else {
+            return false
+        }
+        context.monitor(worker) { .ended(worker, isNormal: $0.isNormal) }
+        current = (worker, output, context.after(Self.patience, send: .overdue(worker)))
+        worker.send(())
+        return true
+    }
+
+    private mutating func finish(_ worker: ActorRef<Void>, hasFailed: Bool, _ context: borrowing Context<Message>) {
+        guard let current, current.worker == worker else { return }
+        context.cancel(current.timer)
+        self.current = nil
+        let (value, reply) = waiting.removeFirst()
+        if hasFailed { failed.insert(value) }
+        reply(current.output.json.withLock { $0 })
     }
 }
+
+/// Asks `ReadableJSON` for the values of one response.
+struct ValueReader {
+    /// Nil after a timeout, so that a response waits only once.
+    private var readable: ActorRef<ReadableJSON.Message>?
+
+    init(_ readable: ActorRef<ReadableJSON.Message>) { self.readable = readable }
+
+    mutating func state(_ stored: StoredState, of kind: ClusterName) async -> (json: String, isTyped: Bool) {
+        let json = await typed(.init(kind: kind, stateVersion: stored.version, bytes: stored.bytes))
+        return (json ?? DurableDirectory.json(stored.bytes), json != nil)
+    }
+
+    mutating func message(_ item: InboxItem, to kind: ClusterName) async -> String {
+        let json = item.mayTrap ? nil : await typed(.init(kind: kind, stateVersion: nil, bytes: item.message))
+        return json ?? DurableDirectory.json(item.message)
+    }
+
+    private mutating func typed(_ value: ReadableJSON.Value) async -> String? {
+        guard let actor = readable else { return nil }
+        do { return try await actor.ask(timeout: .seconds(3)) { .show(value, $0) } } catch {
+            readable = nil
+            return nil
+        }
+    }
+}
+
+private struct MissingField: Error {}
 
 extension DurableBehavior {
     fileprivate static func readableState(_ stored: StoredState) -> String? {
         guard stored.version <= UInt64(clamping: version) else { return nil }
         var (form, hasOtherFields) = (StoredForm<Self>(), false)
         let value = try? form.open(stored.bytes) {
-            try encodeDurable(Self(), limit: .max)
+            // A default such as `UUID()` would look as if it were stored.
+            throw MissingField()
         } mayDrop: { _ in
             hasOtherFields = true
             return true

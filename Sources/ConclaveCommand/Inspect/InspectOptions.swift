@@ -24,6 +24,8 @@ struct InspectOptions: Equatable {
     let password: Secret?
     let warning: String?
     let json: Bool
+    /// Whether the kind of `keys` or `show` is that of a job.
+    let isJob: Bool
     let after: String?
     let limit: Int?
 
@@ -33,6 +35,7 @@ struct InspectOptions: Equatable {
         OptionSpec(name: "--password-file", placeholder: "FILE", help: "file with the inspector's password"),
         OptionSpec(name: "--limit", placeholder: "N", help: "rows of a page, 1 to 1000 (default 100)"),
         OptionSpec(name: "--after", placeholder: "NEXT", help: "continue a list; the previous page names NEXT"),
+        OptionSpec(name: "--job", help: "for keys and show: KIND is the kind of a job"),
         OptionSpec(name: "--json", help: "print the inspector's JSON"),
     ]
 
@@ -67,6 +70,10 @@ struct InspectOptions: Equatable {
         (password, warning) = (passwordFile?.secret, passwordFile?.warning)
         (json, after) = (arguments.has("--json"), arguments.values["--after"])
         limit = try arguments.integer("--limit", in: 1...1000)
+        isJob = arguments.has("--job")
+        if isJob, !["keys", "show"].contains(arguments.words.first) {
+            throw UsageError(message: "--job is for keys and show", verb: .inspect)
+        }
         if let option = ["--after", "--limit"].first(where: arguments.has), !isPaged {
             throw UsageError(message: "\(option) is for actors, keys, show, set-aside and jobs", verb: .inspect)
         }
@@ -117,8 +124,8 @@ struct InspectOptions: Equatable {
             case .overview, .cluster: ("status", [:])
             case .actors(let id): ("actors", ["under": id, "depth": "8"])
             case .kinds: ("kinds", [:])
-            case .keys(let kind, let prefix): ("keys", ["kind": kind, "prefix": prefix])
-            case .show(let kind, let key): ("key", ["kind": kind, "key": key])
+            case .keys(let kind, let prefix): ("keys", [isJob ? "job" : "kind": kind, "prefix": prefix])
+            case .show(let kind, let key): ("key", [isJob ? "job" : "kind": kind, "key": key])
             case .setAside: ("set-aside", [:])
             case .jobs: ("jobs", [:])
             case .retry(let id): ("retry", ["id": "\(id)"])

@@ -5,13 +5,14 @@ import ConclaveText
 
 /// An inspector's reports for a terminal. `AdminTable` escapes its cells; other text is escaped here.
 enum InspectText {
-    static func overview(_ status: StatusReport, _ tree: TreeReport, _ kinds: [KindReport]) -> String {
+    static func overview(_ status: StatusReport, _ tree: TreeReport, _ page: ReportPage<KindReport>?) -> String {
+        let kinds = page?.rows ?? []
         var text = "\(status.system.printable): " + summary(tree)
         text += "\(status.restarts) restarts, \(status.failures) failures, \(status.deadLetters) dead letters\n"
         text += urgent(tree)
         guard let report = status.cluster else { return text }
         text += "\n" + cluster(report)
-        if !kinds.isEmpty { text += "\n" + self.kinds(ReportPage(rows: kinds)) }
+        if let page, !kinds.isEmpty { text += "\n" + self.kinds(page) }
         if kinds.contains(where: { $0.setAside > 0 }) {
             text += "\nMessages were set aside: conclave inspect set-aside\n"
         }
@@ -43,7 +44,8 @@ enum InspectText {
     private static let actorColumns = ["actor", "id", "mailbox", "messages/s", "restarts", "state", "type"]
 
     private static func cells(_ actor: ActorReport, name: String) -> [String] {
-        let mailbox = (actor.mailbox?.description ?? "?") + (actor.capacity.map { " of \($0)" } ?? "")
+        let count = (actor.mailbox?.description ?? "?") + (actor.isMailboxCapped ? "+" : "")
+        let mailbox = count + (actor.capacity.map { " of \($0)" } ?? "")
         let state = actor.isStuck ? "STUCK for \(time(actor.busySeconds ?? 0))" : actor.state
         return [
             name, actor.id, mailbox, actor.messagesPerSecond.map(whole) ?? "?", "\(actor.restarts)", state, actor.type,
@@ -53,7 +55,8 @@ enum InspectText {
     private static func summary(_ tree: TreeReport) -> String {
         let totals = tree.totals
         return "\(tree.isTruncated ? "more than " : "")\(totals.actors) actors, \(totals.stuck) stuck, "
-            + "\(totals.mailbox) messages waiting, \(whole(totals.messagesPerSecond)) messages/s\n"
+            + "\(totals.mailbox)\(totals.isMailboxCapped ? "+" : "") messages waiting, "
+            + "\(whole(totals.messagesPerSecond)) messages/s\n"
     }
 
     private static func urgent(_ tree: TreeReport) -> String {
@@ -81,10 +84,12 @@ enum InspectText {
     static func kinds(_ page: ReportPage<KindReport>) -> String {
         let rows = page.rows.map { kind in
             let shares = kind.shares.map { "\($0.server): \($0.keys)" }.joined(separator: ", ")
-            return [kind.name] + [kind.keys, kind.waiting, kind.timers, kind.setAside].map(\.description)
+            return [label(kind.name, isJob: kind.isJob)]
+                + [kind.keys, kind.waiting, kind.timers, kind.setAside].map(\.description)
                 + [kind.isJob ? "\(kind.failingJobs)" : "", shares.isEmpty ? "NO server hosts it" : shares]
         }
         return AdminTable(["kind", "keys", "waiting", "timers", "set aside", "failing", "keys by server"], rows).text
+            + age(page)
     }
 
     // MARK: Durable actors
@@ -95,10 +100,10 @@ enum InspectText {
 
     static func key(_ report: KeyReport) -> String {
         let place = report.owner.map { "on server \($0)" } ?? "on no server"
-        var text = "\(report.kind.printable) \(report.key.jsonQuoted) \(place)\n"
+        var text = "\(label(report.kind, isJob: report.isJob).printable) \(report.key.jsonQuoted) \(place)\n"
         text += (report.stateJSON?.printable ?? "no stored state") + "\n"
         if report.stateJSON != nil, !report.isTyped {
-            text += "(as stored: this server has no type that reads all of it)\n"
+            text += "(as stored: this server has no type that reads it as it is)\n"
         }
         guard !report.inbox.rows.isEmpty else { return text }
         let rows = report.inbox.rows.map { item in
@@ -111,19 +116,28 @@ enum InspectText {
     }
 
     static func setAside(_ page: ReportPage<MessageReport>) -> String {
-        guard !page.rows.isEmpty else { return "no message is set aside\n" }
-        let rows = page.rows.map { ["\($0.id)", $0.kind, $0.key, message($0), $0.reason ?? ""] }
-        return AdminTable(["id", "kind", "key", "message", "error"], rows).text + more(page.next)
+        guard !page.rows.isEmpty else { return "no message is set aside\n" + age(page) }
+        let rows = page.rows.map {
+            ["\($0.id)", label($0.kind, isJob: $0.isJob), $0.key, message($0), $0.reason ?? ""]
+        }
+        return AdminTable(["id", "kind", "key", "message", "error"], rows).text + age(page) + more(page.next)
     }
 
     static func jobs(_ page: ReportPage<JobFailureReport>) -> String {
-        guard !page.rows.isEmpty else { return "no job is failing\n" }
+        guard !page.rows.isEmpty else { return "no job is failing\n" + age(page) }
         let rows = page.rows.map { job in
             let next = job.runsOn.map { "runs on server \($0)" } ?? job.dueInSeconds.map(due) ?? ""
             let starter = "\(job.starterKind) \(job.starterKey)"
             return [job.kind, job.key, starter, "\(job.attempts)", job.isCancelled ? "cancelled" : next, job.error]
         }
-        return AdminTable(["kind", "key", "started by", "attempts", "next", "error"], rows).text + more(page.next)
+        return AdminTable(["kind", "key", "started by", "attempts", "next", "error"], rows).text + age(page)
+            + more(page.next)
+    }
+
+    private static func label(_ kind: String, isJob: Bool) -> String { isJob ? "\(kind) (job)" : kind }
+
+    private static func age<Row>(_ page: ReportPage<Row>) -> String {
+        page.ageSeconds.flatMap { $0 >= 2 ? "(read \(time($0)) ago)\n" : nil } ?? ""
     }
 
     private static func message(_ item: MessageReport) -> String { item.messageJSON ?? "(\(item.bytes) bytes)" }

@@ -17,13 +17,14 @@ func runInspect(_ options: InspectOptions) async throws -> String {
     }
     switch options.action {
     case .overview:
-        if !options.json { try await prepareRates() }
-        return try show { (status: StatusReport) in
-            let tree = try client.ask("/api/actors?depth=1&limit=1", for: TreeReport.self).value
-            let isReadable = status.cluster?.hasMajority == true
-            let kinds = isReadable ? try client.ask("/api/kinds", for: ReportPage<KindReport>.self).value.rows : []
-            return InspectText.overview(status, tree, kinds)
-        }
+        try await prepareRates()
+        let status = try client.ask(options.target, for: StatusReport.self)
+        let tree = try client.ask("/api/actors?depth=1&limit=1", for: TreeReport.self)
+        let isReadable = status.value.cluster?.hasMajority == true
+        let kinds = isReadable ? try client.ask("/api/kinds", for: ReportPage<KindReport>.self) : nil
+        guard options.json else { return InspectText.overview(status.value, tree.value, kinds?.value) }
+        let parts = [status.json, tree.json, kinds?.json ?? "null"].map { $0.filter { $0 != "\n" } }
+        return #"{"status":\#(parts[0]),"actors":\#(parts[1]),"kinds":\#(parts[2])}"# + "\n"
     case .actors:
         try await prepareRates()
         return try show(InspectText.actors)

@@ -32,13 +32,14 @@ export class Actors {
 
   /** A closed branch shows the sums over all of its actors. */
   #row(actor, label, depth, scale, isSum = false) {
-    const { mailbox, messagesPerSecond: rate, restarts } = isSum ? actor.totals : actor;
+    const { mailbox, isMailboxCapped, messagesPerSecond: rate, restarts } = isSum ? actor.totals : actor;
     const { capacity, state, busySeconds, totals } = actor;
     const tone = actor.isStuck || isSum && totals.stuck > 0 ? "bad" : mailbox >= LONG_MAILBOX ? "gold" : "";
     const words = { waitingForWorker: "waits for a worker", suspended: "restarting" }[state] ?? state;
     const cell = (value, content, tone, share) => element("td", { class: value ? "figure" : "figure zero" },
       element("div", {}, element("span", {}, content), bar([[tone, Math.min(1, share || 0)]])));
     const limit = !isSum && capacity;
+    const suffix = isMailboxCapped ? "+" : limit && mailbox ? ` of ${number(limit)}` : "";
     return element("tr", { class: tone },
       element("th", { scope: "row" }, element("div", {},
         Array.from({ length: depth }, () => element("i", { class: "guide" })),
@@ -48,7 +49,7 @@ export class Actors {
           actor.isStuck ? pill("bad", `stuck for ${span(busySeconds)}`)
             : isSum && totals.stuck > 0 ? pill("bad", `${number(totals.stuck)} stuck`)
             : state !== "receiving" && pill("blue", words)))),
-      cell(mailbox, mailbox === undefined ? "?" : number(mailbox) + (limit && mailbox ? ` of ${number(limit)}` : ""),
+      cell(mailbox, mailbox === undefined ? "?" : number(mailbox) + suffix,
         tone || "learner", mailbox / (limit || scale.mailbox)),
       cell(rate, rate === undefined ? "–" : amount(rate), "blue", rate / scale.rate),
       element("td", { class: restarts ? "restarts" : "zero" }, number(restarts)));

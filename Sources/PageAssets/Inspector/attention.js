@@ -1,7 +1,7 @@
 // Messages that were set aside and jobs that fail, with the buttons that change them.
 
 import { button, count, element, number } from "./dom.js";
-import { alert, due, hint, jobName, keyLink, pill, request, Source, text } from "./parts.js";
+import { age, alert, due, hint, kindID, kindLabel, keyLink, pill, request, Source, text } from "./parts.js";
 
 export const messageView = ({ messageJSON, bytes }) =>
   (messageJSON === undefined ? hint(`A message of ${number(bytes)} bytes`) : text(messageJSON, { class: "json" }));
@@ -47,11 +47,12 @@ export class Attention {
   }
 
   #message(message) {
-    const { kind, key, reason } = message;
+    const { key, reason } = message;
+    const kind = kindID(message.kind, message.isJob);
     return element("li", { class: "message" },
       element("div", {},
         element("p", { class: "row" },
-          pill("gold", "set aside"), keyLink(kind, key, text(kind), " ", text(key)), messageView(message)),
+          pill("gold", "set aside"), keyLink(kind, key, text(kindLabel(kind)), " ", text(key)), messageView(message)),
         element("p", { class: "error" }, text(reason))),
       this.messageButtons(message));
   }
@@ -61,7 +62,7 @@ export class Attention {
     return element("li", { class: "job" },
       element("div", {},
         element("p", { class: "row" },
-          pill("vote", "failing job"), keyLink(kind, key, text(jobName(kind))), element("small", {}, "of"),
+          pill("vote", "failing job"), keyLink(kindID(kind, true), key, text(kind)), element("small", {}, "of"),
           keyLink(starterKind, starterKey, text(starterKind), " ", text(starterKey)),
           element("small", {}, `${count(attempts, "attempt")} · ${next}`)),
         element("p", { class: "error" }, text(error))),
@@ -74,7 +75,7 @@ export class Attention {
       && `${count(messages.total, "message")} set aside · ${count(jobs.total, "failing job")}`;
     const hasMajority = this.status.data.cluster.hasMajority;
     return [
-      element("h2", {}, "Needs you", element("small", {}, counts)),
+      element("h2", {}, "Needs you", element("small", {}, counts, age(messages?.ageSeconds))),
       element("div", {}, alert(hasMajority ? this.#error ?? this.messages.error ?? this.jobs.error
         : "Without a majority, this server cannot read durable actors. The page shows what it has last read.")),
       messages && jobs && this.total === 0

@@ -109,8 +109,8 @@ function tiles() {
   return [
     tile("blue", "Messages/s", series.messages.latest, totals && `in ${count(totals.actors, "actor")}`,
       series.messages),
-    tile(totals?.stuck ? "bad" : "learner", "In mailboxes", totals?.mailbox,
-      status.data && count(overflows, "overflow"), series.waiting),
+    tile(totals?.stuck ? "bad" : "learner", totals?.isMailboxCapped ? "In mailboxes, at least" : "In mailboxes",
+      totals?.mailbox, status.data && count(overflows, "overflow"), series.waiting),
     cluster
       ? tile("good", "Durable turns/s", series.work.latest,
         `${number(sum(cluster.turns, "total"))} here, ${number(sum(cluster.turns, "failed"))} failed`, series.work)
@@ -129,7 +129,7 @@ function draw() {
     Object.assign(views, {
       ring: ringView(cluster, rows),
       notes: notesView(cluster, events),
-      kinds: kindsView(cluster, rows, kind => keys.choose(kind)),
+      kinds: kindsView(cluster, rows, kinds.data?.ageSeconds, kind => keys.choose(kind)),
       attention: attention.view(),
       keys: keys.listView(),
       key: keys.detailView(),

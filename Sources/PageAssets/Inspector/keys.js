@@ -2,7 +2,9 @@
 
 import { messageView } from "./attention.js";
 import { count, element, number, render } from "./dom.js";
-import { alert, clock, due, hint, jobName, keyLink, pill, Source, span, text, visible } from "./parts.js";
+import {
+  alert, clock, due, hint, keyAddress, keyLink, kindID, kindLabel, kindParameter, pill, Source, span, text, visible,
+} from "./parts.js";
 
 const MAXIMUM_FIELDS = 500;
 
@@ -43,9 +45,11 @@ export class Keys {
     Object.assign(this, { attention, draw });
     // The list reads all keys of its kind, so it is loaded only on request.
     this.list = new Source("keys",
-      () => isReadable() && this.#select.value && { kind: this.#select.value, prefix: this.#input.value, limit: 24 },
+      () => isReadable() && this.#select.value
+        && { ...kindParameter(this.#select.value), prefix: this.#input.value, limit: 24 },
       draw, { isLive: false });
-    this.detail = new Source("key", () => isReadable() && this.#shown && { ...this.#shown, limit: 20 }, data => {
+    const shown = () => this.#shown && { ...kindParameter(this.#shown.kind), key: this.#shown.key, limit: 20 };
+    this.detail = new Source("key", () => isReadable() && shown(), data => {
       if (data) this.#take(data);
       draw();
     });
@@ -56,7 +60,7 @@ export class Keys {
     };
     this.#input.form.onsubmit = event => {
       event.preventDefault();
-      if (this.#input.value) location.hash = new URLSearchParams({ kind: this.#select.value, key: this.#input.value });
+      if (this.#input.value) location.hash = keyAddress(this.#select.value, this.#input.value);
       this.list.restart();
     };
     window.addEventListener("hashchange", () => {
@@ -66,10 +70,10 @@ export class Keys {
   }
 
   /** Fills the menu. It starts with the kind in the address, or else with the one that has the most keys. */
-  offer(kinds) {
+  offer(rows) {
+    const kinds = rows.map(row => ({ ...row, name: kindID(row.name, row.isJob) }));
     const old = this.#select.value;
-    render(this.#select, kinds.map(({ name, isJob }) =>
-      element("option", { value: name }, visible(isJob ? `job: ${jobName(name)}` : name))));
+    render(this.#select, kinds.map(({ name }) => element("option", { value: name }, visible(kindLabel(name)))));
     const largest = kinds.filter(kind => !kind.isJob).sort((a, b) => b.keys - a.keys)[0] ?? kinds[0];
     const wanted = [old, this.#shown?.kind, largest?.name].find(name => kinds.some(kind => kind.name === name)) ?? "";
     if (this.#select.value !== wanted) this.#select.value = wanted;
@@ -83,7 +87,8 @@ export class Keys {
   }
 
   followAddress() {
-    const { kind, key } = Object.fromEntries(new URLSearchParams(location.hash.slice(1)));
+    const { kind: name, job, key } = Object.fromEntries(new URLSearchParams(location.hash.slice(1)));
+    const kind = kindID(job ?? name, job !== undefined);
     this.#shown = kind && key ? { kind, key } : undefined;
     [this.#fields, this.#changes, this.#changedPaths] = [undefined, [], new Set()];
     Object.assign(this.detail, { data: undefined, error: undefined });
@@ -152,7 +157,7 @@ export class Keys {
           element("dt", {}, text(path || "value")), element("dd", {}, value(content))))),
       this.#fields.size > MAXIMUM_FIELDS
         && hint(`${number(this.#fields.size - MAXIMUM_FIELDS)} more values. 'conclave inspect show' prints all.`),
-      !isTyped && hint("This is the stored form, because this server has no type that reads all of it."),
+      !isTyped && hint("This is the stored form, because this server has no type that reads it as it is."),
     ];
   }
 
@@ -163,7 +168,7 @@ export class Keys {
       words ?? element("span", {}, text(path), " ", text(`${from ?? "–"} → ${to ?? "–"}`, { class: "value" })));
     return [
       element("h3", { class: "row" },
-        element("span", {}, text(this.#shown.kind), " ", text(this.#shown.key)),
+        element("span", {}, text(kindLabel(this.#shown.kind)), " ", text(this.#shown.key)),
         data && (data.owner ? element("small", {}, `on server ${data.owner}`) : pill("bad", "on no server")),
         data && !error && pill("good live", "live")),
       alert(error),

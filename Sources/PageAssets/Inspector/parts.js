@@ -14,7 +14,15 @@ export const hint = (...words) => element("p", { class: "hint" }, words);
 export const alert = words => words && element("p", { class: "alert", role: "alert" }, visible(words));
 export const amount = value => (value > 0 && value < 10 || value >= 100_000 ? rounded(value) : number(value));
 export const clock = () => new Date().toLocaleTimeString("en-GB");
-export const jobName = kind => kind.replace(/^conclave\.job\//, "");
+
+/** A job and a durable actor may have the same kind. Within the page, a prefix that no actor can have tells which. */
+const JOB = "conclave.job/";
+export const kindID = (name, isJob) => (isJob ? JOB + name : name);
+/** How requests and the page's address name a `kindID`. */
+export const kindParameter = id => (id.startsWith(JOB) ? { job: id.slice(JOB.length) } : { kind: id });
+export const kindLabel = id => (id.startsWith(JOB) ? `job: ${id.slice(JOB.length)}` : id);
+export const keyAddress = (id, key) => `#${new URLSearchParams({ ...kindParameter(id), key })}`;
+export const age = seconds => (seconds >= 2 ? ` · read ${span(seconds)} ago` : "");
 
 export function span(seconds) {
   const [size, unit] = [[86_400, "days"], [3600, "h"], [60, "min"]].find(([size]) => seconds >= 2 * size) ?? [1, "s"];
@@ -24,8 +32,7 @@ export function span(seconds) {
 export const due = seconds => (seconds >= 0.5 ? `in ${span(seconds)}` : "now");
 
 /** A link to the view of one key. */
-export const keyLink = (kind, key, ...label) =>
-  element("a", { class: "key", href: `#${new URLSearchParams({ kind, key })}` }, label);
+export const keyLink = (id, key, ...label) => element("a", { class: "key", href: keyAddress(id, key) }, label);
 
 /** A horizontal bar. Each part has a tone and a share of the whole width. */
 export function bar(parts) {

@@ -1,7 +1,7 @@
 // The servers, and how the keys are spread over them.
 
 import { button, count, element, number } from "./dom.js";
-import { bar, clock, hint, jobName, pill, text } from "./parts.js";
+import { age, bar, clock, hint, kindID, pill, text } from "./parts.js";
 
 export const isUp = server => server.isActive && server.isConnected;
 const colour = (cluster, id) => `server-${cluster.servers.findIndex(server => server.id === id)}`;
@@ -88,16 +88,16 @@ export function notesView(cluster, events) {
   ];
 }
 
-export function kindsView(cluster, kinds, choose) {
+export function kindsView(cluster, kinds, ageSeconds, choose) {
   const row = kind => {
-    const name = text(kind.isJob ? jobName(kind.name) : kind.name);
+    const name = text(kind.name);
     const facts = [
       kind.waiting > 0 && `${number(kind.waiting)} waiting`,
       kind.timers > 0 && count(kind.timers, "timer"),
     ];
     return element("li", {},
       element("p", { class: "row" },
-        button(name, () => choose(kind.name), { class: "plain name" }),
+        button(name, () => choose(kindID(kind.name, kind.isJob)), { class: "plain name" }),
         kind.shares.length === 0 && pill("bad", "no server hosts it"),
         kind.setAside > 0 && pill("gold", `${number(kind.setAside)} set aside`),
         kind.failingJobs > 0 && pill("gold", `${number(kind.failingJobs)} failing`),
@@ -107,7 +107,7 @@ export function kindsView(cluster, kinds, choose) {
   };
   const [actors, jobs] = [false, true].map(isJob => kinds.filter(kind => kind.isJob === isJob));
   return [
-    element("h2", {}, "Durable actors", element("small", {}, "Each server's share of the keys")),
+    element("h2", {}, "Durable actors", element("small", {}, "Each server's share of the keys", age(ageSeconds))),
     actors.length === 0 ? hint("No server hosts durable actors.") : [
       element("ul", { class: "kinds" }, actors.map(row)),
       element("ul", { class: "legend" }, cluster.servers.map(({ id }) =>

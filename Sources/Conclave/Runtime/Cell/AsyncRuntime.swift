@@ -105,6 +105,7 @@ extension AsyncBehavior {
     ) -> AsyncStep<Message> {
         let thread = ThreadState.current
         thread.leaveCode()
+        incarnation.pointee.awaitCount &+= 1
         let header = incarnation.pointee.header
         while true {
             // `needsAttention` comes first, because the actor may have continued without this incarnation.

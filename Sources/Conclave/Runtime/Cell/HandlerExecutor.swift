@@ -92,6 +92,7 @@ extension ActorCell {
     /// Starts the task of a handler or hook. Messages wait until it calls `endHandler`.
     func beginTask(on executor: HandlerExecutor, _ body: sending @escaping () async -> Void) {
         incarnation.pointee.isAwaiting = true
+        incarnation.pointee.awaitCount &+= 1
         let relations = require()
         relations.handlerExecutor = executor
         let key = lane?.keeper

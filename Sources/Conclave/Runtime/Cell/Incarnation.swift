@@ -13,6 +13,8 @@ struct Incarnation: ~Copyable {
     var abandoned: AbandonedCode?
     /// The messages received so far. Updated at the end of each batch.
     @usableFromInline var messageCount = 0
+    /// Changes whenever an asynchronous handler or hook starts.
+    @usableFromInline var awaitCount = 0
     /// The actor has continued without this incarnation. Read it only outside of the actor's code.
     @usableFromInline var isAbandoned = false
     /// The behaviour exists: from a successful start to the end of the incarnation.

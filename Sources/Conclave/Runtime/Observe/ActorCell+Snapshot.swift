@@ -20,7 +20,7 @@ extension ActorCell {
             monitoring: relations?.monitoring.all.map(\.target.path) ?? [],
             links: relations?.links.all.compactMap { $0.first(where: \.isActive)?.other(than: self).path } ?? [],
             messageCount: incarnation.pointee.messageCount,
-            isAwaiting: incarnation.pointee.isAwaiting
+            awaitedHandler: incarnation.pointee.isAwaiting ? incarnation.pointee.awaitCount : nil
         )
         inquiry.answer(.alive(describe(state, details: details)))
     }

@@ -166,7 +166,7 @@ struct TurnPlan {
         let (suspected, certain) = failures(first)
         let patience = situation.lease * (suspected < 2 ? 2 : 15)
         if isSuspect(first), certain >= 3 {
-            let error = ClusterError(.stopped, "its server failed three times while it was delivered")
+            let error = ClusterError(.stopped, InboxItem.failedServerText)
             inputs = [.decided(HeldTurn(.item(first), failed: .failed(error), .fatal))]
         } else if isSuspect(first), suspected >= 3 {
             (wakesAt, waitsForFailedServer) = (situation.now + situation.lease / 4, true)

@@ -61,7 +61,7 @@ final class RunnerState: @unchecked Sendable {
         guard let reason else { return (job.gate, turns, job.activation) }
         // The handler of a runner that has ended may still be using the activation.
         guard let running else { return (job.gate, turns, nil) }
-        let error = RemoteError(typeName: "ActorTrap", text: "the handler did not return: \(reason)")
+        let error = RemoteError(typeName: "ActorTrap", text: "\(InboxItem.trapText): \(reason)")
         return (job.gate, turns + [HeldTurn(job.inputs[running], failed: .thrown(error), .fatal)], nil)
     }
 }

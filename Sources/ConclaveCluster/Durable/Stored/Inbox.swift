@@ -32,6 +32,16 @@ struct InboxItem: Equatable, Sendable {
     /// The failures of owners that it may have caused.
     var suspectedCrashes: Int { Int(attempts) + failedOwners.count }
 
+    /// Parts of `reason`.
+    static let trapText = "the handler did not return"
+    static let failedServerText = "its server failed three times while it was delivered"
+
+    /// Whether it has trapped, or may have ended a server.
+    var mayTrap: Bool {
+        let text = String(decoding: reason, as: UTF8.self)
+        return suspectedCrashes > 0 || text.contains(Self.trapText) || text.contains(Self.failedServerText)
+    }
+
     /// `failedOwners` and `latest`, without the processes that have rejoined: those were only cut off or paused.
     func suspectedOwners(after latest: ServerProcess?, _ ownership: Ownership) -> [ServerProcess] {
         let all = failedOwners.filter { $0 != latest } + (latest.map { [$0] } ?? [])
