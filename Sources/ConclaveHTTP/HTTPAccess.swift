@@ -26,6 +26,15 @@ extension HTTPRequest {
         if !isProbe, let expected, !(password.map { expected.matches($0) } ?? false) { throw needsPassword }
     }
 
+    /// Over plain HTTP beyond loopback, a browser sends neither `Sec-Fetch-Site` nor `Origin` for an image.
+    ///
+    /// The store's page does not check this, because it has always worked behind proxies that rewrite `Host`.
+    package func checkReferer() throws(HTTPRefusal) {
+        guard let referer = headers["referer"]?.lowercased(), path != "/" || method == .post else { return }
+        let origins = hosts.prefix(1).flatMap { ["http://\($0)", "https://\($0)"] }
+        guard origins.contains(where: { referer == $0 || referer.hasPrefix($0 + "/") }) else { throw .crossSite }
+    }
+
     /// HEAD counts as GET.
     package func require(_ allowed: Method) throws(HTTPRefusal) {
         guard (method == .post) == (allowed == .post) else { throw .wrongMethod(allowed: allowed) }
@@ -49,11 +58,6 @@ extension HTTPRequest {
     private var isCrossSite: Bool {
         if let origin = headers["origin"] {
             guard let host = hosts.first, origin == "http://\(host)" || origin == "https://\(host)" else { return true }
-        }
-        // Over plain HTTP beyond loopback, a browser sends neither `Sec-Fetch-Site` nor `Origin` for an image.
-        if let referer = headers["referer"]?.lowercased(), path != "/" || method == .post {
-            let origins = hosts.prefix(1).flatMap { ["http://\($0)", "https://\($0)"] }
-            guard origins.contains(where: { referer == $0 || referer.hasPrefix($0 + "/") }) else { return true }
         }
         guard let site = headers["sec-fetch-site"], site != "same-origin", site != "none" else { return false }
         return path != "/" || headers["sec-fetch-dest"] != "document"

@@ -42,6 +42,7 @@ enum Question: Equatable, Sendable {
     case intervene(JobIntervention, key: String, kind: String)
 
     init(_ request: HTTPRequest, isFromLoopback: Bool, password: Secret?, allowsChanges: Bool) throws(HTTPRefusal) {
+        try request.checkReferer()
         try request.checkAccess(isFromLoopback: isFromLoopback, password: password, otherwise: .needsPassword)
         guard ["/api/retry", "/api/discard", "/api/retry-job", "/api/cancel-job"].contains(request.path) else {
             self = try Self.reading(request)
