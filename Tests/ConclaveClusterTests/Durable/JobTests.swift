@@ -110,6 +110,20 @@ private let hangsOnce: JobWorld.Work = { job, attempt, cluster in
         #expect(world.attempts.count { $0.name == "hangs" } <= 3)
     }
 
+    @Test("a job whose work never returns uses up its attempts")
+    func neverReturns() throws {
+        let world = try JobWorld(servers: 1, timeout: .seconds(1), attempts: 4) { _, _, cluster in
+            let sleep = Task(executorPreference: cluster.system.taskExecutor) {
+                try await cluster.system.clock.sleep(for: .seconds(3600))
+            }
+            try await sleep.value
+            return "late"
+        }
+        try world.start(["a"])
+        guard case .failed(let failure)? = try world.outcomes(after: .seconds(20))["a"]?.first else { throw Outage() }
+        #expect(failure.description.contains("two earlier attempts") && world.attempts.count == 2)
+    }
+
     @Test("a server runs at most its limit of jobs at once, the oldest first")
     func limit() throws {
         let world = try JobWorld(servers: 1, limit: 2) { job, _, cluster in

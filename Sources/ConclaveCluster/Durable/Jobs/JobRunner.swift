@@ -62,7 +62,7 @@ struct JobRunner<Job: DurableJob>: Behavior {
         var latest: JobChange?
     }
 
-    /// A job whose work always hangs must not take every slot.
+    /// Without it, a job whose work always hangs would take one more slot with each attempt.
     private static var abandonedLimitOfJob: Int { 2 }
 
     private let kind: ClusterName
@@ -127,9 +127,7 @@ struct JobRunner<Job: DurableJob>: Behavior {
         let claim = JobClaim(server: parts.id.rawValue, process: parts.process, epoch: epoch)
         let now = parts.replicaView.timeOfDay
         while slots.count + abandoned.count < policy.limit, let job = queue.takeDue(at: now) {
-            guard placement.owns(job), abandoned.count(where: { $0.job == job }) < Self.abandonedLimitOfJob else {
-                continue
-            }
+            guard placement.owns(job) else { continue }
             slots[job] = Slot(claim: claim)
             call(job, context)
         }
@@ -268,6 +266,10 @@ struct JobRunner<Job: DurableJob>: Behavior {
         _ status: JobStatus,
         _ context: borrowing Context<Message>
     ) {
+        guard abandoned.count(where: { $0.job == job }) < Self.abandonedLimitOfJob else {
+            let error = ClusterError(.limit, "two earlier attempts ignore their cancellation, and still run")
+            return report(job, policy.report(error, of: job, after: status.failures), context)
+        }
         let running = RunningAttempt(of: job, failures: status.failures)
         let attempt = JobAttempt(key: job.key.text, number: status.attempts)
         let behavior = JobWorker(order: order, attempt: attempt, work: work, running: running, parts: parts)
@@ -357,7 +359,5 @@ struct JobRunner<Job: DurableJob>: Behavior {
                 .check
             }
         }
-        // It may have been left out of the queue.
-        if slots[job] == nil { queue.add(job, at: parts.replicaView.timeOfDay) }
     }
 }

@@ -80,7 +80,9 @@ extension DurableOwner {
         case .inboxFull,
             .noRoom where gates.id(of: slot).actor.kind.isKindOfJob && gates[slot].held.first?.call != nil:
             let text = "an inbox holds at most \(parts.durable.inboxLimit) messages and timers, and the turn needs more"
-            refuse(slot, ClusterError(.limit, text + ". Nothing has changed. Try again later"), .ordinary)
+            // Before the upgrade, no turn can wait for room. A job's outcome must still not be set aside.
+            let failure: HeldTurn.Failure = gates.id(of: slot).actor.kind.isKindOfJob ? .obstacle : .ordinary
+            refuse(slot, ClusterError(.limit, text + ". Nothing has changed. Try again later"), failure)
         case .cycleFull:
             let text = "the turn sends into a cycle of full inboxes, which has used up its extra room"
             refuse(slot, ClusterError(.limit, text + ". Nothing has changed. Send fewer messages"), .ordinary)
