@@ -9,17 +9,23 @@ import Foundation
 final class ChatClients {
     /// A command. The process answers with one line when it is done.
     enum Order: String {
+        /// The next `burst` clients begin to connect.
+        case connect
         /// The first client says hello. Done when all have received it.
         case talk
         /// Half of the clients disconnect.
         case leave
     }
 
+    /// Fits into the kernel's listen backlog. If that overflows, a client that says nothing may believe that it is
+    /// connected, although the server never gets its connection.
+    static let burst = 100
+
     private let process = Process()
     private let orders = Pipe()
     private let answers = Pipe()
 
-    /// Starts the process. Its clients connect to `port`. Calls `onEnd` when the process has ended.
+    /// Starts the process. Its clients will connect to `port`. Calls `onEnd` when the process has ended.
     init(_ count: Int, connectingTo port: UInt16, onEnd: @escaping @Sendable () -> Void) throws {
         process.executableURL = Bundle.main.executableURL
         process.arguments = ["--connections", "\(count)", "--clients-of", "\(port)"]
@@ -61,16 +67,16 @@ struct ClientProcess {
     static func run(_ count: Int, connectingTo port: UInt16) async throws {
         var process = ClientProcess()
         _ = Resources.raiseFileLimit()
-        // Connects in bursts, because the kernel's listen backlog is short.
-        for number in 0..<count {
-            let client = try process.system.connect(to: .loopback(port: port)) { [hear = process.hear] in
-                Client(connection: $0, hear: hear)
-            }
-            process.clients.append(client)
-            if number % 100 == 99 { try await Task.sleep(for: .milliseconds(5)) }
-        }
         while let line = readLine(), let order = ChatClients.Order(rawValue: line) {
             switch order {
+            case .connect:
+                for _ in 0..<min(ChatClients.burst, count - process.clients.count) {
+                    let client = try process.system.connect(to: .loopback(port: port)) { [hear = process.hear] in
+                        Client(connection: $0, hear: hear)
+                    }
+                    process.clients.append(client)
+                }
+                print("connecting")
             case .talk: print(await process.talk())
             case .leave:
                 for client in process.clients.suffix(count / 2) { process.system.stop(client) }

@@ -57,7 +57,10 @@ struct ChatServerDemo {
         let before = Resources.memoryBytes
         // Finishes the stream if the client process exits early, so that the loops below do not hang.
         let clients = try ChatClients(count, connectingTo: address.port) { room.changes.finish() }
-        for _ in 0..<count { _ = await changes.next() }
+        for first in stride(from: 0, to: count, by: ChatClients.burst) {
+            guard await clients.send(.connect) != nil else { break }
+            for _ in first..<min(first + ChatClients.burst, count) { _ = await changes.next() }
+        }
         let memory = Resources.memoryBytes - before
         print("   after \((clock.now - start).text)")
         demo.expect(room.count == count, "\(count) connections are open, with an actor each")
