@@ -49,10 +49,17 @@ package struct HTTPConnection: ConnectionBehavior {
     private var getsResponse = false
 
     /// The actor that accepts the connections.
-    /// - Parameter outputLimitBytes: the size of the largest response.
-    package static func listener(on socket: Socket, outputLimitBytes: Int, service: any HTTPService) -> Listener<Self> {
+    /// - Parameters:
+    ///   - outputLimitBytes: the size of the largest response.
+    ///   - events: if nil, those of the system.
+    package static func listener(
+        on socket: Socket,
+        outputLimitBytes: Int,
+        service: any HTTPService,
+        events: (any SocketEvents)? = nil
+    ) -> Listener<Self> {
         let unproven = UnprovenConnections(limit: maximumStrangers, dismissal: Message.displaced)
-        return Listener(on: socket, maximumConnections: maximumConnections, outputLimitBytes: outputLimitBytes) {
+        return Listener(on: socket, maximumConnections, outputLimitBytes, events: events, { _ in }) {
             Self($0, service: service, unproven: unproven)
         }
     }

@@ -16,6 +16,7 @@ public struct Inspector: Sendable {
     /// Where it listens, with the port that the kernel has chosen for port 0.
     public let address: SocketAddress
     private let supervisor: ActorRef<Never>
+    private let portClosed: AsyncStream<Never>
 
     /// The page's address, such as `http://127.0.0.1:7080/`. For a wildcard address, it names loopback.
     public var url: String { Self.url(of: address) }
@@ -49,19 +50,32 @@ public struct Inspector: Sendable {
             throw ClusterError(.invalid, "an inspector on \(address) needs a password. Pass one, or use 127.0.0.1")
         }
         let socket = try Socket.listen(on: address)
+        // With the system's own events, busy workers would poll this socket between batches, even without a viewer.
+        let events = DispatchSocketEvents()
         let (supervisor, _) = try system.spawnSupervisor("inspector") { context in
             let program = try InspectedProgram(cluster: cluster, allowsChanges: allowsChanges, under: context)
             let service = InspectorService(program: program, password: password)
             try context.spawn("http", options: .permanent) {
-                HTTPConnection.listener(on: socket, outputLimitBytes: outputLimitBytes, service: service)
+                HTTPConnection.listener(
+                    on: socket,
+                    outputLimitBytes: outputLimitBytes,
+                    service: service,
+                    events: events
+                )
             }
         }
-        return Inspector(address: socket.localAddress ?? address, supervisor: supervisor)
+        return Inspector(
+            address: socket.localAddress ?? address,
+            supervisor: supervisor,
+            portClosed: socket.watchClose()
+        )
     }
 
     /// Ends all connections, and stops the inspector's actors. The rest of the program continues.
     public func stop() async {
         supervisor.stop()
         _ = await supervisor.terminatedRegardless()
+        // Dispatch releases the socket on its own queue.
+        for await _ in portClosed {}
     }
 }

@@ -5,6 +5,7 @@ import SocketTestSupport
 import TestSupport
 import Testing
 
+@testable import Conclave
 @testable import ConclaveInspector
 
 #if canImport(Glibc)
@@ -51,6 +52,10 @@ struct InspectorSocketTests {
         #expect(await codes(inspector, paths.map { request("GET " + $0) }) == paths.map { _ in 200 })
         #expect(
             await codes(inspector, ["/main.js", "/events", "/../x"].map { request("GET " + $0) }) == [404, 404, 404]
+        )
+        #expect(
+            (system.scheduler as? DispatchScheduler)?.attachedPoller == nil,
+            "idle, it must cost the workers nothing"
         )
         await inspector.stop()
         try Inspector.start(on: inspector.address, in: system)

@@ -89,9 +89,21 @@ extension Listener where Accepted: ConnectionBehavior {
         onEvent: @escaping @Sendable (ListenerEvent) -> Void = { _ in },
         makeActor: @escaping @Sendable (Connection) throws -> Accepted
     ) {
+        self.init(on: socket, maximumConnections, outputLimitBytes, events: nil, onEvent, makeActor)
+    }
+
+    /// - Parameter events: if nil, those of the system.
+    package init(
+        on socket: Socket,
+        _ maximumConnections: Int,
+        _ outputLimitBytes: Int,
+        events: (any SocketEvents)?,
+        _ onEvent: @escaping @Sendable (ListenerEvent) -> Void,
+        _ makeActor: @escaping @Sendable (Connection) throws -> Accepted
+    ) {
         let limits = ConnectionLimits(outputBytes: outputLimitBytes)
-        self.init(socket, maximumConnections, [], nil, onEvent) { accepted, system in
-            let events = try system.socketEvents()
+        self.init(socket, maximumConnections, [], events, onEvent) { accepted, system in
+            let events = try events ?? system.socketEvents()
             let connection = try Connection {
                 try ConnectionIO(accepted, limits: limits, events: events, notify: $0)
             }

@@ -1,3 +1,5 @@
+import Synchronization
+
 #if canImport(Glibc)
     import ConclavePlatform
     import Glibc
@@ -19,6 +21,7 @@ package enum Transfer: Equatable, Sendable {
 public final class Socket: Sendable {
     /// Closed only in `deinit`, so that no owner uses the number after the kernel has reassigned it.
     package let descriptor: Int32
+    private let closing = Mutex<AsyncStream<Never>.Continuation?>(nil)
 
     private init(adopting descriptor: Int32) {
         self.descriptor = descriptor
@@ -34,6 +37,14 @@ public final class Socket: Sendable {
 
     deinit {
         _ = close(descriptor)
+        closing.withLock { $0?.finish() }
+    }
+
+    /// Returns a stream that ends once the descriptor is closed. Call it at most once.
+    package func watchClose() -> AsyncStream<Never> {
+        let (stream, continuation) = AsyncStream<Never>.makeStream()
+        closing.withLock { $0 = continuation }
+        return stream
     }
 
     /// Ends the connection in both directions. The descriptor stays open.
