@@ -36,6 +36,7 @@ import Testing
                 try cluster.run(Errand.self, timeout: .milliseconds(50), backoff: backoff) { _, _ in
                     precondition(!hasHung.value, "the test's work traps")
                     hasHung.value = true
+                    // Hangs in a task that the cancellation does not reach. The test never waits for this sleep.
                     try await Task { try await Task.sleep(for: .seconds(3600)) }.value
                     return "late"
                 }

@@ -72,6 +72,7 @@ struct Guest: Behavior {
         let start = ContinuousClock.now
         tally.isRunning.store(true, ordering: .relaxed)
         for index in 0..<players.count / 2 { players[2 * index].send(.ball(0)) }
+        // A benchmark's run lasts for real time.
         Thread.sleep(forTimeInterval: seconds)
         tally.isRunning.store(false, ordering: .relaxed)
         for _ in 0..<players.count / 2 { tally.done.wait() }

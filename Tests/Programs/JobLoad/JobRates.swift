@@ -20,6 +20,7 @@ final class JobRates: Sendable {
         if !isRunning.exchange(true, ordering: .relaxed) {
             try cluster.run(Empty.self, limit: 1024) { _, _ in }
             try cluster.run(Waiting.self, limit: 256, timeout: .seconds(3600)) { [self] _, _ in
+                // Holds the slot while the script measures the backlog. The sleep lets a cancellation end the work.
                 while !isReleased.load(ordering: .relaxed) { try await Task.sleep(for: .milliseconds(200)) }
             }
         }

@@ -82,6 +82,7 @@ final class ShopLoad: Sendable {
                     }
                 }
             } catch {}
+            // Pauses before the next watch, so that one that fails at once does not spin. Cancellation ends the loop.
         } while (try? await Task.sleep(for: .milliseconds(100))) != nil
     }
 }
