@@ -327,14 +327,9 @@ struct JobRunner<Job: DurableJob>: Behavior {
             return endedLate(attempt, worker, reason, context)
         }
         context.cancel(working.timer)
-        let result: JobReport =
-            switch (attempt.result, reason) {
-            case (.success(let message)?, _): .done(message)
-            case (.failure(let error)?, _): working.fallback ?? policy.report(error, of: job, after: attempt.failures)
-            case (nil, .failed(is ActorTrap)): .trapped
-            case (nil, _): working.fallback ?? .released
-            }
-        report(job, result, context)
+        if let result = attempt.finalReport(after: reason) ?? working.fallback { return report(job, result, context) }
+        guard case .failure(let error)? = attempt.result else { return report(job, .released, context) }
+        report(job, policy.report(error, of: job, after: attempt.failures), context)
     }
 
     /// A value or a trap still ends the job. This report is not repeated, because the job has further attempts.
@@ -346,13 +341,7 @@ struct JobRunner<Job: DurableJob>: Behavior {
     ) {
         guard let index = abandoned.firstIndex(where: { $0.worker == worker }) else { return }
         let (job, claim) = (attempt.job, abandoned.remove(at: index).claim)
-        let report: JobReport? =
-            switch (attempt.result, reason) {
-            case (.success(let message)?, _): .done(message)
-            case (nil, .failed(is ActorTrap)): .trapped
-            default: nil
-            }
-        if let report {
+        if let report = attempt.finalReport(after: reason) {
             context.ask(jobs, timeout: .nanoseconds(2 * parts.times.lease)) {
                 .to(job.key.text, .report(report, by: claim, isAbandoned: false, mayWait: true, $0))
             } _: { _ in

@@ -12,6 +12,15 @@ final class RunningAttempt: Sendable {
     /// The encoded message for the starter, or the work's error. Nil unless the work has returned.
     var result: Result<[UInt8], any Error>? { ended.withLock { $0 } }
 
+    /// The report of a value or a trap, which counts even after a cancellation. Nil for any other end.
+    func finalReport(after reason: ExitReason) -> JobReport? {
+        switch (result, reason) {
+        case (.success(let message)?, _): .done(message)
+        case (nil, .failed(is ActorTrap)): .trapped
+        default: nil
+        }
+    }
+
     fileprivate func end(_ result: Result<[UInt8], any Error>) { ended.withLock { $0 = result } }
 }
 
