@@ -47,7 +47,7 @@ extension DispatchScheduler {
     /// Runs on the queue shared by all systems, so no two checks examine the same thread.
     ///
     /// - Parameter suspects: what each thread ran at the previous check, by the address of its state.
-    private func abandonOverdueCode(_ suspects: [UInt: UInt]) {
+    func abandonOverdueCode(_ suspects: [UInt: UInt]) {
         lock.withLock { visitors += 1 }
         var found: [Found] = []
         var next = UInt64.max
@@ -71,7 +71,8 @@ extension DispatchScheduler {
             if overdue.isAbandoned { overdue.actor.loseCode(.killed, isFirstStart: overdue.isFirstStart) }
         }
         found = []
-        notifyOfWork()
+        // Not without work: this check may come after the shutdown, and must then start no thread.
+        if isWorkQueued { notifyOfWork() }
         visitorLeft()
         if !missed.isEmpty { checkAgain(missed) }
         // A job of an abandoned task may hang at any time.

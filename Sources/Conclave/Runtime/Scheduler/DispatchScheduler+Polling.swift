@@ -35,7 +35,7 @@ extension DispatchScheduler {
         }
         let attached = polling.poller
         lock.unlock()
-        notifyOfWork()
+        if isWorkQueued { notifyOfWork() }
         return attached
     }
 
