@@ -9,7 +9,7 @@ extension Simulation {
     ///
     /// The runs vary the order of actors and tasks, the size of batches, and how late actors are for their timers. They
     /// also let other steps run between the sends of one handler or task. A run fails if `body` throws, if a property
-    /// does not hold, or if an actor fails. <doc:HowExploreSearches> has the details and the limits.
+    /// does not hold, or if an actor fails. <doc:SimulatingYourActors> has an example and the limits.
     ///
     /// Without a limit, the search ends after 10,000 seeds or 10 s. Progress goes to standard error every 15 s.
     ///

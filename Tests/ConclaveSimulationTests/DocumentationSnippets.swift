@@ -46,7 +46,7 @@ import Testing
         }
     }
 
-    @Test("the examples of \"Simulating your actors\" run")
+    @Test("the example of explore in \"Testing your code\" runs")
     func simulatingYourActors() throws {
         try Simulation.explore(seeds: 200) { simulation in
             let shop = try simulation.machine("shop") { _ in }
@@ -65,7 +65,7 @@ import Testing
         }
     }
 
-    @Test("the example of faults in \"Simulating your actors\" runs")
+    @Test("the example of faults in \"Testing your code\" runs")
     func simulatingFaults() throws {
         try Simulation.explore(seeds: 20) { simulation in
             let shop = try simulation.machine("shop") { machine in
@@ -173,7 +173,7 @@ import Testing
         return sum
     }
 
-    @Test("the example of \"Simulating a cluster\" loses no write in a power cut")
+    @Test("the cluster in \"Testing your code\" loses no write in a power cut")
     func simulatingACluster() throws {
         for seed in 0..<10 as Range<UInt64> { #expect(try tally(seed: seed) >= 5) }
     }

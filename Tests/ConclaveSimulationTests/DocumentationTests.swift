@@ -58,7 +58,8 @@ enum Documentation {
 @Suite struct DocumentationTests {
     @Test("each line of the articles' examples is compiled, in the same order")
     func examplesAreCompiled() throws {
-        let snippets = lines(try Documentation.source("Tests/ConclaveSimulationTests"))
+        let folders = ["Tests/ConclaveSimulationTests", "Tests/ConclaveTests/Documentation"]
+        let snippets = lines(try folders.map(Documentation.source).joined(separator: "\n"))
         var count = 0
         for name in try Documentation.names() {
             for fenced in try Documentation.article(name).components(separatedBy: "```swift\n").dropFirst() {
@@ -73,7 +74,7 @@ enum Documentation {
                 }
             }
         }
-        #expect(count == 3)
+        #expect(count == 4)
     }
 
     @Test("each example in the module's comments is compiled")
