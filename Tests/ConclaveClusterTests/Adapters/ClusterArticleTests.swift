@@ -140,7 +140,7 @@ distributed actor Greeter {
         #expect(second > first)
     }
 
-    @Test("the example of a simulated split runs")
+    @Test("a singleton answers on the majority's side of a simulated split")
     func simulated() throws {
         let simulation = Simulation(seed: 7)
         let shop = try SimulatedActorCluster(simulation, servers: 3) { cluster in
