@@ -1,4 +1,4 @@
-// The examples of ConclaveRaft.docc, compiled and run. DocumentationTests compares them with the articles.
+// What ConclaveRaft.docc describes, compiled and run. DocumentationTests compares the articles' examples with it.
 
 import ClockTestSupport
 import ConclaveRaft
@@ -73,24 +73,8 @@ private func startNode(
     )
 }
 
-private func restore(
-    _ node: RaftNode<Scores>,
-    through backup: String,
-    into emptyDirectory: String,
-    _ transport: RaftTransport,
-    _ system: ActorSystem
-) async throws -> RaftNode<Scores> {
-    try await node.saveBackup(to: backup)
-
-    let storage = RaftStorage.directory(emptyDirectory)
-    try storage.restore(backup: backup, cluster: "scores-2", id: NodeID(1))
-    let options = RaftNodeOptions(cluster: "scores-2", id: NodeID(1), members: [NodeID(1)])
-    let restored = try RaftNode(options, machine: Scores(), storage: storage, transport: transport, in: system)
-    return restored
-}
-
 @Suite(.timeLimit(.minutes(1))) struct DocumentationSnippets {
-    @Test("the examples of \"Getting started\" run")
+    @Test("a machine with its own encoding runs on three nodes, and a fourth joins")
     func gettingStarted() async throws { try await withPauselessClock(runGettingStarted) }
 
     private func runGettingStarted() async throws {
@@ -108,7 +92,7 @@ private func restore(
         }
 
         let client = try RaftClient(nodes, in: systems[0])
-        // On a busy machine, the first election may take longer than the article's timeouts.
+        // On a busy machine, the first election may take longer than the timeouts below.
         #expect(try await client.query("Ada", timeout: .seconds(30)) == 0)
         let win = try Array(JSONEncoder().encode(Win(player: "Ada", points: 3)))
         print(try await client.submit(win))  // 3
@@ -141,7 +125,7 @@ private func restore(
         for system in systems + [fourth] { await system.shutdown() }
     }
 
-    @Test("the example of time in commands runs")
+    @Test("a command carries the agreed time")
     func timeInCommands() async throws { try await withPauselessClock(runLeases) }
 
     private func runLeases() async throws {

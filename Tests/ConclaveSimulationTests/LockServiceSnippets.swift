@@ -1,4 +1,4 @@
-// The examples of the Raft article "Building a lock service". They must compile without Conclave and RaftCore.
+// The examples of the Raft article "Getting started". They must compile without Conclave and RaftCore.
 
 import ClockTestSupport
 import ConclaveRaft
