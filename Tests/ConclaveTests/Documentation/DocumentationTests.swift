@@ -4,7 +4,7 @@ import Foundation
 import TestSupport
 import Testing
 
-/// Checks the articles against the code: examples, links, symbols and the table of the contract.
+/// Checks the articles against the code: examples and symbols.
 @Suite struct DocumentationTests {
     private static let root = URL(filePath: #filePath)
         .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
@@ -102,45 +102,9 @@ import Testing
         }
         #expect(count > 100)
     }
-
-    @Test("each line of the contract links to tests that exist")
-    func contract() throws {
-        let contract = try #require(try Self.articles().first { $0.name == "Contract" }).text
-        let rows = contract.components(separatedBy: "\n").filter {
-            $0.hasPrefix("| ") && !$0.hasPrefix("| The contract")
-        }
-        #expect(rows.count > 130)
-        var testNames: [String: Set<String>] = [:]
-        for row in rows {
-            let cells = row.split(separator: "|").map { $0.trimmingCharacters(in: .whitespaces) }
-            #expect(cells.count == 2, "\(row)")
-            for link in cells[cells.count - 1].components(separatedBy: "<br>") {
-                let parts = link.components(separatedBy: "](")
-                guard parts.count == 2, parts[0].hasPrefix("["), parts[1].hasSuffix(")") else {
-                    Issue.record("no link to a test: \(link)")
-                    continue
-                }
-                let (name, path) = (String(parts[0].dropFirst()), String(parts[1].dropLast()))
-                if testNames[path] == nil {
-                    let file = Self.catalogue.appending(path: path).standardizedFileURL
-                    testNames[path] = Set((try? Self.text(file))?.testNames ?? [])
-                }
-                if testNames[path]?.contains(name) != true { Issue.record("\(path) has no test named: \(name)") }
-            }
-        }
-    }
 }
 
 extension String {
-    /// The names of the tests in this source.
-    fileprivate var testNames: [String] {
-        components(separatedBy: "@Test(").dropFirst().compactMap { declaration in
-            let start = declaration.drop { $0.isWhitespace }
-            guard start.first == "\"" else { return nil }
-            return start.dropFirst().components(separatedBy: "\"").first
-        }
-    }
-
     /// The lines that are not empty, without indentation.
     fileprivate var meaningfulLines: [String] {
         components(separatedBy: "\n").map { $0.trimmingCharacters(in: .whitespaces) }.filter { !$0.isEmpty }

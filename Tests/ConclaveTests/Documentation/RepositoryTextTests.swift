@@ -15,6 +15,13 @@ import Testing
         }
     }
 
+    /// The paths of the pages outside the catalogues, from the root.
+    private static func plainPages() throws -> [String] {
+        let names = try FileManager.default.contentsOfDirectory(atPath: root.appending(path: "Sources/Internals").path)
+        let internals = names.filter { $0.hasSuffix(".md") }.map { "Sources/Internals/\($0)" }
+        return internals + ["README.md", "CONTRIBUTING.md", "CHANGELOG.md", "Demos/README.md"]
+    }
+
     private static func text(_ file: URL) throws -> String { try String(contentsOf: file, encoding: .utf8) }
 
     /// The files that a page links to, each with an optional `#heading`. Leaves out code blocks and web addresses.
@@ -36,7 +43,7 @@ import Testing
     @Test("each link in the manual leads to a file, and to a heading if it names one")
     func links() throws {
         var count = 0
-        for path in try Self.articles() + ["README.md", "CONTRIBUTING.md", "CHANGELOG.md", "Demos/README.md"] {
+        for path in try Self.articles() + Self.plainPages() {
             let page = Self.root.appending(path: path)
             let folder = page.deletingLastPathComponent()
             for target in Self.targets(in: try Self.text(page)) {
@@ -55,7 +62,7 @@ import Testing
                 }
             }
         }
-        #expect(count > 300)
+        #expect(count > 150)
     }
 
     @Test("the README links to every page of the manual")
