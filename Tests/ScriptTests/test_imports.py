@@ -19,6 +19,7 @@ CLEAN = {
     "Sources/Conclave/Support/Ring.swift": 'struct Ring {}  // Agent\nlet text = "Agent"',
     "Sources/Conclave/Runtime/Cell/Cell.swift": "internal import Glibc\nclass Cell { var ring: Ring }",
     "Sources/Conclave/Patterns/Agent.swift": "public struct Agent { let cell: Cell }",
+    "Sources/Internals/README.md": "# Internals",
     "Sources/Net/Socket.swift": "import Conclave",
     "Sources/Core/Core.swift": "// import Net",
     "Demos/Echo/Echo.swift": "import Conclave\nimport Darwin",

@@ -1,6 +1,6 @@
 package import RaftCore
 
-/// A change of `ClusterState`. Stored in the log: see "An actor cluster's commands" in Formats.md.
+/// A change of `ClusterState`. Stored in the log: see "An actor cluster's commands" in Internals/Formats.md.
 ///
 /// Commands need no session. Each names an epoch, a token or a ticket, so that a late or repeated one is harmless.
 enum ClusterCommand: Hashable, Sendable {

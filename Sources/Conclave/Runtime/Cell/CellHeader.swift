@@ -3,7 +3,7 @@ public import Synchronization
 /// The receiving end of a mailbox, in raw memory to avoid reference counting. It lives as long as the actor, and so
 /// does everything else that a sender touches.
 ///
-/// The scheduling right guards everything here that is not atomic. <doc:Runtime> says how that right moves.
+/// The scheduling right guards everything here that is not atomic. Internals/Runtime.md says how that right moves.
 ///
 /// Senders that find the actor busy do not touch this memory. They write to `tail`, which is in `ActorCell` beside the
 /// reference count that they also change. Between two processors, a message moves only that cache line. This header

@@ -1,4 +1,4 @@
-// Passes the scheduling right between senders and workers. <doc:Runtime> has the diagram.
+// Passes the scheduling right between senders and workers. Internals/Runtime.md has the diagram.
 
 internal import ConclavePlatform
 public import Synchronization

@@ -3,7 +3,7 @@ internal import Synchronization
 
 /// A single queue for the messages and signals of an actor with a bounded mailbox.
 ///
-/// <doc:Runtime> explains the doorbell. Senders ring after adding, so each sender's order is kept.
+/// Internals/Runtime.md explains the doorbell. Senders ring after adding, so each sender's order is kept.
 @usableFromInline
 final class BoundedLane: @unchecked Sendable {
     // SAFETY: the private variables are only accessed under `lock`. The rest is constant or atomic.

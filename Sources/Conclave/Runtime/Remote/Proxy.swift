@@ -24,7 +24,7 @@ package enum StopOrder: UInt8, Sendable {
     case stop, afterMail, kill
 }
 
-/// Makes a cell forward everything to an `Outlet`. <doc:Runtime> says why that cell never runs and keeps no mail.
+/// Makes a cell forward everything to an `Outlet`. Internals/Runtime.md says why it never runs and keeps no mail.
 final class Proxy: @unchecked Sendable {
     // SAFETY: `watches` and `endReason` are only accessed under `lock`. The rest is constant or atomic.
     let outlet: any Outlet

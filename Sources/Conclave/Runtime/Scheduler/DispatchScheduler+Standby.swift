@@ -1,6 +1,6 @@
 // Runs the few actors that must not wait for busy workers, such as those that send a cluster's heartbeats.
 //
-// <doc:Runtime> explains their tickets. They need no other thread while the workers keep up.
+// Internals/Runtime.md explains their tickets. They need no other thread while the workers keep up.
 
 internal import Dispatch
 internal import Synchronization

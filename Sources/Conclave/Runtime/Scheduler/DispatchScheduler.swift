@@ -3,7 +3,7 @@ internal import Synchronization
 
 /// The production scheduler: runs actors on `workerCount` threads, which end when they are idle.
 ///
-/// <doc:Runtime> explains how workers wake each other, and how a blocked one is replaced.
+/// Internals/Runtime.md explains how workers wake each other, and how a blocked one is replaced.
 package final class DispatchScheduler: Scheduler, @unchecked Sendable {
     // SAFETY: the variables and the contents of `seats` are only accessed under `lock`, and the shared queue under
     // `sharedLock`. A slot of `workers` is written once, before `seatCount` includes it. The rest is constant or

@@ -15,7 +15,7 @@ struct JobOrder<Job: DurableJob>: Codable, Sendable {
 /// The durable actor that stores one job, from its start to its outcome. Its key is the idempotency key.
 ///
 /// It sends the outcome and deletes itself in one turn. So there is one outcome, and later messages find nothing.
-/// The names of its fields and of the stored cases are part of the format: see "Jobs" in Formats.md.
+/// The names of its fields and of the stored cases are part of the format: see "Jobs" in Internals/Formats.md.
 struct JobActor<Job: DurableJob>: DurableBehavior {
     enum Message: Codable, Sendable {
         case start(JobOrder<Job>)

@@ -18,7 +18,7 @@ enum Packet: Sendable {
     /// The router has the outcomes of all calls that it sent to the server that stops.
     case settled
 
-    /// The second byte. See "Between actors" in Formats.md.
+    /// The second byte. See "Between actors" in Internals/Formats.md.
     fileprivate enum Kind: UInt8 { case calls = 1, outcomes, shutdownNotice, settled, callsWithTimes, callsWithTraces }
 
     static let service: UInt8 = 1

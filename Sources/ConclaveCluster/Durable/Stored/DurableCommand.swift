@@ -76,7 +76,7 @@ struct CommitBatch: Equatable, Sendable {
     }
 }
 
-/// A change of `DurableTable`. Stored in the log: see "Durable actors" in Formats.md.
+/// A change of `DurableTable`. Stored in the log: see "Durable actors" in Internals/Formats.md.
 enum DurableCommand: Equatable, Sendable {
     /// The server can run this kind. With fields, the command needs `machineVersion` 1 and upgrades the table.
     case host(ClusterName, memberEpoch: UInt64, KindFields?)

@@ -1,7 +1,7 @@
 import RaftCore
 
 // A snapshot of format 2 or 3 has the durable actors in chunks, and then a snapshot of format 1. An upgraded table has
-// format 3. See Formats.md.
+// format 3. See Internals/Formats.md.
 
 extension DurableTable {
     fileprivate static let (firstFormat, upgradedFormat): (UInt8, UInt8) = (2, 3)
