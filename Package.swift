@@ -53,7 +53,7 @@ let package = Package(
         ),
         .target(
             name: "ConclaveRemote",
-            dependencies: ["Conclave", "ConclaveBytes", "ConclaveCoding", "ConclaveNet", "ConclaveRaft", "RaftCore"]
+            dependencies: ["Conclave", "ConclaveBytes", "ConclaveCoding", "ConclaveNet", "RaftCore"]
         ),
         .target(
             name: "ConclaveCluster",

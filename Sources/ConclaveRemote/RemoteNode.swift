@@ -1,6 +1,5 @@
 package import Conclave
 package import ConclaveNet
-package import ConclaveRaft
 package import RaftCore
 
 /// Connects the actors of one system with those of its peers.
@@ -10,7 +9,7 @@ package import RaftCore
 /// (`IncomingMessage`) and sends it to the exported actor. `Association` decides which frames count.
 package final class RemoteNode: Sendable {
     let directory: Directory
-    private let transport: any Transport
+    private let transport: any RemoteTransport
     private let supervisor: ActorRef<NodeBehavior.Message>
 
     package var id: NodeID { directory.id }
@@ -23,7 +22,7 @@ package final class RemoteNode: Sendable {
         id: NodeID,
         process: UInt64,
         options: RemoteOptions,
-        transport: any Transport,
+        over transport: any RemoteTransport,
         in system: ActorSystem,
         onEvent: @escaping @Sendable (RemoteEvent) -> Void
     ) throws {
@@ -31,13 +30,15 @@ package final class RemoteNode: Sendable {
         let directory = Directory(id: id, process: process, options, root: try ActorHandle(rootOf: system), onEvent)
         self.directory = directory
         self.transport = transport
-        supervisor = try system.spawn("remote-\(id)", options: SpawnOptions().with(standby: .tree)) {
+        var supervision = SpawnOptions()
+        supervision.standby = .tree
+        supervisor = try system.spawn("remote-\(id)", options: supervision) {
             NodeBehavior(directory: directory, transport: transport)
         }
         ActorHandle(supervisor).watch { _ in directory.close() }
     }
 
-    /// See `Transport.isEncrypted`.
+    /// See `RemoteTransport.isEncrypted`.
     package func isEncrypted(_ peer: NodeID) -> Bool { transport.isEncrypted(peer) }
 
     /// Replaces the set of peers, here and in the transport. The node associates only with these. Ignores its own id.
@@ -93,11 +94,11 @@ private struct NodeBehavior: Behavior {
     }
 
     let directory: Directory
-    let transport: any Transport
+    let transport: any RemoteTransport
 
     mutating func started(_ context: borrowing Context<Message>) throws {
         context.supervise(.oneForOne, intensity: RestartIntensity(10, per: .seconds(10)))
-        try transport.start(under: context, sink: FrameSink(directory: directory))
+        try transport.start(under: context, sink: RemoteFrameSink(directory: directory))
     }
 
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) throws {
@@ -110,19 +111,4 @@ private struct NodeBehavior: Behavior {
         transport.setPeers(wanted)
         for peer in directory.peers { peer.setWanted(wanted[peer.id] != nil) }
     }
-}
-
-/// Passes what the transport reports to the peer's actor.
-private struct FrameSink: TransportSink {
-    let directory: Directory
-
-    func received(_ frame: UnsafeRawBufferPointer, from peer: NodeID) throws {
-        try directory.peer(peer)?.receive(frame)
-    }
-
-    func linkUp(_ peer: NodeID, incarnation: UInt64) { directory.peer(peer)?.tell(.linkUp) }
-
-    func linkDown(_ peer: NodeID, _ reason: LinkFailure) { directory.peer(peer)?.tell(.end(.linkLost("\(reason)"))) }
-
-    func bytesArrived(from peer: NodeID) { directory.peer(peer)?.tell(.progress) }
 }

@@ -1,5 +1,4 @@
 import Conclave
-import ConclaveRaft
 import RaftCore
 
 /// Sends and receives the frames of one peer.
@@ -20,7 +19,7 @@ struct PeerBehavior: Behavior {
     }
 
     private let peer: Peer
-    private let transport: any Transport
+    private let transport: any RemoteTransport
     private var association: Association
     /// Not nil while the association is established.
     private var session: Session?
@@ -34,7 +33,7 @@ struct PeerBehavior: Behavior {
 
     private var options: RemoteOptions { peer.directory.options }
 
-    init(_ peer: Peer, _ transport: any Transport) {
+    init(_ peer: Peer, _ transport: any RemoteTransport) {
         self.peer = peer
         self.transport = transport
         association = Association(.unknown, peer.directory.options)

@@ -1,3 +1,4 @@
+import ConclaveCluster
 import ConclaveNet
 import ConclaveRaft
 import ConclaveRemote

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveCluster
 import ConclaveNet
 import ConclaveRaft
 import RaftCore

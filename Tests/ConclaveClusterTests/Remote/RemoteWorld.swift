@@ -1,5 +1,6 @@
 import Conclave
 import ConclaveActorSimulation
+import ConclaveCluster
 import ConclaveNet
 import ConclaveRaft
 import Foundation
