@@ -88,16 +88,6 @@ let package = Package(
             name: "KeyValue",
             dependencies: ["Conclave", "ConclaveBytes", "ConclaveNet", "ConclaveRaft", "RaftCore"]
         ),
-        // The store in a simulated cluster: its clients, and the models that check their replies.
-        .target(
-            name: "ConclaveStoreSimulation",
-            dependencies: [
-                "Conclave", "ConclaveActorSimulation", "ConclaveNet", "ConclaveRaft", "ConclaveSimulation", "KeyValue",
-                "PlantedBugs", "RaftCore",
-            ]
-        ),
-        // Programs for a simulated actor cluster, with their operators and checkers.
-        .target(name: "ConclaveClusterSimulation", dependencies: ["ConclaveCluster", "ConclaveSimulation"]),
         // The HTML, CSS and JavaScript of the live page and the inspector, embedded by the C compiler.
         .target(name: "PageAssets", exclude: ["Web", "Inspector"]),
         // The HTTP server of both pages.
@@ -106,72 +96,52 @@ let package = Package(
             name: "ConclaveInspector",
             dependencies: ["Conclave", "ConclaveCluster", "ConclaveHTTP", "ConclaveNet", "ConclaveText", "PageAssets"]
         ),
-        .target(
-            name: "ClusterPage",
-            dependencies: [
-                "Conclave", "ConclaveHTTP", "ConclaveNet", "ConclaveRaft", "KeyValue", "PageAssets", "RaftCore",
-            ]
-        ),
 
         // The parts of the `conclave` command. New modules begin with "Conclave": a module's name must be unique among
         // all packages of a program.
         .target(name: "ConclaveProgram", dependencies: ["ConclaveText", "RaftCore"]),
         .target(
-            name: "ConclaveRedisClient",
-            dependencies: ["ConclaveNet", "ConclaveProgram", "ConclaveText", "KeyValue"]
-        ),
-        .target(
             name: "ConclaveAdmin",
             dependencies: [
-                "ConclaveNet", "ConclaveProgram", "ConclaveRaft", "ConclaveRedisClient", "ConclaveText", "KeyValue",
-                "RaftCore", "RaftLog",
+                "ConclaveNet", "ConclaveProgram", "ConclaveRaft", "ConclaveText", "KeyValue", "RaftCore", "RaftLog",
             ]
         ),
         .target(name: "ConclaveFaultProxy", dependencies: ["Conclave", "ConclaveNet", "ConclaveProgram", "RaftCore"]),
         .target(
             name: "ConclaveStoreNode",
             dependencies: [
-                "ClusterPage", "Conclave", "ConclaveNet", "ConclavePlatform", "ConclaveProgram", "ConclaveRaft",
-                "ConclaveRedisClient", "ConclaveText", "KeyValue", "RaftCore", "RaftLog",
+                "Conclave", "ConclaveAdmin", "ConclaveHTTP", "ConclaveNet", "ConclavePlatform", "ConclaveProgram",
+                "ConclaveRaft", "ConclaveText", "KeyValue", "PageAssets", "RaftCore", "RaftLog",
             ]
         ),
         .target(
             name: "ConclaveLauncher",
             dependencies: [
-                "ClusterPage", "Conclave", "ConclaveAdmin", "ConclaveFaultProxy", "ConclaveNet", "ConclaveProgram",
-                "ConclaveRaft", "ConclaveStoreNode", "ConclaveText", "RaftCore", "RaftLog",
+                "Conclave", "ConclaveAdmin", "ConclaveFaultProxy", "ConclaveNet", "ConclaveProgram", "ConclaveRaft",
+                "ConclaveStoreNode", "ConclaveText", "KeyValue", "RaftCore", "RaftLog",
             ]
         ),
-        .target(
-            name: "ConclaveRecovery",
-            dependencies: [
-                "Conclave", "ConclaveLauncher", "ConclaveNet", "ConclaveProgram", "ConclaveRaft", "KeyValue",
-                "RaftCore", "RaftLog",
-            ]
-        ),
-        .target(name: "ConclaveCheck", dependencies: ["ConclaveLinearizability", "ConclaveProgram", "ConclaveText"]),
         .target(
             name: "ConclaveSimulator",
             dependencies: [
-                "Conclave", "ConclaveClusterSimulation", "ConclaveProgram", "ConclaveSimulation",
-                "ConclaveStoreSimulation", "ConclaveText", "PlantedBugs", "RaftCore",
+                "Conclave", "ConclaveActorSimulation", "ConclaveCluster", "ConclaveNet", "ConclaveProgram",
+                "ConclaveRaft", "ConclaveSimulation", "ConclaveText", "KeyValue", "PlantedBugs", "RaftCore",
             ]
         ),
         .target(
             name: "ConclaveTorture",
             dependencies: [
-                "Conclave", "ConclaveAdmin", "ConclaveCheck", "ConclaveFaultProxy", "ConclaveLauncher",
-                "ConclaveLinearizability", "ConclaveNet", "ConclaveProgram", "ConclaveRedisClient", "ConclaveStoreNode",
-                "ConclaveText", "KeyValue", "RaftCore", "RaftLog", "SeededRandom",
+                "Conclave", "ConclaveAdmin", "ConclaveFaultProxy", "ConclaveLauncher", "ConclaveLinearizability",
+                "ConclaveNet", "ConclaveProgram", "ConclaveStoreNode", "ConclaveText", "KeyValue", "RaftCore",
+                "RaftLog", "SeededRandom",
             ]
         ),
         .target(
             name: "ConclaveCommand",
             dependencies: [
-                "ConclaveAdmin", "ConclaveCheck", "ConclaveClusterSimulation", "ConclaveLauncher", "ConclaveNet",
-                "ConclaveProgram", "ConclaveRaft", "ConclaveRecovery", "ConclaveRedisClient", "ConclaveSimulation",
-                "ConclaveSimulator", "ConclaveStoreNode", "ConclaveText", "ConclaveTorture", "KeyValue", "RaftCore",
-                "RaftLog", "ConclaveCluster", "ConclaveHTTP", "ConclaveInspector",
+                "ConclaveAdmin", "ConclaveCluster", "ConclaveHTTP", "ConclaveInspector", "ConclaveLauncher",
+                "ConclaveNet", "ConclaveProgram", "ConclaveRaft", "ConclaveSimulation", "ConclaveSimulator",
+                "ConclaveStoreNode", "ConclaveText", "ConclaveTorture", "KeyValue", "RaftCore", "RaftLog",
             ]
         ),
         .executableTarget(name: "ConclaveMain", dependencies: ["ConclaveCommand"]),
@@ -277,31 +247,29 @@ let package = Package(
             name: "ConclaveSimulationTests",
             dependencies: [
                 "ClockTestSupport", "Conclave", "ConclaveActorSimulation", "ConclaveLinearizability", "ConclaveNet",
-                "ConclaveRaft", "ConclaveSimulation", "ConclaveStoreSimulation", "ConclaveText", "KeyValue",
-                "PlantedBugs", "RaftCore", "RaftLog", "TestSupport",
+                "ConclaveRaft", "ConclaveSimulation", "ConclaveSimulator", "ConclaveText", "KeyValue", "PlantedBugs",
+                "RaftCore", "RaftLog", "TestSupport",
             ]
         ),
         .testTarget(
             name: "ConclaveClusterTests",
             dependencies: [
-                "Conclave", "ConclaveActorSimulation", "ConclaveBytes", "ConclaveCluster", "ConclaveClusterSimulation",
-                "ConclaveCoding", "ConclaveDistributed", "ConclaveNet", "ConclaveRaft", "ConclaveRemote",
-                "ConclaveSimulation", "RaftCore", "SocketTestSupport", "TestSupport",
+                "Conclave", "ConclaveActorSimulation", "ConclaveBytes", "ConclaveCluster", "ConclaveCoding",
+                "ConclaveDistributed", "ConclaveNet", "ConclaveRaft", "ConclaveRemote", "ConclaveSimulation",
+                "ConclaveSimulator", "RaftCore", "SocketTestSupport", "TestSupport",
             ]
         ),
         .testTarget(name: "KeyValueTests", dependencies: ["KeyValue", "TestSupport"]),
         .testTarget(
             name: "CommandTests",
             dependencies: [
-                "ClusterPage", "Conclave", "ConclaveAdmin", "ConclaveCheck", "ConclaveClusterSimulation",
-                "ConclaveCommand", "ConclaveFaultProxy", "ConclaveLauncher", "ConclaveNet", "ConclaveProgram",
-                "ConclaveRaft", "ConclaveRecovery", "ConclaveRedisClient", "ConclaveSimulation", "ConclaveSimulator",
-                "ConclaveStoreNode", "ConclaveText", "ConclaveTorture", "KeyValue", "PlantedBugs", "RaftCore",
-                "RaftLog", "SocketTestSupport", "TestSupport", "ClockTestSupport", "ConclaveCluster",
-                "ConclaveInspector",
+                "ClockTestSupport", "Conclave", "ConclaveAdmin", "ConclaveCluster", "ConclaveCommand",
+                "ConclaveFaultProxy", "ConclaveInspector", "ConclaveLauncher", "ConclaveNet", "ConclaveProgram",
+                "ConclaveRaft", "ConclaveSimulation", "ConclaveSimulator", "ConclaveStoreNode", "ConclaveText",
+                "ConclaveTorture", "KeyValue", "PlantedBugs", "RaftCore", "RaftLog", "SocketTestSupport", "TestSupport",
             ]
         ),
-        .testTarget(name: "ClusterPageTests", dependencies: ["ClusterPage", "ConclaveHTTP", "TestSupport"]),
+        .testTarget(name: "ClusterPageTests", dependencies: ["ConclaveHTTP", "ConclaveStoreNode", "TestSupport"]),
         .testTarget(
             name: "ConclaveInspectorTests",
             dependencies: [
@@ -333,10 +301,7 @@ for target in package.targets where !["ConclavePlatform", "PageAssets", "Simulat
 
 // These modules of the command are not on a hot path. The optimizer would triple their build time.
 // No library product contains them.
-let unoptimized = [
-    "ClusterPage", "ConclaveAdmin", "ConclaveCommand", "ConclaveLauncher", "ConclaveRecovery", "ConclaveRedisClient",
-    "ConclaveSimulator", "ConclaveStoreNode", "ConclaveTorture",
-]
+let unoptimized = ["ConclaveAdmin", "ConclaveCommand", "ConclaveLauncher", "ConclaveStoreNode", "ConclaveTorture"]
 for target in package.targets where unoptimized.contains(target.name) {
     target.swiftSettings?.append(.unsafeFlags(["-Onone"], .when(configuration: .release)))
 }

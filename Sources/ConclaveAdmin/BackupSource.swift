@@ -1,6 +1,5 @@
 import ConclaveNet
 import ConclaveProgram
-import ConclaveRedisClient
 import KeyValue
 
 /// The connection to a server that sends a backup. A transfer may take any time, but silence has limits.

@@ -1,6 +1,5 @@
 package import ConclaveNet
 import ConclaveProgram
-import ConclaveRedisClient
 import Dispatch
 package import KeyValue
 import Synchronization

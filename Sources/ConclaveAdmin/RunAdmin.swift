@@ -1,7 +1,6 @@
 import ConclaveNet
 package import ConclaveProgram
 import ConclaveRaft
-import ConclaveRedisClient
 import ConclaveText
 import Dispatch
 import Foundation

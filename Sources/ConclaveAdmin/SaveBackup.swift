@@ -1,6 +1,5 @@
 import ConclaveNet
 import ConclaveProgram
-import ConclaveRedisClient
 import ConclaveText
 import KeyValue
 import RaftCore

@@ -1,10 +1,7 @@
 import ConclaveAdmin
-import ConclaveCheck
 import ConclaveLauncher
 import ConclaveProgram
 package import ConclaveRaft
-import ConclaveRecovery
-import ConclaveRedisClient
 import ConclaveSimulation
 import ConclaveSimulator
 import ConclaveStoreNode

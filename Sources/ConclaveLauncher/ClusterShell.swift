@@ -1,4 +1,3 @@
-import ClusterPage
 import ConclaveFaultProxy
 import ConclaveProgram
 import ConclaveStoreNode

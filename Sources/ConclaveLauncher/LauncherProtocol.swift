@@ -1,5 +1,5 @@
-import ClusterPage
 import ConclaveProgram
+import ConclaveStoreNode
 import RaftCore
 
 enum LauncherEvent: Equatable, Sendable {

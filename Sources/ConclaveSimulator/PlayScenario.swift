@@ -1,4 +1,3 @@
-import ConclaveClusterSimulation
 package import ConclaveProgram
 import ConclaveSimulation
 import ConclaveText

@@ -1,6 +1,4 @@
-import ConclaveClusterSimulation
 package import ConclaveSimulation
-import ConclaveStoreSimulation
 
 package struct SimulateOptions: Equatable {
     package var firstSeed: UInt64 = 0

@@ -1,4 +1,3 @@
-import ClusterPage
 import Conclave
 import ConclaveNet
 import ConclaveProgram

@@ -1,4 +1,3 @@
-import ClusterPage
 package import ConclaveProgram
 
 #if canImport(Glibc)

@@ -1,5 +1,3 @@
-import ConclaveCheck
-
 /// When the cluster acknowledged writes, and which faults explain the gaps. Times count from the start of the run and
 /// never decrease.
 struct Availability {

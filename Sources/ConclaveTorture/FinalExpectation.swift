@@ -1,4 +1,3 @@
-import ConclaveCheck
 import ConclaveLinearizability
 import KeyValue
 

@@ -1,5 +1,5 @@
+import ConclaveAdmin
 import ConclaveLinearizability
-import ConclaveRedisClient
 import KeyValue
 import SeededRandom
 

@@ -1,5 +1,4 @@
 import Conclave
-import ConclaveCheck
 import ConclaveFaultProxy
 import ConclaveLauncher
 import ConclaveLinearizability

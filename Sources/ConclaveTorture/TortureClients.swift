@@ -1,7 +1,6 @@
-import ConclaveCheck
+import ConclaveAdmin
 import ConclaveNet
 import ConclaveProgram
-import ConclaveRedisClient
 import ConclaveText
 import Dispatch
 import Foundation

@@ -1,5 +1,4 @@
-import ConclaveCheck
-import ConclaveRedisClient
+import ConclaveAdmin
 import Foundation
 import KeyValue
 import RaftCore

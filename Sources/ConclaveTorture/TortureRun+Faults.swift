@@ -1,7 +1,7 @@
+import ConclaveAdmin
 import ConclaveFaultProxy
 import ConclaveLauncher
 import ConclaveNet
-import ConclaveRedisClient
 import KeyValue
 import RaftCore
 import RaftLog

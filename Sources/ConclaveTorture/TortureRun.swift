@@ -1,10 +1,9 @@
-import ConclaveCheck
+import ConclaveAdmin
 import ConclaveFaultProxy
 import ConclaveLauncher
 import ConclaveLinearizability
 import ConclaveNet
 import ConclaveProgram
-import ConclaveRedisClient
 import ConclaveStoreNode
 import ConclaveText
 import Foundation

@@ -3,7 +3,7 @@ import ConclaveNet
 import TestSupport
 import Testing
 
-@testable import ClusterPage
+@testable import ConclaveStoreNode
 
 @Suite("The page's HTTP")
 struct HTTPTests {

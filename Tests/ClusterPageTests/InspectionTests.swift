@@ -4,8 +4,8 @@ import RaftCore
 import TestSupport
 import Testing
 
-@testable import ClusterPage
 @testable import ConclaveRaft
+@testable import ConclaveStoreNode
 
 @Suite("What the page asks of the servers")
 struct InspectionTests {

@@ -10,7 +10,6 @@ import Testing
 @testable import ConclaveAdmin
 @testable import ConclaveCommand
 @testable import ConclaveProgram
-@testable import ConclaveRedisClient
 
 @Suite("Verbs for operators", .timeLimit(.minutes(1)), .serialized)
 struct AdminTests {

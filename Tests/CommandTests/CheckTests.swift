@@ -4,9 +4,9 @@ import Foundation
 import TestSupport
 import Testing
 
-@testable import ConclaveCheck
 @testable import ConclaveCommand
 @testable import ConclaveProgram
+@testable import ConclaveTorture
 
 @Suite("conclave check")
 struct CheckTests {

@@ -2,9 +2,9 @@ import ConclaveNet
 import KeyValue
 import Testing
 
+@testable import ConclaveAdmin
 @testable import ConclaveCommand
 @testable import ConclaveProgram
-@testable import ConclaveRedisClient
 
 #if canImport(Glibc)
     import Glibc

@@ -1,4 +1,3 @@
-import ClusterPage
 import RaftCore
 import TestSupport
 import Testing

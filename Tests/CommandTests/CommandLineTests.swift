@@ -5,9 +5,9 @@ import RaftLog
 import TestSupport
 import Testing
 
+@testable import ConclaveAdmin
 @testable import ConclaveCommand
 @testable import ConclaveLauncher
-@testable import ConclaveRedisClient
 @testable import ConclaveSimulator
 @testable import ConclaveStoreNode
 

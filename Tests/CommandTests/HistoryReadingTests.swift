@@ -1,7 +1,7 @@
-import ConclaveCheck
 import ConclaveProgram
 import ConclaveSimulation
 import ConclaveText
+import ConclaveTorture
 import Testing
 
 @Suite("Histories as people save them")

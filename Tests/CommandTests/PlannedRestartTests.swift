@@ -5,7 +5,6 @@ import RaftCore
 import Testing
 
 @testable import ConclaveAdmin
-@testable import ConclaveRedisClient
 
 #if canImport(Glibc)
     import Glibc

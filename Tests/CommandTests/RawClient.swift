@@ -1,9 +1,9 @@
 import ConclaveNet
 import Testing
 
+@testable import ConclaveAdmin
 @testable import ConclaveCommand
 @testable import ConclaveProgram
-@testable import ConclaveRedisClient
 
 #if canImport(Glibc)
     import Glibc

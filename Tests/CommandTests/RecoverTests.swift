@@ -7,7 +7,6 @@ import Testing
 @testable import ConclaveCommand
 @testable import ConclaveLauncher
 @testable import ConclaveProgram
-@testable import ConclaveRecovery
 
 @Suite("Recovering a cluster") struct RecoverTests {
     private struct Crash: Error {}

@@ -6,7 +6,6 @@ import RaftCore
 import RaftLog
 import Testing
 
-@testable import ConclaveCheck
 @testable import ConclaveCommand
 @testable import ConclaveProgram
 @testable import ConclaveStoreNode

@@ -7,7 +7,6 @@ import Testing
 @testable import ConclaveAdmin
 @testable import ConclaveCommand
 @testable import ConclaveLauncher
-@testable import ConclaveRedisClient
 @testable import ConclaveStoreNode
 
 @Suite("Options and secrets as people type them")

@@ -6,7 +6,7 @@ import Synchronization
 import Testing
 
 @testable import ConclaveSimulation
-@testable import ConclaveStoreSimulation
+@testable import ConclaveSimulator
 @testable import KeyValue
 
 /// One server whose clients send at the same instant, so that its shard has them in one turn.

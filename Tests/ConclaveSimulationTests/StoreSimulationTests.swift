@@ -5,7 +5,7 @@ import RaftCore
 import TestSupport
 import Testing
 
-@testable import ConclaveStoreSimulation
+@testable import ConclaveSimulator
 
 @Suite("The store in a simulated cluster") struct StoreSimulationTests {
     private func options(_ profile: FaultProfile, seconds: Int) -> RaftRunOptions {

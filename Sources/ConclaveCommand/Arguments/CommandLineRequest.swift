@@ -1,9 +1,6 @@
 import ConclaveAdmin
-import ConclaveCheck
 import ConclaveLauncher
 import ConclaveProgram
-import ConclaveRecovery
-import ConclaveRedisClient
 import ConclaveSimulator
 import ConclaveStoreNode
 import ConclaveTorture

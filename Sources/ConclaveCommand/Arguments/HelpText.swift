@@ -1,4 +1,3 @@
-import ConclaveCheck
 import ConclaveProgram
 import ConclaveStoreNode
 import ConclaveText

@@ -1,4 +1,3 @@
-import ConclaveCheck
 import ConclaveLauncher
 import ConclaveStoreNode
 import ConclaveTorture

@@ -1,6 +1,6 @@
+import ConclaveAdmin
 import ConclaveNet
 import ConclaveProgram
-import ConclaveRedisClient
 import ConclaveText
 
 #if canImport(FoundationEssentials)

@@ -1,4 +1,4 @@
-import ConclaveCheck
+import ConclaveTorture
 
 extension CheckOptions {
     static let specifications = [

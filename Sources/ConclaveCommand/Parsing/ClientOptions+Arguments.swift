@@ -1,4 +1,4 @@
-import ConclaveRedisClient
+import ConclaveAdmin
 import ConclaveStoreNode
 import ConclaveText
 

@@ -1,5 +1,5 @@
-import ConclaveClusterSimulation
 import ConclaveSimulation
+import ConclaveSimulator
 import TestSupport
 import Testing
 

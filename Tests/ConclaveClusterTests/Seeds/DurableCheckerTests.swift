@@ -1,6 +1,6 @@
 import Testing
 
-@testable import ConclaveClusterSimulation
+@testable import ConclaveSimulator
 
 /// Each checker gets a history that it must accept, and a similar one that it must reject.
 @Suite struct DurableCheckerTests {

@@ -1,4 +1,3 @@
-import ConclaveLauncher
 import ConclaveProgram
 import RaftLog
 

@@ -1,5 +1,4 @@
 import Conclave
-import ConclaveLauncher
 import ConclaveNet
 package import ConclaveProgram
 import ConclaveRaft
