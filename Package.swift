@@ -14,28 +14,30 @@ let package = Package(
         .library(name: "ConclaveActorSimulation", targets: ["ConclaveActorSimulation"]),
         .library(name: "ConclaveSimulation", targets: ["ConclaveSimulation"]),
         .executable(name: "conclave", targets: ["ConclaveMain"]),
-        .executable(name: "actor-bench", targets: ["ActorBench"]),
-        .executable(name: "demo-bank", targets: ["Bank"]),
-        .executable(name: "demo-agents", targets: ["Agents"]),
-        .executable(name: "demo-work-queue", targets: ["WorkQueue"]),
-        .executable(name: "demo-parallel-sum", targets: ["ParallelSum"]),
-        .executable(name: "demo-chat-server", targets: ["ChatServer"]),
-        .executable(name: "demo-replicated-agent", targets: ["ReplicatedAgent"]),
-        .executable(name: "demo-simulated-bank", targets: ["SimulatedBank"]),
-        .executable(name: "demo-job-service", targets: ["JobService"]),
-        .executable(name: "demo-fenced-lock", targets: ["FencedLock"]),
+        .executable(name: "actor-bench", targets: ["ConclaveActorBench"]),
+        .executable(name: "demo-bank", targets: ["ConclaveBankDemo"]),
+        .executable(name: "demo-agents", targets: ["ConclaveAgentsDemo"]),
+        .executable(name: "demo-work-queue", targets: ["ConclaveWorkQueueDemo"]),
+        .executable(name: "demo-parallel-sum", targets: ["ConclaveParallelSumDemo"]),
+        .executable(name: "demo-chat-server", targets: ["ConclaveChatServerDemo"]),
+        .executable(name: "demo-replicated-agent", targets: ["ConclaveReplicatedAgentDemo"]),
+        .executable(name: "demo-simulated-bank", targets: ["ConclaveSimulatedBankDemo"]),
+        .executable(name: "demo-job-service", targets: ["ConclaveJobServiceDemo"]),
+        .executable(name: "demo-fenced-lock", targets: ["ConclaveFencedLockDemo"]),
         .executable(name: "demo-cluster", targets: ["ConclaveClusterDemo"]),
         .executable(name: "demo-durable-bank", targets: ["ConclaveDurableBankDemo"]),
         .executable(name: "demo-shop", targets: ["ConclaveShopDemo"]),
-        .executable(name: "tour", targets: ["ConcurrencyTour"]),
+        .executable(name: "tour", targets: ["ConclaveConcurrencyTour"]),
     ],
     dependencies: [],
+    // No other package of a program may use the name of a target that one of the products above needs. So these names
+    // begin with "Conclave". `RaftCore` is the exception, because releases offer it.
     targets: [
         // C helpers for features that Swift cannot import: thread-local storage, a CPU hint, signal masks.
         .target(name: "ConclavePlatform"),
 
         // The shared random number generator. The same seed gives the same numbers everywhere.
-        .target(name: "SeededRandom"),
+        .target(name: "ConclaveSeededRandom", path: "Sources/SeededRandom"),
         // Escaping and formatting of text, and the format of scenario files.
         .target(name: "ConclaveText"),
         // The byte reader, varints and the hash that all binary formats share.
@@ -43,13 +45,13 @@ let package = Package(
         // The binary format of `Codable` messages.
         .target(name: "ConclaveCoding", dependencies: ["ConclaveBytes", "ConclaveText"]),
 
-        .target(name: "Conclave", dependencies: ["ConclavePlatform", "SeededRandom"]),
+        .target(name: "Conclave", dependencies: ["ConclavePlatform", "ConclaveSeededRandom"]),
         .target(name: "ConclaveNet", dependencies: ["Conclave", "ConclavePlatform"]),
-        .target(name: "RaftCore", dependencies: ["SeededRandom"]),
-        .target(name: "RaftLog", dependencies: ["ConclavePlatform", "RaftCore"]),
+        .target(name: "RaftCore", dependencies: ["ConclaveSeededRandom"]),
+        .target(name: "ConclaveRaftLog", dependencies: ["ConclavePlatform", "RaftCore"], path: "Sources/RaftLog"),
         .target(
             name: "ConclaveRaft",
-            dependencies: ["Conclave", "ConclaveBytes", "ConclaveNet", "RaftCore", "RaftLog"]
+            dependencies: ["Conclave", "ConclaveBytes", "ConclaveNet", "ConclaveRaftLog", "RaftCore"]
         ),
         .target(
             name: "ConclaveRemote",
@@ -58,8 +60,8 @@ let package = Package(
         .target(
             name: "ConclaveCluster",
             dependencies: [
-                "Conclave", "ConclaveBytes", "ConclaveCoding", "ConclaveNet", "ConclaveRaft", "ConclaveRemote",
-                "ConclaveText", "RaftCore", "RaftLog",
+                "Conclave", "ConclaveBytes", "ConclaveCoding", "ConclaveNet", "ConclaveRaft", "ConclaveRaftLog",
+                "ConclaveRemote", "ConclaveText", "RaftCore",
             ]
         ),
         .target(
@@ -67,135 +69,163 @@ let package = Package(
             dependencies: ["Conclave", "ConclaveCluster", "ConclaveRemote", "ConclaveText", "RaftCore"]
         ),
         // C helpers that print a notice if the process crashes, and detect tasks that escape a simulation.
-        .target(name: "SimulationPlatform", dependencies: ["ConclavePlatform"]),
+        .target(
+            name: "ConclaveSimulationPlatform",
+            dependencies: ["ConclavePlatform"],
+            path: "Sources/SimulationPlatform"
+        ),
         .target(
             name: "ConclaveActorSimulation",
-            dependencies: ["Conclave", "ConclaveBytes", "ConclaveText", "SeededRandom", "SimulationPlatform"]
+            dependencies: [
+                "Conclave", "ConclaveBytes", "ConclaveSeededRandom", "ConclaveSimulationPlatform", "ConclaveText",
+            ]
         ),
         // It does not import ConclaveNet. Without the dependency it would start first and delay the longest chain of
-        // the build: Conclave, ConclaveNet, ConclaveRaft, KeyValue.
+        // the build: Conclave, ConclaveNet, ConclaveRaft, ConclaveCluster.
         .target(name: "ConclaveLinearizability", dependencies: ["ConclaveNet", "ConclaveText"]),
         .target(
             name: "ConclaveSimulation",
             dependencies: [
                 "Conclave", "ConclaveActorSimulation", "ConclaveBytes", "ConclaveCluster", "ConclaveLinearizability",
-                "ConclaveNet", "ConclaveRaft", "ConclaveRemote", "ConclaveText", "PlantedBugs", "RaftCore", "RaftLog",
+                "ConclaveNet", "ConclavePlantedBugs", "ConclaveRaft", "ConclaveRaftLog", "ConclaveRemote",
+                "ConclaveText", "RaftCore",
             ]
         ),
         // Known bugs that `conclave sim --planted` and the tests inject.
-        .target(name: "PlantedBugs", dependencies: ["RaftCore"]),
+        .target(name: "ConclavePlantedBugs", dependencies: ["RaftCore"], path: "Sources/PlantedBugs"),
         .target(
-            name: "KeyValue",
-            dependencies: ["Conclave", "ConclaveBytes", "ConclaveNet", "ConclaveRaft", "RaftCore"]
+            name: "ConclaveKeyValue",
+            dependencies: ["Conclave", "ConclaveBytes", "ConclaveNet", "ConclaveRaft", "RaftCore"],
+            path: "Sources/KeyValue"
         ),
         // The HTML, CSS and JavaScript of the live page and the inspector, embedded by the C compiler.
-        .target(name: "PageAssets", exclude: ["Web", "Inspector"]),
+        .target(name: "ConclavePageAssets", path: "Sources/PageAssets", exclude: ["Web", "Inspector"]),
         // The HTTP server of both pages.
         .target(name: "ConclaveHTTP", dependencies: ["Conclave", "ConclaveNet"]),
         .target(
             name: "ConclaveInspector",
-            dependencies: ["Conclave", "ConclaveCluster", "ConclaveHTTP", "ConclaveNet", "ConclaveText", "PageAssets"]
+            dependencies: [
+                "Conclave", "ConclaveCluster", "ConclaveHTTP", "ConclaveNet", "ConclavePageAssets", "ConclaveText",
+            ]
         ),
 
-        // The parts of the `conclave` command. New modules begin with "Conclave": a module's name must be unique among
-        // all packages of a program.
+        // The parts of the `conclave` command.
         .target(name: "ConclaveProgram", dependencies: ["ConclaveText", "RaftCore"]),
         .target(
             name: "ConclaveAdmin",
             dependencies: [
-                "ConclaveNet", "ConclaveProgram", "ConclaveRaft", "ConclaveText", "KeyValue", "RaftCore", "RaftLog",
+                "ConclaveKeyValue", "ConclaveNet", "ConclaveProgram", "ConclaveRaft", "ConclaveRaftLog", "ConclaveText",
+                "RaftCore",
             ]
         ),
         .target(name: "ConclaveFaultProxy", dependencies: ["Conclave", "ConclaveNet", "ConclaveProgram", "RaftCore"]),
         .target(
             name: "ConclaveStoreNode",
             dependencies: [
-                "Conclave", "ConclaveAdmin", "ConclaveHTTP", "ConclaveNet", "ConclavePlatform", "ConclaveProgram",
-                "ConclaveRaft", "ConclaveText", "KeyValue", "PageAssets", "RaftCore", "RaftLog",
+                "Conclave", "ConclaveAdmin", "ConclaveHTTP", "ConclaveKeyValue", "ConclaveNet", "ConclavePageAssets",
+                "ConclavePlatform", "ConclaveProgram", "ConclaveRaft", "ConclaveRaftLog", "ConclaveText", "RaftCore",
             ]
         ),
         .target(
             name: "ConclaveLauncher",
             dependencies: [
-                "Conclave", "ConclaveAdmin", "ConclaveFaultProxy", "ConclaveNet", "ConclaveProgram", "ConclaveRaft",
-                "ConclaveStoreNode", "ConclaveText", "KeyValue", "RaftCore", "RaftLog",
+                "Conclave", "ConclaveAdmin", "ConclaveFaultProxy", "ConclaveKeyValue", "ConclaveNet", "ConclaveProgram",
+                "ConclaveRaft", "ConclaveRaftLog", "ConclaveStoreNode", "ConclaveText", "RaftCore",
             ]
         ),
         .target(
             name: "ConclaveSimulator",
             dependencies: [
-                "Conclave", "ConclaveActorSimulation", "ConclaveCluster", "ConclaveNet", "ConclaveProgram",
-                "ConclaveRaft", "ConclaveSimulation", "ConclaveText", "KeyValue", "PlantedBugs", "RaftCore",
+                "Conclave", "ConclaveActorSimulation", "ConclaveCluster", "ConclaveKeyValue", "ConclaveNet",
+                "ConclavePlantedBugs", "ConclaveProgram", "ConclaveRaft", "ConclaveSimulation", "ConclaveText",
+                "RaftCore",
             ]
         ),
         .target(
             name: "ConclaveTorture",
             dependencies: [
-                "Conclave", "ConclaveAdmin", "ConclaveFaultProxy", "ConclaveLauncher", "ConclaveLinearizability",
-                "ConclaveNet", "ConclaveProgram", "ConclaveStoreNode", "ConclaveText", "KeyValue", "RaftCore",
-                "RaftLog", "SeededRandom",
+                "Conclave", "ConclaveAdmin", "ConclaveFaultProxy", "ConclaveKeyValue", "ConclaveLauncher",
+                "ConclaveLinearizability", "ConclaveNet", "ConclaveProgram", "ConclaveRaftLog", "ConclaveSeededRandom",
+                "ConclaveStoreNode", "ConclaveText", "RaftCore",
             ]
         ),
         .target(
             name: "ConclaveCommand",
             dependencies: [
-                "ConclaveAdmin", "ConclaveCluster", "ConclaveHTTP", "ConclaveInspector", "ConclaveLauncher",
-                "ConclaveNet", "ConclaveProgram", "ConclaveRaft", "ConclaveSimulation", "ConclaveSimulator",
-                "ConclaveStoreNode", "ConclaveText", "ConclaveTorture", "KeyValue", "RaftCore", "RaftLog",
+                "ConclaveAdmin", "ConclaveCluster", "ConclaveHTTP", "ConclaveInspector", "ConclaveKeyValue",
+                "ConclaveLauncher", "ConclaveNet", "ConclaveProgram", "ConclaveRaft", "ConclaveRaftLog",
+                "ConclaveSimulation", "ConclaveSimulator", "ConclaveStoreNode", "ConclaveText", "ConclaveTorture",
+                "RaftCore",
             ]
         ),
         .executableTarget(name: "ConclaveMain", dependencies: ["ConclaveCommand"]),
 
-        .executableTarget(name: "ActorBench", dependencies: ["Conclave"], path: "Demos/ActorBench"),
-        .target(name: "DemoSupport", path: "Demos/DemoSupport"),
-        .executableTarget(name: "Bank", dependencies: ["Conclave", "DemoSupport"], path: "Demos/Bank"),
-        .executableTarget(name: "Agents", dependencies: ["Conclave", "DemoSupport"], path: "Demos/Agents"),
-        .executableTarget(name: "WorkQueue", dependencies: ["Conclave", "DemoSupport"], path: "Demos/WorkQueue"),
-        .executableTarget(name: "ParallelSum", dependencies: ["Conclave", "DemoSupport"], path: "Demos/ParallelSum"),
+        .executableTarget(name: "ConclaveActorBench", dependencies: ["Conclave"], path: "Demos/ActorBench"),
+        .target(name: "ConclaveDemoSupport", path: "Demos/DemoSupport"),
         .executableTarget(
-            name: "ChatServer",
-            dependencies: ["Conclave", "ConclaveNet", "DemoSupport"],
+            name: "ConclaveBankDemo",
+            dependencies: ["Conclave", "ConclaveDemoSupport"],
+            path: "Demos/Bank"
+        ),
+        .executableTarget(
+            name: "ConclaveAgentsDemo",
+            dependencies: ["Conclave", "ConclaveDemoSupport"],
+            path: "Demos/Agents"
+        ),
+        .executableTarget(
+            name: "ConclaveWorkQueueDemo",
+            dependencies: ["Conclave", "ConclaveDemoSupport"],
+            path: "Demos/WorkQueue"
+        ),
+        .executableTarget(
+            name: "ConclaveParallelSumDemo",
+            dependencies: ["Conclave", "ConclaveDemoSupport"],
+            path: "Demos/ParallelSum"
+        ),
+        .executableTarget(
+            name: "ConclaveChatServerDemo",
+            dependencies: ["Conclave", "ConclaveDemoSupport", "ConclaveNet"],
             path: "Demos/ChatServer"
         ),
         .executableTarget(
-            name: "ReplicatedAgent",
-            dependencies: ["Conclave", "ConclaveRaft", "RaftCore", "DemoSupport"],
+            name: "ConclaveReplicatedAgentDemo",
+            dependencies: ["Conclave", "ConclaveDemoSupport", "ConclaveRaft", "RaftCore"],
             path: "Demos/ReplicatedAgent"
         ),
         .executableTarget(
-            name: "SimulatedBank",
-            dependencies: ["Conclave", "ConclaveActorSimulation", "DemoSupport"],
+            name: "ConclaveSimulatedBankDemo",
+            dependencies: ["Conclave", "ConclaveActorSimulation", "ConclaveDemoSupport"],
             path: "Demos/SimulatedBank"
         ),
         .executableTarget(
-            name: "JobService",
-            dependencies: ["Conclave", "ConclaveActorSimulation", "DemoSupport"],
+            name: "ConclaveJobServiceDemo",
+            dependencies: ["Conclave", "ConclaveActorSimulation", "ConclaveDemoSupport"],
             path: "Demos/JobService"
         ),
         .executableTarget(
-            name: "FencedLock",
-            dependencies: ["Conclave", "ConclaveNet", "DemoSupport"],
+            name: "ConclaveFencedLockDemo",
+            dependencies: ["Conclave", "ConclaveDemoSupport", "ConclaveNet"],
             path: "Demos/FencedLock"
         ),
         .executableTarget(
             name: "ConclaveClusterDemo",
-            dependencies: ["ConclaveCluster", "DemoSupport"],
+            dependencies: ["ConclaveCluster", "ConclaveDemoSupport"],
             path: "Demos/ConclaveClusterDemo"
         ),
         .executableTarget(
             name: "ConclaveDurableBankDemo",
-            dependencies: ["ConclaveCluster", "DemoSupport"],
+            dependencies: ["ConclaveCluster", "ConclaveDemoSupport"],
             path: "Demos/ConclaveDurableBankDemo"
         ),
         .executableTarget(
             name: "ConclaveShopDemo",
-            dependencies: ["ConclaveCluster", "ConclaveInspector", "DemoSupport"],
+            dependencies: ["ConclaveCluster", "ConclaveDemoSupport", "ConclaveInspector"],
             path: "Demos/ConclaveShopDemo"
         ),
 
         .executableTarget(
-            name: "ConcurrencyTour",
-            dependencies: ["Conclave", "ConclaveNet", "ConclaveRaft", "RaftCore", "SeededRandom"],
+            name: "ConclaveConcurrencyTour",
+            dependencies: ["Conclave", "ConclaveNet", "ConclaveRaft", "ConclaveSeededRandom", "RaftCore"],
             path: "Demos/ConcurrencyTour"
         ),
 
@@ -210,15 +240,15 @@ let package = Package(
         .executableTarget(name: "Trapping", dependencies: ["Conclave"], path: "Tests/Programs/Trapping"),
         .executableTarget(
             name: "PlantedConclave",
-            dependencies: ["ConclaveCommand", "ConclaveRaft", "PlantedBugs", "RaftCore"],
+            dependencies: ["ConclaveCommand", "ConclavePlantedBugs", "ConclaveRaft", "RaftCore"],
             path: "Tests/Programs/PlantedConclave"
         ),
         // Test size settings, and random numbers whose seed is printed.
-        .target(name: "TestSupport", dependencies: ["SeededRandom"], path: "Tests/TestSupport"),
+        .target(name: "ConclaveTestSupport", dependencies: ["ConclaveSeededRandom"], path: "Tests/TestSupport"),
         // Scripted scenarios for the Raft core.
         .target(
             name: "RaftScenario",
-            dependencies: ["ConclaveText", "PlantedBugs", "RaftCore"],
+            dependencies: ["ConclavePlantedBugs", "ConclaveText", "RaftCore"],
             path: "Tests/RaftScenario"
         ),
         .target(name: "ClockTestSupport", dependencies: ["Conclave"], path: "Tests/ClockTestSupport"),
@@ -228,27 +258,31 @@ let package = Package(
             path: "Tests/SocketTestSupport"
         ),
         // It runs `Trapping`, which `swift test` builds anyway. A dependency would make the largest module start last.
-        .testTarget(name: "ConclaveTests", dependencies: ["ClockTestSupport", "Conclave", "TestSupport"]),
+        .testTarget(name: "ConclaveTests", dependencies: ["ClockTestSupport", "Conclave", "ConclaveTestSupport"]),
         .testTarget(
             name: "ConclaveNetTests",
-            dependencies: ["Conclave", "ConclaveNet", "SocketTestSupport", "TestSupport"]
+            dependencies: ["Conclave", "ConclaveNet", "ConclaveTestSupport", "SocketTestSupport"]
         ),
         .testTarget(
             name: "RaftCoreTests",
-            dependencies: ["ConclaveText", "PlantedBugs", "RaftCore", "RaftScenario", "TestSupport"],
+            dependencies: ["ConclavePlantedBugs", "ConclaveTestSupport", "ConclaveText", "RaftCore", "RaftScenario"],
             exclude: ["Scenarios"]
         ),
-        .testTarget(name: "RaftLogTests", dependencies: ["RaftLog", "TestSupport"], exclude: ["Formats"]),
+        .testTarget(
+            name: "RaftLogTests",
+            dependencies: ["ConclaveRaftLog", "ConclaveTestSupport"],
+            exclude: ["Formats"]
+        ),
         .testTarget(
             name: "ConclaveRaftTests",
-            dependencies: ["ClockTestSupport", "ConclaveRaft", "SocketTestSupport", "TestSupport"]
+            dependencies: ["ClockTestSupport", "ConclaveRaft", "ConclaveTestSupport", "SocketTestSupport"]
         ),
         .testTarget(
             name: "ConclaveSimulationTests",
             dependencies: [
-                "ClockTestSupport", "Conclave", "ConclaveActorSimulation", "ConclaveLinearizability", "ConclaveNet",
-                "ConclaveRaft", "ConclaveSimulation", "ConclaveSimulator", "ConclaveText", "KeyValue", "PlantedBugs",
-                "RaftCore", "RaftLog", "TestSupport",
+                "ClockTestSupport", "Conclave", "ConclaveActorSimulation", "ConclaveKeyValue",
+                "ConclaveLinearizability", "ConclaveNet", "ConclavePlantedBugs", "ConclaveRaft", "ConclaveRaftLog",
+                "ConclaveSimulation", "ConclaveSimulator", "ConclaveTestSupport", "ConclaveText", "RaftCore",
             ]
         ),
         .testTarget(
@@ -256,41 +290,47 @@ let package = Package(
             dependencies: [
                 "Conclave", "ConclaveActorSimulation", "ConclaveBytes", "ConclaveCluster", "ConclaveCoding",
                 "ConclaveDistributed", "ConclaveNet", "ConclaveRaft", "ConclaveRemote", "ConclaveSimulation",
-                "ConclaveSimulator", "RaftCore", "SocketTestSupport", "TestSupport",
+                "ConclaveSimulator", "ConclaveTestSupport", "RaftCore", "SocketTestSupport",
             ]
         ),
-        .testTarget(name: "KeyValueTests", dependencies: ["KeyValue", "TestSupport"]),
+        .testTarget(name: "KeyValueTests", dependencies: ["ConclaveKeyValue", "ConclaveTestSupport"]),
         .testTarget(
             name: "CommandTests",
             dependencies: [
                 "ClockTestSupport", "Conclave", "ConclaveAdmin", "ConclaveCluster", "ConclaveCommand",
-                "ConclaveFaultProxy", "ConclaveInspector", "ConclaveLauncher", "ConclaveNet", "ConclaveProgram",
-                "ConclaveRaft", "ConclaveSimulation", "ConclaveSimulator", "ConclaveStoreNode", "ConclaveText",
-                "ConclaveTorture", "KeyValue", "PlantedBugs", "RaftCore", "RaftLog", "SocketTestSupport", "TestSupport",
+                "ConclaveFaultProxy", "ConclaveInspector", "ConclaveKeyValue", "ConclaveLauncher", "ConclaveNet",
+                "ConclavePlantedBugs", "ConclaveProgram", "ConclaveRaft", "ConclaveRaftLog", "ConclaveSimulation",
+                "ConclaveSimulator", "ConclaveStoreNode", "ConclaveTestSupport", "ConclaveText", "ConclaveTorture",
+                "RaftCore", "SocketTestSupport",
             ]
         ),
-        .testTarget(name: "ClusterPageTests", dependencies: ["ConclaveHTTP", "ConclaveStoreNode", "TestSupport"]),
+        .testTarget(
+            name: "ClusterPageTests",
+            dependencies: ["ConclaveHTTP", "ConclaveStoreNode", "ConclaveTestSupport"]
+        ),
         .testTarget(
             name: "ConclaveInspectorTests",
             dependencies: [
-                "ConclaveCluster", "ConclaveHTTP", "ConclaveInspector", "ConclaveSimulation", "SocketTestSupport",
-                "TestSupport",
+                "ConclaveCluster", "ConclaveHTTP", "ConclaveInspector", "ConclaveSimulation", "ConclaveTestSupport",
+                "SocketTestSupport",
             ]
         ),
-        .testTarget(name: "ActorBenchTests", dependencies: ["ActorBench"]),
-        .testTarget(name: "ConcurrencyTourTests", dependencies: ["ConcurrencyTour", "Conclave"]),
+        .testTarget(name: "ActorBenchTests", dependencies: ["ConclaveActorBench"]),
+        .testTarget(name: "ConcurrencyTourTests", dependencies: ["Conclave", "ConclaveConcurrencyTour"]),
         .testTarget(
             name: "DemoTests",
             dependencies: [
-                "Bank", "Agents", "WorkQueue", "ParallelSum", "ChatServer", "ReplicatedAgent", "SimulatedBank",
-                "JobService", "ConclaveClusterDemo", "ConclaveDurableBankDemo", "ConclaveShopDemo",
+                "ConclaveAgentsDemo", "ConclaveBankDemo", "ConclaveChatServerDemo", "ConclaveClusterDemo",
+                "ConclaveDurableBankDemo", "ConclaveJobServiceDemo", "ConclaveParallelSumDemo",
+                "ConclaveReplicatedAgentDemo", "ConclaveShopDemo", "ConclaveSimulatedBankDemo", "ConclaveWorkQueueDemo",
             ]
         ),
     ],
     swiftLanguageModes: [.v6]
 )
 
-for target in package.targets where !["ConclavePlatform", "PageAssets", "SimulationPlatform"].contains(target.name) {
+let writtenInC = ["ConclavePageAssets", "ConclavePlatform", "ConclaveSimulationPlatform"]
+for target in package.targets where !writtenInC.contains(target.name) {
     target.swiftSettings =
         (target.swiftSettings ?? []) + [
             .enableUpcomingFeature("ExistentialAny"),

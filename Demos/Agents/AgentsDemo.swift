@@ -1,7 +1,7 @@
 // Agents: functions as messages.
 
 import Conclave
-import DemoSupport
+import ConclaveDemoSupport
 import Foundation
 
 struct Refused: Error {}

@@ -1,7 +1,7 @@
 // Supervised accounts: one crashes on purpose and is restarted. The others continue.
 
 import Conclave
-import DemoSupport
+import ConclaveDemoSupport
 
 /// An account: an actor that accepts only these messages.
 struct Account: Behavior {

@@ -1,8 +1,8 @@
 // The clients run in a second process, so that they do not count toward the server's memory.
 
 import Conclave
+import ConclaveDemoSupport
 import ConclaveNet
-import DemoSupport
 import Foundation
 
 /// A process with many clients. It reads one command per line from its standard input.

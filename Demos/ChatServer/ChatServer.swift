@@ -1,8 +1,8 @@
 // Ten thousand long-lived connections in one process, with an actor for each. No thread waits for a connection.
 
 import Conclave
+import ConclaveDemoSupport
 import ConclaveNet
-import DemoSupport
 import Foundation
 
 @main

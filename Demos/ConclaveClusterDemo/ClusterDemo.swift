@@ -1,7 +1,7 @@
 // Starts three servers, kills one, and shows how the others continue. Server.swift has the code that uses the cluster.
 
 import ConclaveCluster
-import DemoSupport
+import ConclaveDemoSupport
 import Foundation
 
 @main

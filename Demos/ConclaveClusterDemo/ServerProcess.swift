@@ -1,5 +1,5 @@
 import ConclaveCluster
-import DemoSupport
+import ConclaveDemoSupport
 
 /// A server as the demo sees it: a child process that answers each order.
 struct ServerProcess {

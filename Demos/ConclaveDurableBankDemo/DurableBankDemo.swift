@@ -1,7 +1,7 @@
 // Kills three servers in turns while they transfer money. Bank.swift has the service.
 
 import ConclaveCluster
-import DemoSupport
+import ConclaveDemoSupport
 import Foundation
 
 @main

@@ -1,7 +1,7 @@
 // One of the three processes. It reads orders from standard input, and ends when that closes.
 
 import ConclaveCluster
-import DemoSupport
+import ConclaveDemoSupport
 import Foundation
 
 /// What the demo tells a server first.

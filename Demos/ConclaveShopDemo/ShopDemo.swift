@@ -1,7 +1,7 @@
 // Kills three servers in turns while they charge and ship orders. Shop.swift has the service.
 
 import ConclaveCluster
-import DemoSupport
+import ConclaveDemoSupport
 import Foundation
 import Synchronization
 

@@ -1,8 +1,8 @@
 // One of the three processes. It talks to the demo through its standard streams, and ends when its input closes.
 
 import ConclaveCluster
+import ConclaveDemoSupport
 import ConclaveInspector
-import DemoSupport
 import Foundation
 
 /// What the demo tells a server first.

@@ -1,6 +1,6 @@
 // The three jobs that every approach does, with results that reveal any lost or repeated update.
 
-import SeededRandom
+import ConclaveSeededRandom
 
 /// How much work the tour does.
 struct Size: Sendable {

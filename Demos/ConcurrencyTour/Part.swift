@@ -93,7 +93,7 @@ struct Part: Sendable {
         }
         if own.pathExtension != "xctest" { return own }
         let folder = own.deletingLastPathComponent()
-        let programs = ["tour", "ConcurrencyTour"].map { folder.appending(path: $0) }
+        let programs = ["tour", "ConclaveConcurrencyTour"].map { folder.appending(path: $0) }
         guard let program = programs.first(where: { FileManager.default.isExecutableFile(atPath: $0.path) }) else {
             throw PartError(description: "the program tour is not in \(folder.path); build it first")
         }

@@ -1,5 +1,5 @@
 import Conclave
-import DemoSupport
+import ConclaveDemoSupport
 import Foundation
 
 @main

@@ -2,7 +2,7 @@
 
 import Conclave
 import ConclaveActorSimulation
-import DemoSupport
+import ConclaveDemoSupport
 
 @main enum JobServiceDemo {
     static func main() async throws {

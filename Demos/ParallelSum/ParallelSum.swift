@@ -1,7 +1,7 @@
 // Sums a large vector on all cores: splits it, sums the parts, and adds the results.
 
 import Conclave
-import DemoSupport
+import ConclaveDemoSupport
 
 /// Sums one part of a vector. All workers share the vector without a copy, because none of them changes it.
 @Sendable

@@ -1,8 +1,8 @@
 // An agent that is replicated to three nodes.
 
 import Conclave
+import ConclaveDemoSupport
 import ConclaveRaft
-import DemoSupport
 import Foundation
 import RaftCore
 

@@ -2,7 +2,7 @@
 
 import Conclave
 import ConclaveActorSimulation
-import DemoSupport
+import ConclaveDemoSupport
 
 /// Two tellers each get an order to move 70 of Alice's 100 to Bob.
 func day(_ simulation: Simulation, isCareful: Bool) throws {

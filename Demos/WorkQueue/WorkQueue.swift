@@ -1,7 +1,7 @@
 // Compares a shared job queue with round-robin assignment.
 
 import Conclave
-import DemoSupport
+import ConclaveDemoSupport
 import Foundation
 import Synchronization
 

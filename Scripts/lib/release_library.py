@@ -28,7 +28,7 @@ def link(name: str, demo: str, target: str, programs: pathlib.Path, work: pathli
     if not listing.exists():
         raise ToolMissing(f"{listing}; run 'swift build'")
     objects = [pathlib.Path(path) for path in shlex.split(listing.read_text())]
-    objects = [path for path in objects if path.parent.name not in (f"{target}.build", "DemoSupport.build")]
+    objects = [path for path in objects if path.parent.name not in (f"{target}.build", "ConclaveDemoSupport.build")]
     program = new_folder(work) / source.stem
     command = [require_tool("swiftc"), "-parse-as-library", "-swift-version", "6", "-I", str(programs / "Modules")]
     for folder in sorted({path.parent for path in objects if path.name.endswith(".c.o")}):
@@ -42,7 +42,7 @@ def link(name: str, demo: str, target: str, programs: pathlib.Path, work: pathli
 
 
 def build(programs: pathlib.Path, work: pathlib.Path) -> pathlib.Path:
-    return link("EmbeddedNodes.swift", "demo-replicated-agent", "ReplicatedAgent", programs, work)
+    return link("EmbeddedNodes.swift", "demo-replicated-agent", "ConclaveReplicatedAgentDemo", programs, work)
 
 
 def append(program: pathlib.Path, data: pathlib.Path, snapshot_after: int, words: list[str], before: list[str]) -> None:

@@ -1,4 +1,4 @@
-internal import SeededRandom
+internal import ConclaveSeededRandom
 internal import Synchronization
 
 /// A tree of actors with the threads and timers they share.

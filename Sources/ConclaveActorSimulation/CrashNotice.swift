@@ -1,4 +1,4 @@
-internal import SimulationPlatform
+internal import ConclaveSimulationPlatform
 
 package enum CrashNotice {
     /// Runs `body`. If the process crashes meanwhile, `text` is written to standard error first.

@@ -1,4 +1,4 @@
-internal import SimulationPlatform
+internal import ConclaveSimulationPlatform
 internal import Synchronization
 
 #if canImport(Glibc)

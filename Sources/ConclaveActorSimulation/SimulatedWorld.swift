@@ -1,6 +1,6 @@
 internal import Conclave
+internal import ConclaveSimulationPlatform
 internal import Dispatch
-internal import SimulationPlatform
 internal import Synchronization
 
 #if canImport(Glibc)

@@ -1,4 +1,4 @@
-internal import SeededRandom
+internal import ConclaveSeededRandom
 
 /// SplitMix64 (Steele, Lea and Flood, 2014): small, fast, and with the same numbers on every platform.
 public struct SimulationRandom: RandomNumberGenerator, Sendable {

@@ -1,6 +1,6 @@
 package import ConclaveProgram
+package import ConclaveRaftLog
 import ConclaveText
-package import RaftLog
 
 /// Opens a backup and checks all its checksums. A backup is a copy of a server's snapshot file.
 ///

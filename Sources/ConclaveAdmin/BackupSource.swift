@@ -1,6 +1,6 @@
+import ConclaveKeyValue
 import ConclaveNet
 import ConclaveProgram
-import KeyValue
 
 /// The connection to a server that sends a backup. A transfer may take any time, but silence has limits.
 ///

@@ -1,7 +1,7 @@
+package import ConclaveKeyValue
 package import ConclaveNet
 import ConclaveProgram
 import Dispatch
-package import KeyValue
 import Synchronization
 
 /// A server's answer, or the reason why it did not answer.

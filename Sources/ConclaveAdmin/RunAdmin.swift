@@ -1,10 +1,10 @@
+import ConclaveKeyValue
 import ConclaveNet
 package import ConclaveProgram
 import ConclaveRaft
 import ConclaveText
 import Dispatch
 import Foundation
-import KeyValue
 
 /// Runs an admin command on a cluster, over the client ports.
 /// - Parameter write: receives the text for standard output.

@@ -1,9 +1,9 @@
+import ConclaveKeyValue
 import ConclaveNet
 import ConclaveProgram
+import ConclaveRaftLog
 import ConclaveText
-import KeyValue
 import RaftCore
-import RaftLog
 
 #if canImport(Glibc)
     import Glibc

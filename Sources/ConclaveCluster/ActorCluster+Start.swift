@@ -1,9 +1,9 @@
 public import Conclave
 import ConclaveNet
 import ConclaveRaft
+import ConclaveRaftLog
 import Dispatch
 import RaftCore
-import RaftLog
 
 extension ActorCluster {
     /// Starts a server from its storage, or initializes empty storage.

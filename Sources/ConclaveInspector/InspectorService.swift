@@ -2,7 +2,7 @@ import Conclave
 import ConclaveCluster
 import ConclaveHTTP
 import ConclaveNet
-import PageAssets
+import ConclavePageAssets
 
 /// Maps a request to its response.
 struct InspectorService: HTTPService {

@@ -1,7 +1,7 @@
 package import ConclaveNet
+package import ConclaveRaftLog
 package import ConclaveStoreNode
 package import RaftCore
-package import RaftLog
 
 package struct ClusterPlan: Equatable {
     var clusterID: ClusterID

@@ -1,5 +1,5 @@
+import ConclavePlantedBugs
 import ConclaveSimulation
-import PlantedBugs
 
 enum FailureFiles {
     /// How many of a run's final events the trace keeps.

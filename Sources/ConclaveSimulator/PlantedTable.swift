@@ -1,5 +1,5 @@
+import ConclavePlantedBugs
 import ConclaveSimulation
-import PlantedBugs
 
 enum PlantedTable {
     static let header = line("bug", "rule", "seeds", "bound", "lines", "caught by")

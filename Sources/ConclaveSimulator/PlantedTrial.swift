@@ -1,5 +1,5 @@
+import ConclavePlantedBugs
 import ConclaveSimulation
-import PlantedBugs
 import RaftCore
 
 /// A planted bug, the number of seeds within which it must be caught, and the options of its runs.

@@ -1,7 +1,7 @@
+import ConclavePlantedBugs
 package import ConclaveProgram
 import ConclaveSimulation
 import ConclaveText
-import PlantedBugs
 
 /// Runs a scenario from a file. If it fails, writes a trace and a timeline next to the file.
 /// - Returns: `success` if the run does not fail, else the exit code of its failure.

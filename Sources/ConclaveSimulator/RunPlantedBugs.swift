@@ -1,7 +1,7 @@
 import Conclave
+import ConclavePlantedBugs
 package import ConclaveProgram
 import ConclaveSimulation
-import PlantedBugs
 import Dispatch
 import Synchronization
 

@@ -1,7 +1,7 @@
+import ConclavePlantedBugs
 import ConclaveProgram
 import ConclaveSimulation
 import Foundation
-import PlantedBugs
 
 /// The directory for the scenarios of planted bugs, one file `BUG.scenario` for each.
 struct ScenarioFolder {

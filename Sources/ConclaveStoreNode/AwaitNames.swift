@@ -1,9 +1,9 @@
 import ConclaveNet
 import ConclaveProgram
 import ConclaveRaft
+import ConclaveRaftLog
 import Dispatch
 import RaftCore
-import RaftLog
 
 extension NodeOptions {
     private static let retryInterval = DispatchTimeInterval.milliseconds(250)

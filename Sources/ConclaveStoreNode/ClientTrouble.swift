@@ -1,5 +1,5 @@
+import ConclaveKeyValue
 import ConclaveNet
-import KeyValue
 
 struct ClientTrouble {
     enum Kind: Hashable {

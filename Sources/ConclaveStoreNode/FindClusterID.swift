@@ -1,8 +1,8 @@
 import ConclaveAdmin
 import ConclaveNet
 import ConclaveProgram
+import ConclaveRaftLog
 import RaftCore
-import RaftLog
 
 extension NodeOptions {
     /// The id of this server's cluster. On its first start, a server that joins asks another server for it.

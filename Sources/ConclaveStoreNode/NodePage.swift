@@ -1,8 +1,8 @@
 import Conclave
+import ConclaveKeyValue
 import ConclaveNet
 import ConclaveProgram
 import ConclaveRaft
-import KeyValue
 import RaftCore
 
 /// Makes one server's reports, for its launcher and for a page of its own.

@@ -1,8 +1,8 @@
 import Conclave
+import ConclaveKeyValue
 import ConclaveNet
 import ConclaveProgram
 import ConclaveRaft
-import KeyValue
 import RaftCore
 
 /// Reports events to the launcher or log. Has its own thread, so a slow reader cannot block consensus (rule P41).

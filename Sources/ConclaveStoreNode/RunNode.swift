@@ -1,7 +1,7 @@
 import Conclave
+import ConclaveKeyValue
 import ConclaveProgram
 package import ConclaveRaft
-import KeyValue
 import RaftCore
 
 /// Runs one server until SIGTERM or SIGINT.

@@ -1,10 +1,10 @@
 import Conclave
+import ConclaveKeyValue
 import ConclaveNet
 import ConclaveProgram
 import ConclaveRaft
-import KeyValue
+import ConclaveRaftLog
 import RaftCore
-import RaftLog
 
 /// Assembles one server in `system`: a `RaftNode` with the store, the port for clients, and the page.
 func startNode(

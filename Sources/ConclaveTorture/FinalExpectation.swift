@@ -1,5 +1,5 @@
+import ConclaveKeyValue
 import ConclaveLinearizability
-import KeyValue
 
 /// The state that is kept for a linearizable key, to check its final read at the end of the run.
 protocol FinalExpectation: Sendable {

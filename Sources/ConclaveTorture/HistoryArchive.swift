@@ -1,7 +1,7 @@
+import ConclaveKeyValue
 import ConclaveLinearizability
 import ConclaveProgram
 import Foundation
-import KeyValue
 import Synchronization
 
 /// Judges each key as soon as its history is complete, and moves that history to a file.

@@ -1,7 +1,7 @@
 import ConclaveAdmin
+import ConclaveKeyValue
 import ConclaveLinearizability
-import KeyValue
-import SeededRandom
+import ConclaveSeededRandom
 
 /// What a client learned from a reply.
 enum CallResult: Equatable {

@@ -1,7 +1,7 @@
 import ConclaveAdmin
+import ConclaveKeyValue
 import ConclaveLinearizability
-import KeyValue
-import SeededRandom
+import ConclaveSeededRandom
 
 /// A model that clients can keep in one key of the store.
 protocol StoredModel: RecordableModel {

@@ -1,10 +1,10 @@
 import ConclaveAdmin
+import ConclaveKeyValue
 import ConclaveNet
 import ConclaveProgram
 import ConclaveText
 import Dispatch
 import Foundation
-import KeyValue
 import Synchronization
 
 /// The clients of a torture run, and the clock of its history.

@@ -1,5 +1,5 @@
-import RaftLog
-import SeededRandom
+import ConclaveRaftLog
+import ConclaveSeededRandom
 
 package enum TortureKind: String, CaseIterable {
     case kill, pause, partition

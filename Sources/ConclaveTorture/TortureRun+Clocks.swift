@@ -1,6 +1,6 @@
 import ConclaveAdmin
+import ConclaveKeyValue
 import Foundation
-import KeyValue
 import RaftCore
 
 extension TortureRun {

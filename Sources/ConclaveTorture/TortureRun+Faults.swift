@@ -1,10 +1,10 @@
 import ConclaveAdmin
 import ConclaveFaultProxy
+import ConclaveKeyValue
 import ConclaveLauncher
 import ConclaveNet
-import KeyValue
+import ConclaveRaftLog
 import RaftCore
-import RaftLog
 
 extension TortureRun {
     /// Begins a fault, calls `hold`, and ends the fault. A change of the membership takes as long as it needs.

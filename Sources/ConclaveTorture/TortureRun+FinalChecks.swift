@@ -1,5 +1,5 @@
 import ConclaveAdmin
-import KeyValue
+import ConclaveKeyValue
 
 extension TortureRun {
     private static let keysPerRead = 500

@@ -1,15 +1,15 @@
 import ConclaveAdmin
 import ConclaveFaultProxy
+import ConclaveKeyValue
 import ConclaveLauncher
 import ConclaveLinearizability
 import ConclaveNet
 import ConclaveProgram
+import ConclaveRaftLog
 import ConclaveStoreNode
 import ConclaveText
 import Foundation
-import KeyValue
 import RaftCore
-import RaftLog
 
 /// Follows a `TorturePlan` on a real cluster. All its methods block, and run on one thread.
 final class TortureRun {

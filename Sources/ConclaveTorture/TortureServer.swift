@@ -1,10 +1,10 @@
 import ConclaveAdmin
+import ConclaveKeyValue
 import ConclaveLauncher
 import ConclaveNet
 import ConclaveProgram
 import ConclaveStoreNode
 import Foundation
-import KeyValue
 import RaftCore
 
 /// One server of a torture run. Unlike in `conclave cluster`, it is restarted only on request.

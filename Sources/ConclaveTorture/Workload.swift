@@ -1,6 +1,6 @@
+import ConclaveKeyValue
 import ConclaveLinearizability
-import KeyValue
-import SeededRandom
+import ConclaveSeededRandom
 
 /// Decides which calls the clients make, and records them. A few keys are in use at a time, so that clients collide.
 struct Workload {

@@ -1,4 +1,4 @@
-internal import SeededRandom
+internal import ConclaveSeededRandom
 
 /// The Raft consensus of one server, as a pure value without clock, disk or network. The same seed and inputs give the
 /// same outputs. Pass any number of inputs before you call `takeOutput()`, so that they are written and sent together.

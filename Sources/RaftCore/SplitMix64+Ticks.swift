@@ -1,4 +1,4 @@
-internal import SeededRandom
+internal import ConclaveSeededRandom
 
 extension SplitMix64 {
     /// A tick count from `range`. `Int.random(in:using:)` may change with the standard library, and old seeds would

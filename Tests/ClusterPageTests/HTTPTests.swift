@@ -1,6 +1,6 @@
 import ConclaveHTTP
 import ConclaveNet
-import TestSupport
+import ConclaveTestSupport
 import Testing
 
 @testable import ConclaveStoreNode

@@ -1,7 +1,7 @@
 import Conclave
 import ConclaveHTTP
+import ConclaveTestSupport
 import RaftCore
-import TestSupport
 import Testing
 
 @testable import ConclaveRaft

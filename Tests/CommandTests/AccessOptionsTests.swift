@@ -1,6 +1,6 @@
 import ConclaveNet
+import ConclaveRaftLog
 import Foundation
-import RaftLog
 import Testing
 
 @testable import ConclaveCommand

@@ -1,10 +1,10 @@
 import Conclave
+import ConclaveKeyValue
 import ConclaveNet
 import ConclaveRaft
+import ConclaveRaftLog
 import Dispatch
-import KeyValue
 import RaftCore
-import RaftLog
 import SocketTestSupport
 import Synchronization
 

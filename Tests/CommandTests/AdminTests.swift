@@ -1,10 +1,10 @@
+import ConclaveKeyValue
 import ConclaveNet
 import ConclaveRaft
+import ConclaveTestSupport
 import Dispatch
 import Foundation
-import KeyValue
 import RaftCore
-import TestSupport
 import Testing
 
 @testable import ConclaveAdmin

@@ -1,7 +1,7 @@
 import ConclaveNet
+import ConclaveRaftLog
 import Foundation
 import RaftCore
-import RaftLog
 import Testing
 
 @testable import ConclaveAdmin

@@ -2,13 +2,13 @@
 
 import ClockTestSupport
 import Conclave
+import ConclaveKeyValue
 import ConclaveNet
 import ConclaveRaft
+import ConclaveRaftLog
 import Dispatch
 import Foundation
-import KeyValue
 import RaftCore
-import RaftLog
 import Synchronization
 import Testing
 

@@ -2,7 +2,7 @@ import ConclaveNet
 import ConclaveRaft
 import Testing
 
-@testable import KeyValue
+@testable import ConclaveKeyValue
 
 extension RawClient {
     /// Repeats a command that fails, as it may during an election.

@@ -1,6 +1,6 @@
+import ConclaveKeyValue
 import ConclaveNet
 import ConclaveRaft
-import KeyValue
 import RaftCore
 import Testing
 

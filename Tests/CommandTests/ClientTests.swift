@@ -1,5 +1,5 @@
+import ConclaveKeyValue
 import ConclaveNet
-import KeyValue
 import Testing
 
 @testable import ConclaveAdmin

@@ -1,8 +1,8 @@
 import ConclaveNet
+import ConclaveRaftLog
 import ConclaveSimulation
+import ConclaveTestSupport
 import RaftCore
-import RaftLog
-import TestSupport
 import Testing
 
 @testable import ConclaveAdmin

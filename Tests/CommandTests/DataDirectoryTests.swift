@@ -1,8 +1,8 @@
 import ConclaveNet
 import ConclaveRaft
+import ConclaveRaftLog
 import Foundation
 import RaftCore
-import RaftLog
 import Testing
 
 @testable import ConclaveCommand

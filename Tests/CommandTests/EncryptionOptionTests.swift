@@ -2,9 +2,9 @@ import Conclave
 import ConclaveNet
 import ConclaveProgram
 import ConclaveRaft
+import ConclaveRaftLog
 import Foundation
 import RaftCore
-import RaftLog
 import Synchronization
 import Testing
 

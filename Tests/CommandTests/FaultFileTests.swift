@@ -1,6 +1,6 @@
 import ConclaveSimulation
+import ConclaveTestSupport
 import ConclaveText
-import TestSupport
 import Testing
 
 @Suite("Plans and scenarios as people save them")

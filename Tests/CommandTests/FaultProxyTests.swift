@@ -1,7 +1,7 @@
 import Conclave
 import ConclaveNet
+import ConclaveTestSupport
 import RaftCore
-import TestSupport
 import SocketTestSupport
 import Testing
 

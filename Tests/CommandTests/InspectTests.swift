@@ -1,8 +1,8 @@
 import ConclaveInspector
 import ConclaveProgram
+import ConclaveTestSupport
 import Foundation
 import SocketTestSupport
-import TestSupport
 import Testing
 
 @testable import ConclaveCommand

@@ -1,6 +1,6 @@
+import ConclavePlantedBugs
 import ConclaveSimulation
 import Foundation
-import PlantedBugs
 import RaftCore
 import Synchronization
 import Testing

@@ -1,7 +1,7 @@
 import ConclaveRaft
+import ConclaveRaftLog
 import Foundation
 import RaftCore
-import RaftLog
 import Testing
 
 @testable import ConclaveCommand

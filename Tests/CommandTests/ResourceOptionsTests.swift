@@ -1,7 +1,7 @@
+import ConclaveKeyValue
 import ConclaveRaft
-import KeyValue
+import ConclaveTestSupport
 import RaftCore
-import TestSupport
 import Testing
 
 @testable import ConclaveCommand

@@ -1,10 +1,10 @@
 import Conclave
+import ConclaveKeyValue
 import ConclaveRaft
+import ConclaveRaftLog
 import Dispatch
 import Foundation
-import KeyValue
 import RaftCore
-import RaftLog
 import Testing
 
 @testable import ConclaveCommand

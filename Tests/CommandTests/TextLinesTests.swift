@@ -1,7 +1,7 @@
 import ConclaveProgram
+import ConclaveTestSupport
 import ConclaveText
 import Foundation
-import TestSupport
 import Testing
 
 @Suite("The reader of text files")

@@ -1,9 +1,9 @@
+import ConclaveKeyValue
 import ConclaveRaft
+import ConclaveRaftLog
 import ConclaveSimulation
 import Foundation
-import KeyValue
 import RaftCore
-import RaftLog
 import Testing
 
 @testable import ConclaveCommand

@@ -1,7 +1,7 @@
+import ConclaveKeyValue
 import ConclaveNet
 import ConclaveProgram
 import ConclaveText
-import KeyValue
 import Testing
 
 @testable import ConclaveAdmin

@@ -2,8 +2,8 @@ import Conclave
 import ConclaveCluster
 import ConclaveRaft
 import ConclaveSimulation
+import ConclaveTestSupport
 import Synchronization
-import TestSupport
 import Testing
 
 private struct Mismatch: Error, CustomStringConvertible {

@@ -1,8 +1,8 @@
 import ConclaveHTTP
 import ConclaveNet
+import ConclaveTestSupport
 import Dispatch
 import SocketTestSupport
-import TestSupport
 import Testing
 
 @testable import Conclave

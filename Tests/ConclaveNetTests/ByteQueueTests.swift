@@ -1,5 +1,5 @@
 import ConclaveNet
-import TestSupport
+import ConclaveTestSupport
 import Testing
 
 func contents(_ queue: borrowing ByteQueue) -> [UInt8] { Array(queue.bytes) }

@@ -4,10 +4,10 @@
 
 import Conclave
 import ConclaveNet
+import ConclaveTestSupport
 import Foundation
 import SocketTestSupport
 import Synchronization
-import TestSupport
 import Testing
 
 #if canImport(Glibc)

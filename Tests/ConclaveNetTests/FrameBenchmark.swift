@@ -3,8 +3,8 @@
 //     CONCLAVE_MEASURE=1 swift test -c release -Xswiftc -enable-testing --filter FrameBenchmark
 
 import ConclaveNet
+import ConclaveTestSupport
 import Foundation
-import TestSupport
 import Testing
 
 @Suite("Frame benchmark", .serialized)

@@ -1,5 +1,5 @@
 import ConclaveNet
-import TestSupport
+import ConclaveTestSupport
 import Testing
 
 @Suite("Greetings of links")

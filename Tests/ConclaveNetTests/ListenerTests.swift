@@ -1,7 +1,7 @@
 import Conclave
 import ConclaveNet
+import ConclaveTestSupport
 import SocketTestSupport
-import TestSupport
 import Testing
 
 /// Sends back what it receives, with the package interface.

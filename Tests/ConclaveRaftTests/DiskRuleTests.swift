@@ -1,10 +1,10 @@
 // The guarantees of servers whose disks fail, stall or lose unsynced data.
 
+import ConclaveRaftLog
+import ConclaveTestSupport
 import Dispatch
 import RaftCore
-import RaftLog
 import Synchronization
-import TestSupport
 import Testing
 
 @testable import ConclaveRaft

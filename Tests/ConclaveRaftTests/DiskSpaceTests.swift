@@ -1,7 +1,7 @@
 // Full and slow disks: what clients get, and that servers resume by themselves.
 
+import ConclaveRaftLog
 import RaftCore
-import RaftLog
 import Synchronization
 import Testing
 

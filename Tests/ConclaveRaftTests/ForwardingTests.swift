@@ -1,6 +1,6 @@
+import ConclaveTestSupport
 import RaftCore
 import Synchronization
-import TestSupport
 import Testing
 
 @testable import ConclaveRaft

@@ -1,8 +1,8 @@
 // A server at its memory limit: what it refuses, and what still works.
 
+import ConclaveRaftLog
 import Dispatch
 import RaftCore
-import RaftLog
 import Testing
 
 @testable import ConclaveRaft

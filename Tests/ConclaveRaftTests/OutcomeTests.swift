@@ -1,6 +1,6 @@
 import ConclaveNet
+import ConclaveRaftLog
 import RaftCore
-import RaftLog
 import Synchronization
 import Testing
 

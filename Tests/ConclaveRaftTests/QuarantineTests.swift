@@ -1,7 +1,7 @@
 // A server whose log was damaged while it was stopped, in a cluster that needs it.
 
+import ConclaveRaftLog
 import RaftCore
-import RaftLog
 import Synchronization
 import Testing
 

@@ -1,4 +1,4 @@
-import RaftLog
+import ConclaveRaftLog
 import Synchronization
 import Testing
 

@@ -1,8 +1,8 @@
 import Conclave
 import ConclaveNet
+import ConclaveRaftLog
 import Dispatch
 import RaftCore
-import RaftLog
 import Synchronization
 import Testing
 

@@ -1,7 +1,7 @@
 import Conclave
 import ConclaveNet
+import ConclaveRaftLog
 import RaftCore
-import RaftLog
 import SocketTestSupport
 import Synchronization
 

@@ -1,6 +1,6 @@
+import ConclaveRaftLog
+import ConclaveTestSupport
 import RaftCore
-import RaftLog
-import TestSupport
 import Testing
 
 @testable import ConclaveRaft

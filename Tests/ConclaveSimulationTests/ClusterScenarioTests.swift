@@ -1,8 +1,8 @@
+import ConclavePlantedBugs
 import ConclaveSimulation
+import ConclaveTestSupport
 import ConclaveText
-import PlantedBugs
 import RaftCore
-import TestSupport
 import Testing
 
 @Suite struct ClusterScenarioTests {

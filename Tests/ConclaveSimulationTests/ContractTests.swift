@@ -1,6 +1,6 @@
 import ConclaveSimulation
+import ConclaveTestSupport
 import Foundation
-import TestSupport
 import Testing
 
 /// The promises of the actor library, checked over many seeds. `Scripts/simulate-actors` runs 10,000.

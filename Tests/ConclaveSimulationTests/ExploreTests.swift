@@ -1,7 +1,7 @@
 import Conclave
 import ConclaveActorSimulation
+import ConclaveTestSupport
 import Synchronization
-import TestSupport
 import Testing
 
 private final class Shared<Value: Sendable>: Sendable {

@@ -1,7 +1,7 @@
 import Conclave
 import ConclaveActorSimulation
+import ConclaveTestSupport
 import Synchronization
-import TestSupport
 import Testing
 
 /// Explores a program that must pass. `CONCLAVE_SEEDS` or `CONCLAVE_STRESS_SECONDS` sets for how long.

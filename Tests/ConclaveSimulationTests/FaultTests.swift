@@ -1,7 +1,7 @@
 import Conclave
+import ConclaveRaftLog
 import ConclaveSimulation
-import RaftLog
-import TestSupport
+import ConclaveTestSupport
 import Testing
 
 @Suite struct FaultTests {

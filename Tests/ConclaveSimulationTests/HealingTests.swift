@@ -1,5 +1,5 @@
+import ConclaveTestSupport
 import RaftCore
-import TestSupport
 import Testing
 
 @testable import ConclaveActorSimulation

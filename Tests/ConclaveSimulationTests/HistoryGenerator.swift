@@ -1,5 +1,5 @@
 import ConclaveSimulation
-import TestSupport
+import ConclaveTestSupport
 
 /// Runs clients with a real object, so that the histories are linearizable until an answer is changed.
 struct HistoryGenerator<Model: SequentialModel> {

@@ -1,8 +1,8 @@
 import Conclave
 import ConclaveRaft
+import ConclaveRaftLog
 import ConclaveSimulation
 import RaftCore
-import RaftLog
 import Testing
 
 /// Real time, random numbers and sockets in a simulation are noticed.

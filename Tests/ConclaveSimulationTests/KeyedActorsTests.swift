@@ -1,7 +1,7 @@
 import Conclave
 import ConclaveSimulation
+import ConclaveTestSupport
 import Synchronization
-import TestSupport
 import Testing
 
 @Suite struct KeyedActorsTests {

@@ -2,10 +2,10 @@
 
 import Conclave
 import ConclaveNet
+import ConclavePlantedBugs
 import ConclaveRaft
-import PlantedBugs
+import ConclaveTestSupport
 import Synchronization
-import TestSupport
 import Testing
 
 @testable import ConclaveActorSimulation

@@ -1,5 +1,5 @@
 import ConclaveSimulation
-import TestSupport
+import ConclaveTestSupport
 import Testing
 
 @Suite struct LinearizabilityOracleTests {

@@ -1,6 +1,6 @@
 import ConclaveSimulation
+import ConclaveTestSupport
 import RaftCore
-import TestSupport
 import Testing
 
 @Suite struct NumberedTableTests {

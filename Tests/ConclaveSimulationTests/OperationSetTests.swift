@@ -1,4 +1,4 @@
-import TestSupport
+import ConclaveTestSupport
 import Testing
 
 @Suite struct OperationSetTests {

@@ -1,7 +1,7 @@
 import ConclaveSimulation
+import ConclaveTestSupport
 import ConclaveText
 import Foundation
-import TestSupport
 import Testing
 
 @Suite struct RaftSimulationTests {

@@ -1,5 +1,5 @@
+import ConclavePlantedBugs
 import ConclaveRaft
-import PlantedBugs
 import Synchronization
 import Testing
 

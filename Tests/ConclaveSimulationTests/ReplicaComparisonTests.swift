@@ -1,6 +1,6 @@
+import ConclavePlantedBugs
 import ConclaveRaft
 import ConclaveSimulation
-import PlantedBugs
 import RaftCore
 import Testing
 

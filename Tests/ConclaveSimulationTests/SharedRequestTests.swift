@@ -5,9 +5,9 @@ import RaftCore
 import Synchronization
 import Testing
 
+@testable import ConclaveKeyValue
 @testable import ConclaveSimulation
 @testable import ConclaveSimulator
-@testable import KeyValue
 
 /// One server whose clients send at the same instant, so that its shard has them in one turn.
 private final class Store {

@@ -1,6 +1,6 @@
 import Conclave
 import ConclaveActorSimulation
-import TestSupport
+import ConclaveTestSupport
 import Testing
 
 @Suite struct SimulatedSelectTests {

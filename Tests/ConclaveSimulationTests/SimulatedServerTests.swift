@@ -1,6 +1,6 @@
 import ConclaveRaft
+import ConclaveRaftLog
 import RaftCore
-import RaftLog
 import Testing
 
 @testable import ConclaveActorSimulation

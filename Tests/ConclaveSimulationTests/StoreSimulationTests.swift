@@ -1,8 +1,8 @@
+import ConclaveKeyValue
+import ConclavePlantedBugs
 import ConclaveSimulation
-import KeyValue
-import PlantedBugs
+import ConclaveTestSupport
 import RaftCore
-import TestSupport
 import Testing
 
 @testable import ConclaveSimulator

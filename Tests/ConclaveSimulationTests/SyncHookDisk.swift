@@ -1,4 +1,4 @@
-import RaftLog
+import ConclaveRaftLog
 
 /// Calls `onSync` instead of syncing a file, and forwards everything else to another disk.
 final class SyncHookDisk: Disk {

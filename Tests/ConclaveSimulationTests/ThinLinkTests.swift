@@ -1,7 +1,7 @@
 import ConclaveRaft
+import ConclaveRaftLog
 import ConclaveSimulation
 import RaftCore
-import RaftLog
 import Testing
 
 @Suite("Clusters on thin links")

@@ -1,6 +1,6 @@
+import ConclaveTestSupport
 import Foundation
 import Synchronization
-import TestSupport
 import Testing
 
 @testable import Conclave

@@ -1,6 +1,6 @@
 import Conclave
+import ConclaveTestSupport
 import Dispatch
-import TestSupport
 import Testing
 
 @Suite(.timeLimit(.minutes(1))) struct AgentTests {

@@ -1,6 +1,6 @@
 import Conclave
+import ConclaveTestSupport
 import Dispatch
-import TestSupport
 import Testing
 
 /// With default settings, an asking task and the handler are independent of each other.

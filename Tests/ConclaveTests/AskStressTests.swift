@@ -1,5 +1,5 @@
 import Conclave
-import TestSupport
+import ConclaveTestSupport
 import Testing
 
 /// Replies that race with the asker's spin, its suspension, its timeout and its cancellation.

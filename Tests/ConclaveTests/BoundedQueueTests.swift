@@ -1,5 +1,5 @@
+import ConclaveTestSupport
 import Synchronization
-import TestSupport
 import Testing
 
 @testable import Conclave

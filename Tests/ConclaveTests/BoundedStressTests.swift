@@ -1,6 +1,6 @@
 import Conclave
+import ConclaveTestSupport
 import Foundation
-import TestSupport
 import Testing
 
 /// Bounded mailboxes under random load.

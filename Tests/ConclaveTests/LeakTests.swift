@@ -1,5 +1,5 @@
 import Conclave
-import TestSupport
+import ConclaveTestSupport
 import Testing
 
 @Suite(.timeLimit(.minutes(5))) struct LeakTests {

@@ -1,5 +1,5 @@
 import Conclave
-import TestSupport
+import ConclaveTestSupport
 import Testing
 
 /// Asks of tasks on the system's executor, which lend their thread to an actor with `borrowsTaskThreads`.

@@ -1,6 +1,6 @@
 import Conclave
+import ConclaveTestSupport
 import Dispatch
-import TestSupport
 import Testing
 
 /// The wake-up protocol of workers that wait for events.

@@ -1,7 +1,7 @@
 #if canImport(Glibc)
 
+    import ConclaveTestSupport
     import Glibc
-    import TestSupport
     import Testing
 
     @testable import Conclave

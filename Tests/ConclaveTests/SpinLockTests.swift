@@ -1,5 +1,5 @@
+import ConclaveTestSupport
 import Foundation
-import TestSupport
 import Testing
 
 @testable import Conclave

@@ -1,8 +1,8 @@
 import Conclave
+import ConclaveTestSupport
 import Dispatch
 import Foundation
 import Synchronization
-import TestSupport
 import Testing
 
 /// Actors under random load.

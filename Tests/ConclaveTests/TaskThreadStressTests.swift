@@ -1,5 +1,5 @@
 import Conclave
-import TestSupport
+import ConclaveTestSupport
 import Testing
 
 /// Actors that run now on a worker, now on the thread of a task that asks them.

@@ -1,5 +1,5 @@
+import ConclaveTestSupport
 import Dispatch
-import TestSupport
 import Testing
 
 @testable import Conclave

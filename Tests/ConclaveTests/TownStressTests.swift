@@ -1,6 +1,6 @@
 import Conclave
+import ConclaveTestSupport
 import Foundation
-import TestSupport
 import Testing
 
 /// Relations between actors under random load.

@@ -1,7 +1,7 @@
+import ConclaveTestSupport
 import Dispatch
 import Foundation
 import Synchronization
-import TestSupport
 import Testing
 
 @testable import Conclave

@@ -4,7 +4,7 @@ import Foundation
 import Synchronization
 import Testing
 
-@testable import ConcurrencyTour
+@testable import ConclaveConcurrencyTour
 
 @Suite("Bakery lock")
 struct BakeryLockTests {

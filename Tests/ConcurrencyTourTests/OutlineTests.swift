@@ -3,7 +3,7 @@
 import Foundation
 import Testing
 
-@testable import ConcurrencyTour
+@testable import ConclaveConcurrencyTour
 
 @Suite("The outline and the page", .timeLimit(.minutes(1)))
 struct OutlineTests {

@@ -1,6 +1,6 @@
 import Testing
 
-@testable import ConcurrencyTour
+@testable import ConclaveConcurrencyTour
 
 @Suite("Promises", .timeLimit(.minutes(1)))
 struct PromiseTests {

@@ -2,7 +2,7 @@
 
 import Testing
 
-@testable import ConcurrencyTour
+@testable import ConclaveConcurrencyTour
 
 @Suite("Questions", .serialized)
 struct QuestionTests {

@@ -3,7 +3,7 @@
 import Synchronization
 import Testing
 
-@testable import ConcurrencyTour
+@testable import ConclaveConcurrencyTour
 
 @Suite("Transactions")
 struct TransactionTests {

@@ -1,5 +1,5 @@
+import ConclaveKeyValue
 import ConclaveRaft
-import KeyValue
 import RaftCore
 import Testing
 

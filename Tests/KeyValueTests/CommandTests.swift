@@ -1,6 +1,6 @@
 import Testing
 
-@testable import KeyValue
+@testable import ConclaveKeyValue
 
 /// A client of a server with one store, without a network. Each command is applied immediately.
 struct LoneClient {

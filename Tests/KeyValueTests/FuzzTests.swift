@@ -1,5 +1,5 @@
-import KeyValue
-import TestSupport
+import ConclaveKeyValue
+import ConclaveTestSupport
 import Testing
 
 /// Damaged input gives commands or a typed error, never a crash, and the same result for any split.

@@ -1,7 +1,7 @@
-import TestSupport
+import ConclaveTestSupport
 import Testing
 
-@testable import KeyValue
+@testable import ConclaveKeyValue
 
 /// A simple store without optimizations, for comparison.
 private struct PlainStore {

@@ -1,9 +1,9 @@
 import ConclaveRaft
+import ConclaveTestSupport
 import Synchronization
-import TestSupport
 import Testing
 
-@testable import KeyValue
+@testable import ConclaveKeyValue
 
 @Suite("Time from the log")
 struct LogTimeTests {

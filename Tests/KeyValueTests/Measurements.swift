@@ -1,5 +1,5 @@
-import KeyValue
-import TestSupport
+import ConclaveKeyValue
+import ConclaveTestSupport
 import Testing
 
 #if canImport(Glibc)

@@ -1,4 +1,4 @@
-import KeyValue
+import ConclaveKeyValue
 import Testing
 
 @Suite("Commands from bytes")

@@ -1,5 +1,5 @@
+import ConclaveKeyValue
 import ConclaveRaft
-import KeyValue
 import Testing
 
 @Suite("RAFT.SESSION and RAFT.ONCE")

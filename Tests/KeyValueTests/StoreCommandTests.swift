@@ -1,7 +1,7 @@
 import Synchronization
 import Testing
 
-@testable import KeyValue
+@testable import ConclaveKeyValue
 
 /// Records a store's events as text.
 final class EventRecorder: StoreListener {

@@ -1,6 +1,6 @@
 import Testing
 
-@testable import KeyValue
+@testable import ConclaveKeyValue
 
 @Suite("Short commands that cause much work")
 struct StoreLimitTests {

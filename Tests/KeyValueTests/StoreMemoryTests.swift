@@ -1,7 +1,7 @@
-import TestSupport
+import ConclaveTestSupport
 import Testing
 
-@testable import KeyValue
+@testable import ConclaveKeyValue
 
 @Suite("How much memory the store takes")
 struct StoreMemoryTests {

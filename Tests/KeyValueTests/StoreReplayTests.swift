@@ -1,7 +1,7 @@
-import TestSupport
+import ConclaveTestSupport
 import Testing
 
-@testable import KeyValue
+@testable import ConclaveKeyValue
 
 @Suite("Snapshots and replay of all kinds of writes")
 struct StoreReplayTests {

@@ -1,4 +1,4 @@
-import KeyValue
+import ConclaveKeyValue
 
 extension ArraySlice<UInt8>: @retroactive ExpressibleByUnicodeScalarLiteral {}
 extension ArraySlice<UInt8>: @retroactive ExpressibleByExtendedGraphemeClusterLiteral {}

@@ -1,4 +1,4 @@
-import TestSupport
+import ConclaveTestSupport
 
 extension TestRandom {
     mutating func bytes(upTo count: Int) -> [UInt8] {

@@ -1,4 +1,4 @@
-import PlantedBugs
+import ConclavePlantedBugs
 import RaftScenario
 import Testing
 

@@ -1,4 +1,4 @@
-import TestSupport
+import ConclaveTestSupport
 import Testing
 
 @testable import RaftCore

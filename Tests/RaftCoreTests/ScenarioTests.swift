@@ -1,8 +1,8 @@
+import ConclavePlantedBugs
+import ConclaveTestSupport
 import ConclaveText
 import Foundation
-import PlantedBugs
 import RaftScenario
-import TestSupport
 import Testing
 
 @testable import RaftCore

@@ -1,7 +1,7 @@
+import ConclavePlantedBugs
+import ConclaveTestSupport
 import Foundation
-import PlantedBugs
 import RaftScenario
-import TestSupport
 import Testing
 
 @testable import RaftCore

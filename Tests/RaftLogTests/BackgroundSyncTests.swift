@@ -1,8 +1,8 @@
 import ConclavePlatform
+import ConclaveRaftLog
+import ConclaveTestSupport
 import Foundation
 import RaftCore
-import RaftLog
-import TestSupport
 import Testing
 
 @Suite("Syncing in the background") struct BackgroundSyncTests {

@@ -1,5 +1,5 @@
-import RaftLog
-import TestSupport
+import ConclaveRaftLog
+import ConclaveTestSupport
 import Testing
 
 @Suite("CRC-32C")

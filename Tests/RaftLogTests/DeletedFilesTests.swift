@@ -2,7 +2,7 @@ import Foundation
 import RaftCore
 import Testing
 
-@testable import RaftLog
+@testable import ConclaveRaftLog
 
 @Suite("Files that disappear under a log") final class DeletedFilesTests {
     private let path = FileManager.default.temporaryDirectory.path + "/conclave-\(UUID().uuidString)"

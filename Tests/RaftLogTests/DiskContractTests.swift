@@ -1,5 +1,5 @@
+import ConclaveRaftLog
 import Foundation
-import RaftLog
 import Testing
 
 /// A temporary directory, removed when this object is released.

@@ -1,6 +1,6 @@
+import ConclaveRaftLog
 import Foundation
 import RaftCore
-import RaftLog
 
 /// Small logs that use every feature of the format.
 enum FormatSample: String, CaseIterable, Sendable {

@@ -1,7 +1,7 @@
+import ConclaveRaftLog
+import ConclaveTestSupport
 import Foundation
 import RaftCore
-import RaftLog
-import TestSupport
 import Testing
 
 @Suite("Formats")

@@ -1,9 +1,9 @@
 // Measurements, not tests. Run them with CONCLAVE_MEASURE=1 swift test -c release --filter LogMeasurements
 
+import ConclaveRaftLog
+import ConclaveTestSupport
 import Foundation
 import RaftCore
-import RaftLog
-import TestSupport
 import Testing
 
 /// Ignores all writes.

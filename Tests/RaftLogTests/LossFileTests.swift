@@ -1,5 +1,5 @@
+import ConclaveRaftLog
 import RaftCore
-import RaftLog
 import Testing
 
 /// The file `LOST` (rule P34).

@@ -1,5 +1,5 @@
+import ConclaveRaftLog
 import RaftCore
-import RaftLog
 import Testing
 
 @Suite("Physical sectors, and file systems that copy on write") struct MediumTests {

@@ -1,5 +1,5 @@
+package import ConclavePlantedBugs
 package import ConclaveText
-package import PlantedBugs
 
 extension Scenario {
     /// Runs all commands. Returns the scenario with their actual output.

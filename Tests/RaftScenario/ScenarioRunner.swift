@@ -1,6 +1,6 @@
 // Runs the commands of a scenario. Tests/RaftCoreTests/Scenarios/README.md lists them.
 
-import PlantedBugs
+import ConclavePlantedBugs
 import RaftCore
 
 /// A world that is controlled by commands.

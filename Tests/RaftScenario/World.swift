@@ -1,6 +1,6 @@
 // A cluster without clocks, sockets or disks. A script or a seed decides when each event happens.
 
-package import PlantedBugs
+package import ConclavePlantedBugs
 package import RaftCore
 
 /// Servers 1 to n, the network between them, and the checker.

@@ -14,7 +14,18 @@ MAP = """
 | `Core` | values | | |
 | `Demos` | programs | `Net` | |
 """
+MANIFEST = """
+.target(name: "Conclave"),
+.target(name: "ConclaveNet", dependencies: ["Conclave"], path: "Sources/Net"),
+.target(name: "ConclaveCore", path: "Sources/Core"),
+.executableTarget(
+    name: "ConclaveEcho",
+    path: "Demos/Echo"
+),
+.target(name: "Helper", path: "Tests/Helper"),
+"""
 CLEAN = {
+    "Package.swift": MANIFEST,
     "CONTRIBUTING.md": MAP,
     "Sources/Conclave/Support/Ring.swift": 'struct Ring {}  // Agent\nlet text = "Agent"',
     "Sources/Conclave/Runtime/Cell/Cell.swift": "internal import Glibc\nclass Cell { var ring: Ring }",
@@ -22,7 +33,7 @@ CLEAN = {
     "Sources/Internals/README.md": "# Internals",
     "Sources/Net/Socket.swift": "import Conclave",
     "Sources/Core/Core.swift": "// import Net",
-    "Demos/Echo/Echo.swift": "import Conclave\nimport Darwin",
+    "Demos/Echo/Echo.swift": "import Conclave\nimport ConclaveNet\nimport Darwin",
 }
 
 
@@ -44,7 +55,9 @@ class ImportTests(unittest.TestCase):
         for name, text, message in [
             ("Sources/Core/Core.swift", "#if os(Linux)\n    internal import Glibc", "Core may not import Glibc"),
             ("Sources/Conclave/A.swift", "@_exported public import struct Net.Socket", "Conclave may not import Net"),
-            ("Demos/Echo/Echo.swift", "import Core", "Demos may not import Core"),
+            ("Demos/Echo/Echo.swift", "import ConclaveCore", "Demos may not import ConclaveCore"),
+            ("Package.swift", MANIFEST.replace("ConclaveEcho", "Echo"), "the target Echo must begin"),
+            ("Package.swift", MANIFEST + '.target(name: "Bank"),', "the target Bank must begin"),
             ("Sources/New/New.swift", "", "New is in the map or is a folder, but not both"),
             ("Sources/Conclave/Support/Lock.swift", "struct Lock { let cell: Cell }", "uses Cell"),
             ("Sources/Conclave/Runtime/Worker.swift", 'let text = "\\(Agent.self)"', "uses Agent"),

@@ -1,4 +1,4 @@
-import SeededRandom
+import ConclaveSeededRandom
 
 /// The random numbers of a test.
 package struct TestRandom: RandomNumberGenerator, Sendable {

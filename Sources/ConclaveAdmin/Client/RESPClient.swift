@@ -1,6 +1,6 @@
+package import ConclaveKeyValue
 import ConclaveNet
 package import ConclaveProgram
-package import KeyValue
 
 #if canImport(Glibc)
     import Glibc

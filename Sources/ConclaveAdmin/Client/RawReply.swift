@@ -1,4 +1,4 @@
-import KeyValue
+import ConclaveKeyValue
 
 private let newline = [UInt8(ascii: "\n")]
 

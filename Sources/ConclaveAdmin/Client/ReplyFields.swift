@@ -1,4 +1,4 @@
-package import KeyValue
+package import ConclaveKeyValue
 
 extension RESPReply {
     package func field(_ name: String) -> RESPReply? {

@@ -1,6 +1,6 @@
+import ConclaveKeyValue
 package import ConclaveProgram
 import ConclaveText
-import KeyValue
 
 #if canImport(Glibc)
     import Glibc

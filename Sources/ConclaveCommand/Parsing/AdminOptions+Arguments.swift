@@ -1,8 +1,8 @@
 import ConclaveAdmin
+import ConclaveKeyValue
 import ConclaveNet
 import ConclaveProgram
 import ConclaveStoreNode
-import KeyValue
 
 extension AdminOptions {
     init(_ verb: Verb, _ arguments: ScannedArguments) throws(UsageError) {

@@ -1,9 +1,9 @@
 import ConclaveLauncher
 import ConclaveNet
+import ConclaveRaftLog
 import ConclaveStoreNode
 import ConclaveText
 import RaftCore
-import RaftLog
 
 extension NodeOptions {
     init(_ arguments: ScannedArguments) throws(UsageError) {

@@ -1,5 +1,5 @@
+import ConclaveKeyValue
 import ConclaveStoreNode
-import KeyValue
 
 extension ResourceOptions {
     static let specifications = [

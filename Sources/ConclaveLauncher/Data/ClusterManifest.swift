@@ -1,5 +1,5 @@
 import ConclaveProgram
-import RaftLog
+import ConclaveRaftLog
 
 #if canImport(FoundationEssentials)
     import FoundationEssentials

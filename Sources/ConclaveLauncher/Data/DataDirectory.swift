@@ -1,5 +1,5 @@
 package import ConclaveProgram
-package import RaftLog
+package import ConclaveRaftLog
 
 #if canImport(FoundationEssentials)
     import FoundationEssentials

@@ -1,7 +1,7 @@
 import ConclaveAdmin
 import ConclaveProgram
+import ConclaveRaftLog
 import RaftCore
-import RaftLog
 
 #if canImport(FoundationEssentials)
     import FoundationEssentials

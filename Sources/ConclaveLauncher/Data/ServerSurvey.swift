@@ -1,7 +1,7 @@
 import ConclaveProgram
+import ConclaveRaftLog
 import ConclaveStoreNode
 import RaftCore
-import RaftLog
 
 #if canImport(FoundationEssentials)
     import FoundationEssentials

@@ -1,10 +1,10 @@
 import Conclave
+import ConclaveKeyValue
 import ConclaveNet
 package import ConclaveProgram
 import ConclaveRaft
-import KeyValue
+import ConclaveRaftLog
 import RaftCore
-import RaftLog
 import Synchronization
 
 #if canImport(FoundationEssentials)

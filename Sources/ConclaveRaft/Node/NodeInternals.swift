@@ -1,7 +1,7 @@
 package import Conclave
 package import ConclaveNet
+package import ConclaveRaftLog
 package import RaftCore
-package import RaftLog
 
 /// The settings of a `RaftNode` that only this package's own servers need. None of them changes a guarantee.
 package struct NodeInternals: Sendable {

@@ -1,7 +1,7 @@
 import Conclave
 import ConclaveNet
+import ConclaveRaftLog
 import RaftCore
-import RaftLog
 import Synchronization
 
 /// Publishes what happens in a node: as events, and as lines for `ActorSystem.onLog`.

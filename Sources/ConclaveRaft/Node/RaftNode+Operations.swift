@@ -1,6 +1,6 @@
+import ConclaveRaftLog
 import Dispatch
 public import RaftCore
-import RaftLog
 
 #if canImport(FoundationEssentials)
     import FoundationEssentials

@@ -1,7 +1,7 @@
 public import Conclave
 public import ConclaveNet
+package import ConclaveRaftLog
 public import RaftCore
-package import RaftLog
 import Synchronization
 
 /// The settings of a node.

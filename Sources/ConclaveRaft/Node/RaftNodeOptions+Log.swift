@@ -1,5 +1,5 @@
+package import ConclaveRaftLog
 package import RaftCore
-package import RaftLog
 
 extension RaftNodeOptions {
     var clusterID: ClusterID { internals.clusterID ?? ClusterID(name: cluster) }

@@ -1,5 +1,5 @@
+import ConclaveRaftLog
 public import RaftCore
-import RaftLog
 
 /// Both methods fill empty storage with a new cluster that has one member, and block until it is synced. Start that
 /// node with `RaftNodeOptions(cluster: cluster, id: id, members: [id])`. Then add the others with empty storage.

@@ -1,5 +1,5 @@
+import ConclaveRaftLog
 import RaftCore
-import RaftLog
 
 /// The storage of a node's log and snapshots.
 public struct RaftStorage: Sendable {

@@ -1,5 +1,5 @@
+package import ConclaveRaftLog
 package import RaftCore
-package import RaftLog
 
 extension WriteAheadLog {
     /// Opens a server's log. On an empty disk, creates one with a new incarnation (rule P28). A damaged log is

@@ -1,5 +1,5 @@
+package import ConclaveRaftLog
 package import RaftCore
-package import RaftLog
 
 /// The data of a stopped server, from which a new cluster starts. No other process can use it until `close`.
 package struct Survivor {

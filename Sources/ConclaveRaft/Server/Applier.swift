@@ -1,6 +1,6 @@
 import Conclave
+import ConclaveRaftLog
 import RaftCore
-import RaftLog
 
 enum ApplierMessage: Sendable {
     /// `completions` holds each entry's waiting local client. `reportsTo` is notified once all are applied.

@@ -1,6 +1,6 @@
 import Conclave
 import ConclaveNet
-import RaftLog
+import ConclaveRaftLog
 
 /// Syncs a log without blocking a thread, and reports when each sync finishes.
 ///

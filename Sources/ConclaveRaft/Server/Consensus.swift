@@ -1,7 +1,7 @@
 import Conclave
 import ConclaveNet
+import ConclaveRaftLog
 import RaftCore
-import RaftLog
 
 /// Owns the `RaftCore` and executes its output.
 ///

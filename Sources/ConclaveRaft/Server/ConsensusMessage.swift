@@ -1,6 +1,6 @@
 import Conclave
+package import ConclaveRaftLog
 package import RaftCore
-package import RaftLog
 
 enum ConsensusMessage: RoutineMessage, Sendable {
     case peer(RaftMessage)

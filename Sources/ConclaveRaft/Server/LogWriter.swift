@@ -1,7 +1,7 @@
 import Conclave
 import ConclaveNet
+import ConclaveRaftLog
 import RaftCore
-import RaftLog
 
 /// One output's entries and state, and the messages to send once they are durable.
 struct LogWrite: Sendable {

@@ -1,5 +1,5 @@
+import ConclaveRaftLog
 import RaftCore
-import RaftLog
 
 /// The memory limit of one server, and how it is divided.
 ///

@@ -1,7 +1,7 @@
 package import Conclave
 import ConclaveNet
+package import ConclaveRaftLog
 package import RaftCore
-package import RaftLog
 
 package struct RaftServerConfiguration: Sendable {
     package var id: NodeID

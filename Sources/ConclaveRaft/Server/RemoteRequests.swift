@@ -1,6 +1,6 @@
 import Conclave
+import ConclaveRaftLog
 import RaftCore
-import RaftLog
 
 /// A request that a server sends to the leader on behalf of its client. It sends queries and commands only if its own
 /// log cannot grow.

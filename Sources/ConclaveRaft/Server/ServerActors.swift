@@ -1,7 +1,7 @@
 import Conclave
 import ConclaveNet
+import ConclaveRaftLog
 import RaftCore
-import RaftLog
 
 /// Starts the actors of a server. `RaftServer` says why they are not restarted individually.
 struct ServerActors<Machine: StateMachine>: Sendable {

@@ -1,6 +1,6 @@
-package import RaftCore
 import Conclave
-import RaftLog
+import ConclaveRaftLog
+package import RaftCore
 
 /// Observes the messages to a server's actors and may change them, for example to plant a bug.
 ///

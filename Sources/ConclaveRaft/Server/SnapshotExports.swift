@@ -1,4 +1,4 @@
-import RaftLog
+import ConclaveRaftLog
 
 /// A snapshot file that a client can download.
 package struct SnapshotExport: Sendable {

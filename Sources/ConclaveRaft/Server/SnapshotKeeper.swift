@@ -1,6 +1,6 @@
 import Conclave
+import ConclaveRaftLog
 import RaftCore
-import RaftLog
 
 enum SnapshotMessage: Sendable {
     case take(SnapshotJob, writer: ActorRef<LogWriterMessage>)

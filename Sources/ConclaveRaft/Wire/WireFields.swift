@@ -1,6 +1,6 @@
 import ConclaveBytes
+import ConclaveRaftLog
 import RaftCore
-import RaftLog
 
 struct WireWriter {
     private(set) var bytes: [UInt8] = []

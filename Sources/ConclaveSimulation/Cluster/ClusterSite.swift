@@ -1,10 +1,10 @@
 internal import Conclave
 internal import ConclaveActorSimulation
 internal import ConclaveNet
+internal import ConclavePlantedBugs
 internal import ConclaveRaft
-internal import PlantedBugs
+internal import ConclaveRaftLog
 internal import RaftCore
-internal import RaftLog
 internal import Synchronization
 
 /// What the servers of one simulated cluster share: the simulation, the network and the checkers.

@@ -1,4 +1,4 @@
-internal import RaftLog
+internal import ConclaveRaftLog
 internal import Synchronization
 
 /// The faults of one simulated disk. A failure happens once. A full disk stays full, even after a crash.

@@ -2,8 +2,8 @@ internal import Conclave
 internal import ConclaveActorSimulation
 internal import ConclaveNet
 public import ConclaveRaft
+internal import ConclaveRaftLog
 public import RaftCore
-internal import RaftLog
 
 /// A cluster of real nodes that run your state machine, each on a simulated machine and disk.
 ///

@@ -1,6 +1,6 @@
 internal import Conclave
+internal import ConclavePlantedBugs
 package import ConclaveText
-internal import PlantedBugs
 
 /// An editable, replayable cluster run: a seed, its faults and the result. Uses the text format of `Scenario`.
 ///

@@ -3,8 +3,8 @@
 internal import Conclave
 internal import ConclaveActorSimulation
 internal import ConclaveRaft
+internal import ConclaveRaftLog
 internal import RaftCore
-internal import RaftLog
 
 extension FaultTarget {
     func harmDisk(of id: NodeID, _ fault: Fault) -> String? {

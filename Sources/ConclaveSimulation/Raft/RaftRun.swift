@@ -1,5 +1,5 @@
-package import PlantedBugs
-package import RaftLog
+package import ConclavePlantedBugs
+package import ConclaveRaftLog
 
 /// The faults of a run. `FaultKind` lists them.
 package enum FaultProfile: String, CaseIterable, Sendable {

@@ -1,8 +1,8 @@
 internal import Conclave
 internal import ConclaveLinearizability
 internal import ConclaveNet
+internal import ConclavePlantedBugs
 internal import ConclaveRaft
-internal import PlantedBugs
 internal import RaftCore
 internal import Synchronization
 

@@ -1,8 +1,8 @@
 // Damage that other servers may not be able to repair: misdirected writes and corrupted snapshots.
 
 internal import Conclave
+internal import ConclaveRaftLog
 internal import RaftCore
-internal import RaftLog
 
 extension RaftWorld {
     /// Moves one of a server's batches to the wrong place, and restarts the server. Never moves the last batch, because

@@ -2,8 +2,8 @@ internal import Conclave
 internal import ConclaveActorSimulation
 internal import ConclaveNet
 internal import ConclaveRaft
+internal import ConclaveRaftLog
 internal import RaftCore
-internal import RaftLog
 
 extension RaftWorld: FaultTarget {
     var networks: [SimulatedNetwork] { [network] }

@@ -2,8 +2,8 @@
 
 internal import Conclave
 internal import ConclaveRaft
+internal import ConclaveRaftLog
 internal import RaftCore
-internal import RaftLog
 
 extension RaftWorld {
     func loseWrites(_ place: NodeID) {

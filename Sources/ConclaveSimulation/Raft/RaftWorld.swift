@@ -1,10 +1,10 @@
 internal import Conclave
 internal import ConclaveActorSimulation
 internal import ConclaveNet
+internal import ConclavePlantedBugs
 internal import ConclaveRaft
-internal import PlantedBugs
+internal import ConclaveRaftLog
 internal import RaftCore
-internal import RaftLog
 internal import Synchronization
 
 /// A cluster of real Raft servers on simulated machines, networks and disks.

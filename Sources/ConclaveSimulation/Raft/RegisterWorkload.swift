@@ -1,8 +1,8 @@
 internal import Conclave
 internal import ConclaveActorSimulation
 internal import ConclaveLinearizability
+internal import ConclavePlantedBugs
 internal import ConclaveRaft
-internal import PlantedBugs
 internal import RaftCore
 
 /// Clients read, write and compare-and-set registers. Their history must be linearizable.

@@ -1,6 +1,6 @@
 internal import ConclaveActorSimulation
+internal import ConclaveKeyValue
 internal import ConclaveNet
-internal import KeyValue
 internal import Synchronization
 
 /// Replaces the socket between a client and its server. It has no faults of its own, but little room.

@@ -1,4 +1,4 @@
-internal import KeyValue
+internal import ConclaveKeyValue
 
 /// A command of a simulated client. Times are in milliseconds.
 enum StoreCall: Hashable, Sendable {

@@ -1,7 +1,7 @@
 internal import Conclave
 internal import ConclaveActorSimulation
+internal import ConclaveKeyValue
 internal import ConclaveSimulation
-internal import KeyValue
 
 /// A simulated client that sends pipelines and transactions to random servers, and checks each reply.
 struct StoreClient {

@@ -1,6 +1,6 @@
 internal import Conclave
 internal import ConclaveActorSimulation
-internal import KeyValue
+internal import ConclaveKeyValue
 
 /// A simulated client's connection, which speaks the Redis protocol.
 struct StoreConnection: Sendable {

@@ -1,5 +1,5 @@
 internal import ConclaveActorSimulation
-internal import KeyValue
+internal import ConclaveKeyValue
 
 /// A simulated client with one subscription. Checks each message that it gets.
 struct StoreSubscriber: Sendable {

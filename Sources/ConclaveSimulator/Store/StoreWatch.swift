@@ -1,6 +1,6 @@
 internal import ConclaveActorSimulation
+internal import ConclaveKeyValue
 internal import ConclaveSimulation
-internal import KeyValue
 internal import Synchronization
 
 /// The checker of one run, which all its servers and clients share. A complaint fails the simulation.

@@ -1,9 +1,9 @@
 package import Conclave
 package import ConclaveActorSimulation
+package import ConclaveKeyValue
+internal import ConclavePlantedBugs
 package import ConclaveRaft
 package import ConclaveSimulation
-package import KeyValue
-internal import PlantedBugs
 package import RaftCore
 internal import Synchronization
 

@@ -1,6 +1,6 @@
+internal import ConclaveKeyValue
+internal import ConclavePlantedBugs
 internal import ConclaveSimulation
-internal import KeyValue
-internal import PlantedBugs
 internal import Synchronization
 
 /// The probe for one start of a server. Reports the store to the checkers, and plants bugs.

@@ -1,8 +1,8 @@
 import Conclave
 import ConclaveNet
 package import ConclaveRaft
+import ConclaveRaftLog
 import RaftCore
-import RaftLog
 
 extension NodeOptions {
     /// The number of servers assumed to share this machine. A server that joins one on its own host assumes three

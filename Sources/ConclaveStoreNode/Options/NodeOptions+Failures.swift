@@ -1,7 +1,7 @@
 import ConclaveProgram
 import ConclaveRaft
+import ConclaveRaftLog
 import RaftCore
-import RaftLog
 
 extension NodeOptions {
     /// Gives an error at startup its exit code, and advice in terms of the command line.

@@ -1,6 +1,6 @@
 package import ConclaveNet
+package import ConclaveRaftLog
 package import RaftCore
-package import RaftLog
 
 /// Allowed clock drift for leases, in percent. Any higher, and a lease would expire before it is renewed.
 package let leaseDriftRange = 1...50

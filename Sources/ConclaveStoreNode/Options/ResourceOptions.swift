@@ -1,6 +1,6 @@
+package import ConclaveKeyValue
 import ConclaveRaft
-package import KeyValue
-import RaftLog
+import ConclaveRaftLog
 
 /// The resource limits of one server. `conclave cluster` passes them to each of its servers.
 package struct ResourceOptions: Equatable {

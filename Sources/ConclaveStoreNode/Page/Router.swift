@@ -1,6 +1,6 @@
 import ConclaveHTTP
 import ConclaveNet
-import PageAssets
+import ConclavePageAssets
 
 /// Decides whether a request is allowed, and what it asks for.
 struct Router {

@@ -1,5 +1,5 @@
+import ConclaveSeededRandom
 import ConclaveSimulation
-import SeededRandom
 import Testing
 
 @testable import ConclaveDistributed

@@ -1,6 +1,6 @@
 import ConclaveCoding
+import ConclaveTestSupport
 import Foundation
-import TestSupport
 import Testing
 
 @Suite("Coding: values and other builds")

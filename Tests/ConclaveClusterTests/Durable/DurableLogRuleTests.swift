@@ -1,5 +1,5 @@
 import ConclaveRaft
-import TestSupport
+import ConclaveTestSupport
 import Testing
 
 @testable import ConclaveCluster

@@ -1,6 +1,6 @@
 import ConclaveSimulation
+import ConclaveTestSupport
 import Synchronization
-import TestSupport
 import Testing
 
 @testable import ConclaveCluster

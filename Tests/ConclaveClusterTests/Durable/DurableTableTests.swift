@@ -1,10 +1,10 @@
 import ConclaveRaft
-import RaftLog
-import TestSupport
+import ConclaveRaftLog
+import ConclaveTestSupport
 import Testing
 
-@testable import ConclaveCoding
 @testable import ConclaveCluster
+@testable import ConclaveCoding
 
 @Suite struct DurableTableTests {
     private static func joined(_ parts: [UInt8]...) -> [UInt8] { parts.flatMap { $0 } }

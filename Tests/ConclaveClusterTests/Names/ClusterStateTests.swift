@@ -1,6 +1,6 @@
 import ConclaveRaft
+import ConclaveTestSupport
 import RaftCore
-import TestSupport
 import Testing
 
 @testable import ConclaveCluster

@@ -1,5 +1,5 @@
 import Conclave
-import TestSupport
+import ConclaveTestSupport
 import Testing
 
 @testable import ConclaveRemote

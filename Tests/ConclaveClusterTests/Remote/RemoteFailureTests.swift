@@ -1,8 +1,8 @@
 import ConclaveActorSimulation
 import ConclaveNet
 import ConclaveRaft
+import ConclaveTestSupport
 import Synchronization
-import TestSupport
 import Testing
 
 @testable import ConclaveRemote

@@ -1,6 +1,6 @@
 import ConclaveSimulation
 import ConclaveSimulator
-import TestSupport
+import ConclaveTestSupport
 import Testing
 
 private let workloads = WorkloadKind.allCases.filter(\.isActorCluster)

@@ -1,7 +1,7 @@
 import ConclaveNet
+import ConclaveTestSupport
 import RaftCore
 import SocketTestSupport
-import TestSupport
 import Testing
 
 @testable import ConclaveRaft

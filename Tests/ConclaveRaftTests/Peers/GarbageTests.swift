@@ -1,8 +1,8 @@
 import ConclaveNet
+import ConclaveTestSupport
 import Foundation
 import RaftCore
 import SocketTestSupport
-import TestSupport
 import Testing
 
 @testable import ConclaveRaft

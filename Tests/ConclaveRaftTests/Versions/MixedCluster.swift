@@ -1,6 +1,6 @@
 import Conclave
+import ConclaveRaftLog
 import RaftCore
-import RaftLog
 import Synchronization
 
 @testable import ConclaveRaft

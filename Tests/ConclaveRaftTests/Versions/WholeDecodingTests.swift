@@ -1,5 +1,5 @@
+import ConclaveSeededRandom
 import Foundation
-import SeededRandom
 import Testing
 
 @testable import ConclaveRaft

@@ -1,7 +1,7 @@
 import ClockTestSupport
 import Conclave
+import ConclaveTestSupport
 import Foundation
-import TestSupport
 import Testing
 
 /// Checks the articles against the code: examples and symbols.

@@ -1,5 +1,5 @@
 import Conclave
-import TestSupport
+import ConclaveTestSupport
 
 /// One actor of a random supervision tree.
 struct TreeNode: Sendable {

@@ -1,5 +1,5 @@
 import Conclave
-import TestSupport
+import ConclaveTestSupport
 import Testing
 
 /// The actors of a random tree, and their notes.

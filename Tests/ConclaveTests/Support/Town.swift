@@ -1,6 +1,6 @@
 import Conclave
+import ConclaveTestSupport
 import Dispatch
-import TestSupport
 import Testing
 
 #if canImport(Glibc)

@@ -1,6 +1,6 @@
 import ConclaveCommand
+import ConclavePlantedBugs
 import ConclaveRaft
-import PlantedBugs
 import RaftCore
 
 /// The command `conclave`, but its leaders commit with one server fewer than a majority. `Scripts/torture` uses it to

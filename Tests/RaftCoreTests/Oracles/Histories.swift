@@ -1,4 +1,4 @@
-import TestSupport
+import ConclaveTestSupport
 
 @testable import RaftCore
 

@@ -1,5 +1,5 @@
-import PlantedBugs
-import TestSupport
+import ConclavePlantedBugs
+import ConclaveTestSupport
 import Testing
 
 @testable import RaftCore

@@ -1,6 +1,6 @@
-import PlantedBugs
+import ConclavePlantedBugs
+import ConclaveTestSupport
 import RaftScenario
-import TestSupport
 import Testing
 
 @testable import RaftCore

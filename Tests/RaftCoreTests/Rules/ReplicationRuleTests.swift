@@ -1,5 +1,5 @@
+import ConclaveTestSupport
 import RaftScenario
-import TestSupport
 import Testing
 
 @testable import RaftCore

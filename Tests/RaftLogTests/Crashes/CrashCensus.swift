@@ -1,5 +1,5 @@
+import ConclaveRaftLog
 import RaftCore
-import RaftLog
 
 /// Counts the situations that recovery must handle, so that a test can check that all occurred.
 struct CrashCensus: CustomStringConvertible {

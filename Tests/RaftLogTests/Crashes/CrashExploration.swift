@@ -1,6 +1,6 @@
+import ConclaveRaftLog
+import ConclaveTestSupport
 import RaftCore
-import RaftLog
-import TestSupport
 
 /// Runs a script up to each disk operation, simulates a power failure there, and checks recovery for many possible
 /// states of the disk.

@@ -1,6 +1,6 @@
+import ConclaveRaftLog
+import ConclaveTestSupport
 import RaftCore
-import RaftLog
-import TestSupport
 
 enum ScriptStep {
     case append(HardState?, [Entry])

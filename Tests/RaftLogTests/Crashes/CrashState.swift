@@ -1,6 +1,6 @@
+import ConclaveRaftLog
 import Foundation
 import RaftCore
-import RaftLog
 
 /// The content of a log, to compare a recovered one with.
 struct LogState: Hashable {

@@ -1,5 +1,5 @@
+import ConclaveRaftLog
 import RaftCore
-import RaftLog
 
 let cluster = ClusterID(high: 0x0123_4567_89ab_cdef, low: 0xfedc_ba98_7654_3210)
 let identity = LogIdentity(cluster: cluster, node: NodeID(1), incarnation: 77)

@@ -1,4 +1,4 @@
-import RaftLog
+import ConclaveRaftLog
 
 /// Forwards all calls to another disk. Tests override some of them.
 class ForwardingDisk: Disk, @unchecked Sendable {

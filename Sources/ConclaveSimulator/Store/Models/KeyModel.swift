@@ -1,4 +1,4 @@
-internal import KeyValue
+internal import ConclaveKeyValue
 
 /// The model of values and expiry: what each key holds after each entry of the log. It shares no code with the store.
 ///

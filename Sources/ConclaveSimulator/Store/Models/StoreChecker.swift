@@ -1,4 +1,4 @@
-internal import KeyValue
+internal import ConclaveKeyValue
 internal import RaftCore
 
 /// Follows the log with the models, and compares them with each server's store and each client's replies.

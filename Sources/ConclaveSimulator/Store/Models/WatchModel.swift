@@ -1,4 +1,4 @@
-internal import KeyValue
+internal import ConclaveKeyValue
 
 /// The model of WATCH: EXEC commits only if no watched key has changed since, and aborts only if one may have.
 struct WatchModel {

@@ -1,6 +1,6 @@
 package import Conclave
+import ConclaveKeyValue
 package import ConclaveNet
-import KeyValue
 
 /// Sends the page's own writes as an ordinary client, and reports each outcome. All writes set one key.
 package struct PageLoad: Behavior {

@@ -1,5 +1,5 @@
+package import ConclaveKeyValue
 package import ConclaveRaft
-package import KeyValue
 
 #if canImport(FoundationEssentials)
     import FoundationEssentials
