@@ -39,6 +39,7 @@ package func runNode(_ options: NodeOptions, probe: (any ServerProbe)?) async th
         await system.shutdown()
         throw options.failure(of: error)
     }
+    if let notice = unoptimizedBuildNotice { StandardStreams.log(notice) }
     for await reason in ends {
         if reason == nil {
             await service.handOverLeadership(within: .seconds(2))
