@@ -1,5 +1,4 @@
 import Conclave
-import ConclaveTestSupport
 import Dispatch
 import Testing
 
@@ -173,20 +172,23 @@ import Testing
         await system.shutdown()
     }
 
-    @Test(
-        "20 blocking actions of 0.1 s take less than 1.5 s together",
-        .enabled(if: TestSettings.measures, "CONCLAVE_MEASURE=1 runs it")
-    )
+    @Test("20 blocking actions run at the same time")
     func sideBySide() async {
         let system = ActorSystem("side by side")
         let agents = (0..<20).map { _ in Agent(0, in: system) }
-        let time = await ContinuousClock().measure {
-            for agent in agents {
-                agent.sendBlocking { _ in _ = DispatchSemaphore(value: 0).wait(timeout: .now() + 0.1) }
+        let absent = DispatchGroup()
+        for _ in agents { absent.enter() }
+        for agent in agents {
+            agent.sendBlocking { meetings in
+                absent.leave()
+                // The timeout only stops a hang.
+                if absent.wait(timeout: .now() + 45) == .success { meetings += 1 }
             }
-            for agent in agents { await agent.settled() }
         }
-        #expect(time < .seconds(1.5))
+        for agent in agents {
+            await agent.settled()
+            #expect(await (try? agent.get()) == 1)
+        }
         await system.shutdown()
     }
 
