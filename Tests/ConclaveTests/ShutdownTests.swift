@@ -28,6 +28,16 @@ import Testing
         #expect(system.threadCount == 0)
     }
 
+    @Test("a check for overdue code that follows the shutdown starts no thread")
+    func lateCheck() async throws {
+        let system = ActorSystem("late", workers: 2)
+        await system.shutdown()
+        let before = system.workerRounds
+        system.checkForOverdueCode()
+        try await waitUntil { system.threadCount == 0 }
+        #expect(system.workerRounds == before)
+    }
+
     @Test(
         "a system shuts down while other threads send to its actors and stop them",
         arguments: [false, true]

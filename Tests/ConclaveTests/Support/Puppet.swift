@@ -96,7 +96,7 @@ extension ActorSystem {
     /// The workers that it counts as awake.
     var awakeCount: Int { production.awakeCount }
 
-    private var production: DispatchScheduler {
+    var production: DispatchScheduler {
         guard let scheduler = scheduler as? DispatchScheduler else {
             preconditionFailure("not the production scheduler")
         }

@@ -1,3 +1,4 @@
+import Dispatch
 import Synchronization
 
 @testable import Conclave
@@ -6,4 +7,15 @@ extension DispatchScheduler {
     var threadCount: Int { lock.withLock { seating.threadCount } }
     /// 0 if there are no threads.
     var awakeCount: Int { awake.load(ordering: .relaxed) }
+}
+
+extension ActorSystem {
+    /// Rises whenever a worker looks for work.
+    var workerRounds: UInt32 {
+        let scheduler = production
+        let seats = scheduler.lock.withLock { scheduler.seats }
+        return seats.reduce(0) { $0 + $1.worker.pointee.batches.load(ordering: .relaxed) }
+    }
+
+    func checkForOverdueCode() { DispatchScheduler.watchQueue.sync { production.abandonOverdueCode([:]) } }
 }
