@@ -5,6 +5,10 @@ extension ActorRef {
     /// has ended becomes a dead letter.
     @inlinable
     public func offer(_ message: consuming sending Message) -> sending Message? {
+        if cell.header.pointee.isMapped {
+            let kept = Transferred(message)
+            return offerMapped(kept) ? nil : kept.value
+        }
         let node = makeNode(message)
         if cell.offer(node) { return nil }
         let rejected = node.payload.assumingMemoryBound(to: Message.self).move()

@@ -36,10 +36,16 @@ public struct ActorRef<Message>: Sendable {
     func makeNode(_ message: consuming sending Message, for ask: OpenAsk? = nil, awaitedBy wait: HandlerWait? = nil)
         -> NodePointer
     {
+        if cell.header.pointee.isMapped { return makeMappedNode(message, ask, wait) }
         let thread = ThreadState.current
         if thread.pointee.isExplored { cell.willSend(message) }
         let isPlain = !cell.header.pointee.isInstrumented && ask == nil && wait == nil && !thread.isWatched
         return isPlain ? Self.makeNode(message, thread) : makeWatchedNode(message, ask, wait)
+    }
+
+    @inlinable @inline(never)
+    func makeMappedNode(_ message: consuming Message, _ ask: OpenAsk?, _ wait: HandlerWait?) -> NodePointer {
+        withUnsafePointer(to: message) { cell.makeMappedNode($0, ask, wait) }
     }
 
     @inlinable @inline(never)
@@ -87,7 +93,7 @@ public struct ActorRef<Message>: Sendable {
     /// A permanent actor is then restarted, and so is a transient one whose `stopping` throws. Otherwise its queued
     /// messages become dead letters, unless it was spawned with `SpawnOptions.stopsAfterMail`.
     public func stop() {
-        if cell.stopsAfterMail { return stopAfterMail() }
+        if cell.resolved.stopsAfterMail { return stopAfterMail() }
         if !ThreadState.current.isDiscarding { cell.header.post(.stop) }
     }
 
@@ -98,6 +104,7 @@ public struct ActorRef<Message>: Sendable {
     /// `fail`, later messages can displace the waiting ones or fail the actor.
     public func stopAfterMail() {
         if ThreadState.current.isDiscarding { return }
+        let cell = cell.resolved
         if let proxy = cell.proxy { proxy.outlet.stop(.afterMail) } else { cell.sendEndOfMail(isFinal: false) }
     }
 
@@ -117,7 +124,7 @@ public struct ActorRef<Message>: Sendable {
 }
 
 extension ActorRef: Hashable {
-    /// Whether both refer to the same actor.
+    /// Whether both refer to the same actor. The result of `mapping` is equal only to its copies.
     public static func == (a: Self, b: Self) -> Bool { a.cell === b.cell }
     /// Hashes the actor's identity.
     public func hash(into hasher: inout Hasher) { hasher.combine(ObjectIdentifier(cell)) }

@@ -52,7 +52,23 @@ extension Context {
         _ request: (Reply<Value>) -> sending Other,
         _ message: @escaping (Result<Value, any Error>) -> Message
     ) -> PendingAsk {
-        let promise = PipedAsk(from: incarnation, asking: target.cell) { outcome, destination in
+        ask(target, timeout: timeout, holdingMailbox: false, request, message)
+    }
+
+    /// Like the other `ask`. With `holdingMailbox`, the reply or error is the next message that this actor receives.
+    ///
+    /// The current handler runs to its end. Then all messages and `batchEnded` wait, as for a handler that awaits.
+    /// Stops, kills and the ends of children are handled meanwhile. If a handler makes several such asks, their
+    /// replies wait until the last one has arrived. Actors that wait for each other in this way time out.
+    @inlinable @discardableResult
+    public func ask<Other, Value>(
+        _ target: ActorRef<Other>,
+        timeout: Duration = .seconds(5),
+        holdingMailbox holds: Bool,
+        _ request: (Reply<Value>) -> sending Other,
+        _ message: @escaping (Result<Value, any Error>) -> Message
+    ) -> PendingAsk {
+        let promise = PipedAsk(from: incarnation, asking: target.cell, holds: holds) { outcome, destination in
             let result = outcome.map { NodePool.take(Value.self, $0) }
             destination?.initializeMemory(as: Message.self, to: message(result))
         }

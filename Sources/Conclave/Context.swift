@@ -44,6 +44,17 @@ public struct Context<Message>: ~Copyable {
         return child
     }
 
+    /// Like the other `spawn`, and passes this actor's reference to `make`: `context.spawn { Worker(boss: $0) }`.
+    @inlinable @discardableResult
+    @_disfavoredOverload  // `spawn(Worker.init)` must keep its meaning if `Worker` has both initialisers
+    public func spawn<Child: ActorBehavior>(
+        _ name: String? = nil,
+        options: SpawnOptions = SpawnOptions(),
+        _ make: @escaping @Sendable (_ parent: ActorRef<Message>) throws -> Child
+    ) throws -> ActorRef<Child.Message> {
+        try spawn(name, options: options, ArgumentedChild(argument: myself, make: make).behavior)
+    }
+
     /// Permanently stops a child according to its `shutdown` option, without waiting for it.
     public func stop<Other>(_ child: ActorRef<Other>) {
         precondition(child.cell.parent === cell, "\(child) is not a child of \(myself)")

@@ -56,6 +56,29 @@ import Testing
         await world.shutdown()
     }
 
+    @Test("unstashFirst receives one message and keeps the order, also across a restart")
+    func first() async throws {
+        let world = SteppedWorld()
+        let journal = Journal<String>()
+        let actor = try world.system.spawn(options: .permanent) { Puppet(journal) }
+        actor.act { context in
+            context.unstashFirst()  // nothing is stashed
+            for word in ["1", "2", "3", "4", "5"] { try context.stash(.note(word)) }
+        }
+        for count in [1, 2] {
+            actor.send(.note("-"))
+            actor.act { context in for _ in 0..<count { context.unstashFirst() } }
+        }
+        actor.send(.note("-"))
+        actor.act { context in
+            context.unstashFirst()
+            throw Planned()
+        }
+        world.settle()
+        #expect(journal.entries == ["-", "1", "-", "2", "3", "-", "4", "5"])
+        await world.shutdown()
+    }
+
     @Test("stashed messages are received once, even if no other message follows")
     func alone() async throws {
         let (world, journal, actor) = try gate()

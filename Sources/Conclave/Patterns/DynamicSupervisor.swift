@@ -75,14 +75,6 @@ extension Context {
     }
 }
 
-/// Makes children from the same argument, one for each incarnation.
-struct ArgumentedChild<Argument: Sendable, Child: ActorBehavior>: Sendable {
-    let argument: Argument
-    let make: @Sendable (Argument) throws -> Child
-
-    @Sendable func behavior() throws -> Child { try make(argument) }
-}
-
 /// A request to a `DynamicSupervisor`.
 public struct DynamicSupervisorMessage<Argument: Sendable, ChildMessage>: Sendable {
     enum Request: Sendable {

@@ -32,6 +32,7 @@ class AskPromise: TimerEntry, @unchecked Sendable {
     private final let failureNotice = AtomicLazyReference<TimerEntry>()
 
     init(asking asked: ActorCell, isFollowed: Bool = true) {
+        let asked = asked.resolved
         self.asked = asked
         open = isFollowed ? asked.owningSystem._withUnsafeGuaranteedRef { $0.openAsks.begin(asking: asked) } : nil
         super.init()

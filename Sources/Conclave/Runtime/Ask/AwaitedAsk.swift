@@ -20,7 +20,7 @@ final class AwaitedAsk: AskPromise, @unchecked Sendable {
     static func begin(asking asked: ActorCell) throws -> AwaitedAsk {
         // Only an asynchronous handler can ask its own actor here. The actor's mailbox waits for that handler.
         let current = ThreadState.current.pointee.current
-        if current?.pointee.header == asked.header { throw AskError.selfCall }
+        if let current, current.pointee.header == asked.resolved.header { throw AskError.selfCall }
         if Task.isCancelled { throw CancellationError() }
         let promise = AwaitedAsk(asking: asked)
         promise.isFromActor = current != nil

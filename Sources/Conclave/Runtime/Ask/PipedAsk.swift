@@ -13,16 +13,22 @@ final class PipedAsk: AskPromise, @unchecked Sendable {
     private let asker: ActorCell
     /// Nil if the asking incarnation was already over. The ask then has no effect on the actor.
     private let incarnation: UInt32?
+    /// The asker receives no message before the answer, which therefore travels as system mail.
+    private let holdsMailbox: Bool
     @exclusivity(unchecked) private var write: Writer?
     @exclusivity(unchecked) private var isWithdrawn = false
     /// The asker's, for the handler of the reply.
     private let baggage: Baggage?
 
     @usableFromInline
-    init(from incarnation: IncarnationPointer, asking asked: ActorCell, write: @escaping Writer) {
+    init(from incarnation: IncarnationPointer, asking asked: ActorCell, holds: Bool, write: @escaping Writer) {
         asker = incarnation.pointee.cell
+        holdsMailbox = holds
         self.write = write
-        self.incarnation = incarnation.call { $0.life.incarnation }
+        self.incarnation = incarnation.call { cell in
+            if holds { cell.beginHold() }
+            return cell.life.incarnation
+        }
         if self.incarnation != nil { asker.lane?.pendingAsks.add(1, ordering: .relaxed) }
         baggage = asker.packBaggage()
         super.init(asking: asked)
@@ -45,13 +51,16 @@ final class PipedAsk: AskPromise, @unchecked Sendable {
 
     override func conclude(_ outcome: AskOutcome, isAwaited: Bool) {
         clear()
-        if incarnation == nil { write?(outcome, nil) } else { asker.deliver(Answer(self, outcome)) }
+        guard let incarnation else { return write?(outcome, nil) ?? () }
+        let answer = Answer(self, outcome)
+        if holdsMailbox { asker.header.post(.answer(answer, incarnation: incarnation)) } else { asker.deliver(answer) }
     }
 
     func withdraw() {
         isWithdrawn = true
         guard settle() != nil else { return }
         if incarnation != nil { asker.lane?.pendingAsks.subtract(1, ordering: .relaxed) }
+        if holdsMailbox, incarnation == asker.life.incarnation, asker.isHoldingMailbox { asker.require().holds -= 1 }
         clear()
     }
 
@@ -79,5 +88,22 @@ final class PipedAsk: AskPromise, @unchecked Sendable {
             write(outcome, destination)
             return true
         }
+    }
+}
+
+extension ActorCell {
+    var isHoldingMailbox: Bool { relations?.holds ?? 0 > 0 }
+
+    fileprivate func beginHold() {
+        require().holds += 1
+        incarnation.pointee.needsAttention = true
+    }
+
+    /// Takes the answer to an ask that holds the mailbox. A late one is not received. It only ends its ask's counts.
+    func receive(_ answer: Signal, askedBy asking: UInt32) {
+        guard asking == life.incarnation, isHoldingMailbox else { return deliver(answer) }
+        let relations = require()
+        relations.holds -= 1
+        relations.heldAnswers = (relations.heldAnswers ?? NodeChain()).appending(answer.makeNode(ThreadState.current))
     }
 }

@@ -20,7 +20,7 @@ extension ActorCell {
         let new = memory.makeIncarnation(of: header, ThreadState.current)
         // Relaxed: see `CellHeader.incarnation`.
         header.pointee.incarnationAddress.store(new, ordering: .relaxed)
-        _ = relations?.handlerExecutor.take()?.abandoned.storeIfNil(code)
+        relations?.handlerExecutor.take()?.abandon(to: code)
         return relations?.handler.take()
     }
 

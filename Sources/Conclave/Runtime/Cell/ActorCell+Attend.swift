@@ -49,8 +49,9 @@ extension ActorCell {
                 if !startIfAllowed(), header.park() { return .isDone }
                 if incarnation.pointee.isAbandoned { return .isAbandoned }
             case .running:
-                // System mail resumes a suspended handler. Yield to other actors even if mail is waiting.
-                if incarnation.pointee.isAwaiting { return header.park() ? .isDone : .goesOn }
+                // System mail resumes a suspended handler, or ends a hold. Yield to other actors even if mail waits.
+                if incarnation.pointee.isAwaiting || isHoldingMailbox { return header.park() ? .isDone : .goesOn }
+                restoreAnswers()
                 // A handler's task ends here. To queue the actor only to find its mailbox empty would wake a worker.
                 let isIdle =
                     isAsynchronous && !incarnation.pointee.owesBatchEnd && header.becomeIdleIfEmpty(ThreadState.current)
@@ -94,7 +95,7 @@ extension ActorCell {
 
     /// Handles system mail. While one item runs actor code, which may be abandoned, the rest waits in `unreadMail`.
     private func handleMail(in incarnation: IncarnationPointer) {
-        if relations?.unreadMail.isEmpty == true, let job = header.takeSingleJob() { return job.run(for: self) }
+        if relations?.unreadMail.isEmpty == true, let mail = header.takeSingleMail() { return handle(mail) }
         var mail = header.takeSystemMail()[...]
         codeDeadline.receive(mail)
         if let relations, !relations.unreadMail.isEmpty {
@@ -119,7 +120,7 @@ extension ActorCell {
         if let relations {
             failDroppedAsks()
             if relations.unstashes { restoreStash() }
-            restoreSentInStart()
+            restoreSentAhead()
         }
         if life.mustEnd { beginEnding() }
     }
@@ -150,6 +151,7 @@ extension ActorCell {
         case .locate(let report): report((lane == nil ? header.pointee.head : lane?.oldest)?.address ?? 0)
         case .endBatch: break  // the batch is over already
         case .job(let job): job.run(for: self)
+        case .answer(let answer, let asking): receive(answer, askedBy: asking)
         }
     }
 

@@ -78,6 +78,7 @@ extension ActorCell {
 
     /// Orders this actor to end on behalf of its parent. Follows the `shutdown` option unless `kills` is true.
     func orderEnd(isFinal: Bool, kills: Bool = false) {
+        if let original { return original.orderEnd(isFinal: isFinal, kills: kills) }
         var order = EndOrder(isFinal: isFinal, kills: kills)
         let (now, allFinishMail) = owningSystem._withUnsafeGuaranteedRef {
             // Relaxed: the system's flag is set before the mail that starts the shutdown is posted.

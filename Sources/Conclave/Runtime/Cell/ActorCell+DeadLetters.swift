@@ -25,12 +25,16 @@ extension ActorCell {
     func handleAfterEnd(_ mail: SystemMail) -> Bool {
         // Acquiring: see `terminate`.
         guard hasEnded.load(ordering: .acquiring) else { return false }
+        if let original {
+            original.header.post(mail)
+            return true
+        }
         if let proxy {
             proxy.handle(mail, for: self)
             return true
         }
         switch mail {
-        case .stop, .kill, .unwatch, .unlink, .mailboxOverflowed, .endBatch: break
+        case .stop, .kill, .unwatch, .unlink, .mailboxOverflowed, .endBatch, .answer: break
         case .watch(let watch): watch.deliverDown(.noProcess)
         case .link(let link): accept(link)
         case .end, .endTimeOver, .childEnded, .childStopped, .childStarted, .childGone, .restart, .backoffOver,

@@ -82,7 +82,8 @@ extension ActorCell {
             guard let relations else { return }
             relations.endActivities()
             restoreStash()
-            restoreSentInStart()
+            restoreSentAhead()
+            restoreAnswers()
             relations.clearTimers(system.timers)
         }
         if incarnation.pointee.isAbandoned { return }

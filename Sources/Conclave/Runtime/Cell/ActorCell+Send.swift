@@ -5,6 +5,7 @@ internal import Synchronization
 extension ActorCell {
     @usableFromInline
     func send(_ node: NodePointer) {
+        if let original { return original.send(node) }
         let thread = ThreadState.current
         if thread.isDiscarding { return refuse(node, .senderAbandoned) }
         noteSender(thread)

@@ -3,6 +3,7 @@
 extension ActorCell {
     @usableFromInline
     func sendWhenRoom(_ message: Transferred<NodePointer>) async throws {
+        if let original { return try await original.sendWhenRoom(message) }
         if let proxy, !ThreadState.current.isDiscarding { return try await proxy.sendWhenRoom(message, to: self) }
         let forwarding = attachRoomTicket(to: message.value)
         try await sendWhenRoomHere(message)

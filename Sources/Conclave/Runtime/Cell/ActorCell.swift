@@ -26,7 +26,7 @@ final class ActorCell: @unchecked Sendable {
     /// is a `KeyedActors`, or the system has an instrument or watches senders.
     @usableFromInline let isPlain = Atomic<Bool>(false)
     /// Set at termination. Senders then make dead letters themselves, so they cannot prolong the final drain.
-    /// Always set for a `Proxy`, so that the tests for one cost a living actor nothing.
+    /// Always set for a `Proxy` or a `Mapping`, so that the tests for one cost a living actor nothing.
     let hasEnded = Atomic<Bool>(false)
     /// True until `started` returns, or until the incarnation ends if an asynchronous `started` fails. Other threads
     /// may read it.
@@ -75,7 +75,8 @@ final class ActorCell: @unchecked Sendable {
         name: String?,
         options: SpawnOptions,
         factory: AnyObject?,
-        proxy: Proxy? = nil
+        proxy: Proxy? = nil,
+        mapping: Mapping? = nil
     ) {
         let thread = ThreadState.current
         owningSystem = system
@@ -93,7 +94,8 @@ final class ActorCell: @unchecked Sendable {
             standby == .none && system._withUnsafeGuaranteedRef { $0.lendsTaskThreads(to: options) }
         )
         let stopsAsUsual = options.shutdown == nil && options.onStop == .cancelHandler && !options.stopsAfterMail
-        particulars = name == nil && stopsAsUsual ? nil : Particulars(name: name, options, proxy: proxy)
+        particulars =
+            name == nil && stopsAsUsual ? nil : Particulars(name: name, options, proxy: proxy, mapping: mapping)
         let incarnation: IncarnationPointer
         (header, incarnation) = ActorMemory(for: runtime).makeActor(thread)
         // A hollow node keeps the mailbox from being idle: the spawner holds the scheduling right during the start.
@@ -163,6 +165,9 @@ final class ActorCell: @unchecked Sendable {
 
     /// Relaxed: a proxy's flag is set before another thread knows its cell.
     var proxy: Proxy? { hasEnded.load(ordering: .relaxed) ? particulars?.proxy : nil }
+
+    /// Relaxed: as for `proxy`.
+    var mapping: Mapping? { hasEnded.load(ordering: .relaxed) ? particulars?.mapping : nil }
 
     var onStop: OnStop { particulars?.onStop ?? .cancelHandler }
 

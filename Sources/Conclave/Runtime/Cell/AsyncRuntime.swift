@@ -180,12 +180,10 @@ extension AsyncBehavior {
             return takeMessage(waiting, header, thread, &baggage, probe)
         case .signal:
             let signal = node.takeSignal()
-            let slot = UnsafeMutablePointer<Message>.allocate(capacity: 1)
-            defer { slot.deallocate() }
-            guard signal.makeMessage(at: UnsafeMutableRawPointer(slot)) else { return nil }
+            guard let message = signal.takeMessage(Message.self) else { return nil }
             probe.willReceive(header)
             baggage = signal.baggage
-            return slot.move()
+            return message
         }
     }
 }

@@ -280,11 +280,9 @@ extension Behavior {
         if signal.isCode {
             return try probe.handle(context.header) { try signal.run(on: behavior, context.incarnation) }
         }
-        let slot = UnsafeMutablePointer<Message>.allocate(capacity: 1)
-        defer { slot.deallocate() }
-        if signal.makeMessage(at: UnsafeMutableRawPointer(slot)) {
+        if case var message = signal.takeMessage(Message.self), message != nil {
             try probe.handle(context.header) {
-                try behavior.pointee.receive(slot.move(), context, with: signal.baggage)
+                try behavior.pointee.receive(message.take().unsafelyUnwrapped, context, with: signal.baggage)
             }
         } else if context.header.takeLastBatchEnd() {
             endBatch(behavior, context, ThreadState.current)
@@ -342,6 +340,19 @@ extension ActorBehavior {
 final class BehaviorFactory<Made: ActorBehavior>: Sendable {
     @usableFromInline let make: @Sendable () throws -> Made
     @inlinable init(_ make: @escaping @Sendable () throws -> Made) { self.make = make }
+}
+
+/// Makes children from the same argument, one for each incarnation.
+@usableFromInline
+struct ArgumentedChild<Argument: Sendable, Child: ActorBehavior>: Sendable {
+    @usableFromInline let argument: Argument
+    @usableFromInline let make: @Sendable (Argument) throws -> Child
+
+    @inlinable init(argument: Argument, make: @escaping @Sendable (Argument) throws -> Child) {
+        (self.argument, self.make) = (argument, make)
+    }
+
+    @inlinable @Sendable func behavior() throws -> Child { try make(argument) }
 }
 
 /// Makes the behaviour of an actor's first incarnation. Lives on the stack of the spawning thread.

@@ -37,6 +37,8 @@ struct CellHeader: ~Copyable {
     @usableFromInline var isSlow = false
     /// Set before another thread knows the actor.
     @usableFromInline var keyedRole = KeyedRole.none
+    /// The cell has a `Mapping`. Set before another thread knows it.
+    @usableFromInline var isMapped = false
 
     @inlinable var cell: ActorCell { cellReference.takeUnretainedValue() }
 

@@ -33,8 +33,11 @@ final class CellRelations {
     var stash: NodeChain?
     /// The stashed messages are to be received again.
     var unstashes = false
-    /// Messages that `started` has sent to its own actor. Held until it returns.
-    var sentInStart: NodeChain?
+    /// The open asks that hold the mailbox, and the answers that wait for the last of them.
+    @exclusivity(unchecked) var holds = 0
+    @exclusivity(unchecked) var heldAnswers: NodeChain?
+    /// What `started` has sent to its own actor, and signals of `unstashFirst`. Held until the running code returns.
+    var sentAhead: NodeChain?
     /// Asks whose tokens the current handler has dropped without an answer.
     @exclusivity(unchecked) var droppedAsks: [AskPromise] = []
     /// Set only for the root of a system, which keeps the system alive for all its actors.
@@ -70,6 +73,7 @@ final class CellRelations {
         while let job = work.popFirst() { job.cancel() }
         while let watch = monitoring.popFirst() { watch.cancel() }
         exitTrap = nil
+        holds = 0
     }
 
     func add(_ watch: Watch) {
@@ -106,7 +110,10 @@ final class CellRelations {
             // End all links to the other actor, but notify that actor only once.
             let active = links.filter { $0.end() }
             // A proxy's server keeps each link until it is told of its end.
-            for link in active.dropFirst() { link.other(than: end).proxy?.outlet.unlink(LinkHandle(link)) }
+            for link in active.dropFirst() {
+                let other = link.other(than: end)
+                other.proxy?.outlet.unlink(LinkHandle(link, at: other))
+            }
             if let link = active.first { link.deliverExit(reason, to: link.other(than: end)) }
         }
     }
@@ -119,10 +126,12 @@ final class Particulars: Sendable {
     let onStop: OnStop
     let stopsAfterMail: Bool
     let proxy: Proxy?
+    let mapping: Mapping?
 
-    init(name: String?, _ options: SpawnOptions, proxy: Proxy?) {
+    init(name: String?, _ options: SpawnOptions, proxy: Proxy?, mapping: Mapping?) {
         self.name = name
         self.proxy = proxy
+        self.mapping = mapping
         shutdown = options.shutdown
         onStop = options.onStop
         stopsAfterMail = options.stopsAfterMail

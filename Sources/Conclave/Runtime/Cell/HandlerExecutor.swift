@@ -2,12 +2,14 @@ internal import Synchronization
 
 /// Runs the jobs of an incarnation's asynchronous handlers as system mail of the actor.
 final class HandlerExecutor: TaskExecutor, @unchecked Sendable {
-    // SAFETY: `header` is only posted to, which any thread may do. The handler's task keeps it alive. The first two
-    // variables change only on the thread that makes the task, before any other job exists.
+    // SAFETY: `header` is only posted to, which any thread may do. The handler's task keeps it alive. The variables
+    // for the first job change only on the thread that makes the task, before any other job exists.
     // Only the jobs use `cause`, and they run one at a time.
     private let header: CellPointer
     /// Takes the jobs once the actor has continued without the handler.
-    let abandoned = AtomicLazyReference<AbandonedCode>()
+    private var abandoned: AbandonedCode?
+    /// Releasing and acquiring: set once, after `abandoned`. An `AtomicLazyReference` looks up metadata for each load.
+    private let isAbandoned = Atomic(false)
     @exclusivity(unchecked) private var keepsFirstJob: Bool
     private var firstJob: UnownedJob?
     /// `ThreadState.cause` while the handler is suspended.
@@ -17,6 +19,14 @@ final class HandlerExecutor: TaskExecutor, @unchecked Sendable {
     init(_ header: CellPointer, keepsFirstJob: Bool = false) {
         self.header = header
         self.keepsFirstJob = keepsFirstJob
+    }
+
+    var abandonedCode: AbandonedCode? { isAbandoned.load(ordering: .acquiring) ? abandoned : nil }
+
+    /// Call this at most once.
+    func abandon(to code: AbandonedCode) {
+        abandoned = code
+        isAbandoned.store(true, ordering: .releasing)
     }
 
     func runFirstJob() {
@@ -29,7 +39,7 @@ final class HandlerExecutor: TaskExecutor, @unchecked Sendable {
         if keepsFirstJob {
             keepsFirstJob = false
             firstJob = job.job
-        } else if let abandoned = abandoned.load() {
+        } else if let abandoned = abandonedCode {
             abandoned.enqueue(job)
         } else {
             // The job may end both the task and the actor before `post` returns.
@@ -45,7 +55,7 @@ struct HandlerJob {
 
     /// The caller has the actor's scheduling right.
     func run(for cell: ActorCell) {
-        if let abandoned = executor.abandoned.load() { return abandoned.enqueue(self) }
+        if let abandoned = executor.abandonedCode { return abandoned.enqueue(self) }
         let incarnation = cell.incarnation
         cell.expectEndOfHook()
         run(in: incarnation)

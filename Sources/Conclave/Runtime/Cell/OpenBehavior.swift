@@ -17,6 +17,7 @@ extension ActorRef {
     public func run<Opened: OpenBehavior>(
         _ code: @escaping @Sendable (inout Opened, borrowing Context<Message>) throws -> Void
     ) where Opened.Message == Message {
+        let cell = cell.resolved
         precondition(
             cell.header.pointee.runtime == Opened.self || cell.proxy != nil,
             "\(path) was sent code for a \(Opened.self), but it is a \(cell.header.pointee.runtime)"

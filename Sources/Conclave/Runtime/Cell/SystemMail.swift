@@ -36,6 +36,8 @@ enum SystemMail {
     case mailboxOverflowed
     /// The next job of the task that runs an asynchronous handler.
     case job(HandlerJob)
+    /// The answer to an ask that holds the mailbox.
+    case answer(Signal, incarnation: UInt32)
 
     /// The time by which this mail requires the incarnation to end, if any.
     var endTime: UInt64? {
@@ -99,8 +101,8 @@ final class SystemMessage {
 
     init(_ mail: SystemMail) { self.mail = mail }
 
-    /// Nil unless this is a job and no older mail follows.
-    fileprivate var onlyJob: HandlerJob? { if next == 0, case .job(let job) = mail { job } else { nil } }
+    /// Nil if older mail follows.
+    fileprivate var onlyMail: SystemMail? { next == 0 ? mail : nil }
 }
 
 extension UnsafeMutablePointer where Pointee == CellHeader {
@@ -144,20 +146,20 @@ extension UnsafeMutablePointer where Pointee == CellHeader {
         CellHeader.read(pointee.systemLane.load(ordering: .sequentiallyConsistent), isTaken: false)
     }
 
-    /// Takes the mail if it is one job, as it usually is for an asynchronous actor. This needs no array.
-    func takeSingleJob() -> HandlerJob? {
+    /// Takes the mail if it is one item without a deadline, as it usually is. This needs no array.
+    func takeSingleMail() -> SystemMail? {
         // Acquiring: see `post`.
         let lane = pointee.systemLane.load(ordering: .acquiring)
-        guard let opaque = UnsafeRawPointer(bitPattern: CellHeader.firstMessage(lane)) else { return nil }
+        guard lane == CellHeader.firstMessage(lane), let opaque = UnsafeRawPointer(bitPattern: lane) else { return nil }
         // SAFETY: as in `CellHeader.read`.
         let message = Unmanaged<SystemMessage>.fromOpaque(opaque)
-        guard let job = message._withUnsafeGuaranteedRef({ $0.onlyJob }) else { return nil }
+        guard let mail = message._withUnsafeGuaranteedRef({ $0.onlyMail }) else { return nil }
         // Relaxed: the load has acquired the message.
         guard pointee.systemLane.compareExchange(expected: lane, desired: 0, ordering: .relaxed).exchanged else {
             return nil
         }
         message.release()
-        return job
+        return mail
     }
 
     /// Everything in the system lane, oldest first.

@@ -51,6 +51,15 @@ class Signal {
         fatalError("Signal.makeMessage is abstract")
     }
 
+    /// Calls `makeMessage` with memory on the stack.
+    @inlinable @inline(__always)
+    final func takeMessage<Message>(_ type: Message.Type) -> Message? {
+        withUnsafeTemporaryAllocation(of: type, capacity: 1) { memory in
+            let slot = memory.baseAddress.unsafelyUnwrapped
+            return makeMessage(at: slot) ? .some(slot.move()) : .none
+        }
+    }
+
     /// Whether this is a closure for `run`.
     @usableFromInline var isCode: Bool { false }
     /// Whether discarding it produces a dead letter.

@@ -27,6 +27,16 @@ extension Context {
     /// Receives all stashed messages next, in the order they were stashed, before any other message.
     public func unstash() { call { $0.unstash() } }
 
+    /// Receives the oldest stashed message next, if there is one, and keeps the others. Takes constant time.
+    public func unstashFirst() {
+        call { cell in
+            guard let relations = cell.relations, relations.stash != nil else { return }
+            let signal = UnstashSignal<Message>(cell).makeNode(ThreadState.current)
+            relations.sentAhead = (relations.sentAhead ?? NodeChain()).appending(signal)
+            incarnation.pointee.needsAttention = true
+        }
+    }
+
     /// The number of stashed messages.
     public var stashCount: Int { call { $0.relations?.stash?.count ?? 0 } ?? 0 }
 }
@@ -45,6 +55,28 @@ extension StashFull: CustomStringConvertible {
     public var description: String { "the stash already holds \(limit) messages, its maximum" }
 }
 
+/// Becomes the oldest stashed message. That message stays in the stash until then, so a restart keeps the order.
+private final class UnstashSignal<Message>: Signal {
+    private let cell: ActorCell
+    private let incarnation: UInt32
+    private var packed: Baggage?
+
+    init(_ cell: ActorCell) { (self.cell, incarnation) = (cell, cell.life.incarnation) }
+
+    override var baggage: Baggage? { packed }
+
+    override func makeMessage(at destination: UnsafeMutableRawPointer) -> Bool {
+        guard incarnation == cell.life.incarnation, let stash = cell.relations?.stash, let node = stash.first else {
+            return false
+        }
+        cell.require().stash = stash.droppingFirstMessage()
+        if node.pointee.hasEnvelope { packed = node.openEnvelope() }
+        destination.initializeMemory(as: Message.self, to: node.payload.assumingMemoryBound(to: Message.self).move())
+        NodePool.free(node, ThreadState.current)
+        return true
+    }
+}
+
 struct NodeChain {
     private(set) var first: NodePointer?
     private(set) var last: NodePointer?
@@ -59,6 +91,12 @@ struct NodeChain {
         chain.last = node
         if node.pointee.kind == .message { chain.count += 1 }
         return chain
+    }
+
+    /// Nil if no node is left.
+    fileprivate func droppingFirstMessage() -> NodeChain? {
+        guard let first, first != last else { return nil }
+        return NodeChain(first: .at(first.pointee.next.load(ordering: .relaxed)), last: last, count: count - 1)
     }
 
     /// Passes each node to `body`, which may link it elsewhere.
@@ -90,16 +128,19 @@ extension ActorCell {
     /// mailbox. All later ones, including signals, then go to the mailbox too, and so stay in order.
     func sendAhead(_ node: NodePointer) -> Bool {
         let relations = require()
-        let ahead = relations.sentInStart ?? NodeChain()
+        let ahead = relations.sentAhead ?? NodeChain()
         if let lane, ahead.count >= lane.capacity { return false }
-        relations.sentInStart = ahead.appending(node)
+        relations.sentAhead = ahead.appending(node)
         incarnation.pointee.needsAttention = true
         return true
     }
 
-    /// Like `restoreStash`, for messages that `started` sent to its own actor.
-    func restoreSentInStart() {
-        if let ahead = relations?.sentInStart.take() { putInFront(ahead) }
+    /// Like `restoreStash`, for the answers to asks that held the mailbox.
+    func restoreAnswers() { if let answers = relations?.heldAnswers.take() { putInFront(answers) } }
+
+    /// Like `restoreStash`, for `CellRelations.sentAhead`.
+    func restoreSentAhead() {
+        if let ahead = relations?.sentAhead.take() { putInFront(ahead) }
     }
 
     private func putInFront(_ chain: NodeChain) {

@@ -19,7 +19,9 @@ package struct ActorHandle: Hashable, Sendable {
 
     package var path: String { cell.path }
     package var messageType: Any.Type { cell.header.pointee.runtime.messageType }
-    package var mailbox: Mailbox { cell.lane.map { .bounded($0.capacity, overflow: $0.overflow) } ?? .unbounded }
+    package var mailbox: Mailbox {
+        cell.resolved.lane.map { .bounded($0.capacity, overflow: $0.overflow) } ?? .unbounded
+    }
 
     /// Nil if the actor takes other messages.
     package func reference<Message>(of type: Message.Type) -> ActorRef<Message>? {
@@ -30,7 +32,7 @@ package struct ActorHandle: Hashable, Sendable {
     package var isKnownToHaveEnded: Bool { cell.isKnownToHaveEnded }
 
     /// Whether a stop restarts it.
-    package var isPermanent: Bool { cell.restart == .permanent }
+    package var isPermanent: Bool { cell.resolved.restart == .permanent }
 
     /// Like `ActorRef.stop` without the option `stopsAfterMail`.
     package func stopAtOnce() { cell.header.post(.stop) }
@@ -55,7 +57,9 @@ package struct ActorHandle: Hashable, Sendable {
     }
 
     /// Keeps `marker` until a local actor has received the messages that are waiting now, or has ended.
-    package func keepBehindMail(_ marker: MailMarker) { cell.deliver { _ in withExtendedLifetime(marker) { false } } }
+    package func keepBehindMail(_ marker: MailMarker) {
+        cell.resolved.deliver { _ in withExtendedLifetime(marker) { false } }
+    }
 
     /// Lets a local actor report where it is in its mailbox. It does not while a handler holds its thread.
     ///
@@ -95,16 +99,18 @@ package final class MailMarker: Sendable {
 /// A link between a local actor and a proxy.
 package struct LinkHandle: Hashable, Sendable {
     private let link: Link
+    /// The end that is not the proxy. It is another proxy if a mapped reference to a remote actor was linked.
+    private let local: ActorCell
 
-    init(_ link: Link) { self.link = link }
+    init(_ link: Link, at proxy: ActorCell) { (self.link, local) = (link, link.other(than: proxy)) }
 
     /// A link that the original of `proxy` has made. It takes effect with `begin`.
-    package init(from proxy: ActorHandle, to actor: ActorHandle) { link = Link(from: proxy.cell, to: actor.cell) }
+    package init(from proxy: ActorHandle, to actor: ActorHandle) {
+        self.init(Link(from: proxy.cell, to: actor.cell), at: proxy.cell)
+    }
 
-    package static func == (a: Self, b: Self) -> Bool { a.link === b.link }
+    package static func == (a: Self, b: Self) -> Bool { a.link === b.link && a.local === b.local }
     package func hash(into hasher: inout Hasher) { hasher.combine(ObjectIdentifier(link)) }
-
-    private var local: ActorCell { link.maker.proxy == nil ? link.maker : link.target }
 
     package func begin() { local.header.post(.link(link)) }
 
@@ -125,14 +131,14 @@ package struct WaitingMessage: Sendable {
     /// Nil unless the mailbox is bounded.
     /// - Parameter done: called when the message is in the mailbox or is a dead letter, but not if it was withdrawn.
     package init?(for actor: ActorHandle, done: (@Sendable () -> Void)?) {
-        if actor.cell.lane == nil { return nil }
-        cell = actor.cell
+        cell = actor.cell.resolved
+        if cell.lane == nil { return nil }
         waiter.onResume = done
     }
 
     /// Call this once, from a handler. Replies and DOWNs that the handler delivers later wait behind the message.
     package func send<Message>(_ message: consuming sending Message, to actor: ActorRef<Message>) {
-        precondition(actor.cell === cell, "a waiting message was sent to another actor")
+        precondition(actor.cell.resolved === cell, "a waiting message was sent to another actor")
         waiter.message = actor.makeNode(message)
         cell.addOrWait(waiter)
     }

@@ -68,9 +68,9 @@ final class Proxy: @unchecked Sendable {
         case .unwatch(let watch): lock.withLock { watches?.remove(watch) }
         case .link(let link):
             let (maker, ended) = (link.other(than: cell), lock.withLock { endReason })
-            if ended == nil, outlet.link(LinkHandle(link), from: ActorHandle(maker)) { return }
+            if ended == nil, outlet.link(LinkHandle(link, at: cell), from: ActorHandle(maker)) { return }
             if link.end() { link.deliverExit(Self.late(ended ?? .noConnection), to: maker) }
-        case .unlink(let link): outlet.unlink(LinkHandle(link))
+        case .unlink(let link): outlet.unlink(LinkHandle(link, at: cell))
         default: break  // only for actors that run
         }
     }
@@ -100,29 +100,40 @@ final class Proxy: @unchecked Sendable {
     }
 }
 
-/// Tells the runtime a proxy's message type. Never started.
+/// Tells the runtime the message type of a proxy or a mapped reference. Never started.
 private struct RemoteActor<Message>: Behavior {
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {}
+}
+
+extension ActorCell {
+    /// Makes a cell below this one that never runs, and passes on what it gets.
+    func makeStandIn<Message>(for: Message.Type, _ name: String, proxy: Proxy? = nil, mapping: Mapping? = nil)
+        -> ActorCell
+    {
+        let cell = ActorCell(
+            runtime: RemoteActor<Message>.self,
+            system: owningSystem,
+            parent: .passUnretained(self),
+            name: name,
+            options: SpawnOptions(),
+            factory: nil,
+            proxy: proxy,
+            mapping: mapping
+        )
+        cell.discardUnstarted()
+        cell.header.pointee.isMapped = mapping != nil
+        // Relaxed: no other thread knows the cell yet.
+        cell.tail.store(CellHeader.idle, ordering: .relaxed)
+        cell.isStarting.store(false, ordering: .relaxed)
+        cell.hasEnded.store(true, ordering: .relaxed)
+        return cell
+    }
 }
 
 extension ActorHandle {
     /// Makes a proxy below this root. It has no message type yet, which is enough for links.
     package func makeProxy(named name: String, _ outlet: any Outlet) -> ActorHandle {
-        let proxy = ActorCell(
-            runtime: RemoteActor<Never>.self,
-            system: cell.owningSystem,
-            parent: .passUnretained(cell),
-            name: name,
-            options: SpawnOptions(),
-            factory: nil,
-            proxy: Proxy(outlet)
-        )
-        proxy.discardUnstarted()
-        // Relaxed: no other thread knows the cell yet.
-        proxy.tail.store(CellHeader.idle, ordering: .relaxed)
-        proxy.isStarting.store(false, ordering: .relaxed)
-        proxy.hasEnded.store(true, ordering: .relaxed)
-        return ActorHandle(proxy)
+        ActorHandle(cell.makeStandIn(for: Never.self, name, proxy: Proxy(outlet)))
     }
 
     /// Gives a proxy its message type. Call this at most once, before there is a reference to the proxy.

@@ -11,7 +11,7 @@ final class Link: @unchecked Sendable {
 
     init(from maker: ActorCell, to target: ActorCell) {
         self.maker = maker
-        self.target = target
+        self.target = target.resolved
     }
 
     func other(than end: ActorCell) -> ActorCell { end === maker ? target : maker }
@@ -24,7 +24,7 @@ final class Link: @unchecked Sendable {
     /// Notifies `receiver` that the other end has ended, after everything that the other end sent.
     func deliverExit(_ reason: ExitReason, to receiver: ActorCell) {
         if let proxy = receiver.proxy {
-            return proxy.outlet.exit(LinkHandle(self), of: ActorHandle(other(than: receiver)), reason)
+            return proxy.outlet.exit(LinkHandle(self, at: receiver), of: ActorHandle(other(than: receiver)), reason)
         }
         receiver.deliver { self.receiveExit(reason, by: receiver, at: $0) }
     }
@@ -59,7 +59,7 @@ public struct Exit: Sendable {
     public var path: String { cell.path }
 
     /// Whether `other` is the actor that ended.
-    public func isFrom<Other>(_ other: ActorRef<Other>) -> Bool { other.cell === cell }
+    public func isFrom<Other>(_ other: ActorRef<Other>) -> Bool { other.cell.resolved === cell }
 }
 
 extension Context {
@@ -70,12 +70,13 @@ extension Context {
     /// incarnations, so a restart counts as an end. If `other` had already ended, the exit has the reason `noProcess`.
     public func link<Other>(_ other: ActorRef<Other>) {
         call { cell in
-            guard other.cell !== cell else { return }
+            let other = other.cell.resolved
+            guard other !== cell else { return }
             let relations = cell.require()
-            guard relations.links[ObjectIdentifier(other.cell)]?.contains(where: \.isActive) != true else { return }
-            let link = Link(from: cell, to: other.cell)
+            guard relations.links[ObjectIdentifier(other)]?.contains(where: \.isActive) != true else { return }
+            let link = Link(from: cell, to: other)
             relations.add(link, of: cell)
-            other.cell.header.post(.link(link))
+            other.header.post(.link(link))
         }
     }
 
@@ -83,10 +84,11 @@ extension Context {
     public func unlink<Other>(_ other: ActorRef<Other>) {
         call { cell in
             guard let relations = cell.relations else { return }
-            for link in relations.links[ObjectIdentifier(other.cell)] ?? [] where link.end() {
-                other.cell.header.post(.unlink(link))
+            let other = other.cell.resolved
+            for link in relations.links[ObjectIdentifier(other)] ?? [] where link.end() {
+                other.header.post(.unlink(link))
             }
-            relations.removeLinks(to: other.cell) { _ in true }
+            relations.removeLinks(to: other) { _ in true }
         }
     }
 

@@ -75,7 +75,7 @@ final class CallbackWatch: Watch, @unchecked Sendable {
 extension ActorCell {
     /// Relaxed: the flag is set before any watcher is notified, and the notification makes it visible. Other threads
     /// may miss an end that is in progress. The watch of a registry, group or topic then removes the actor again.
-    var isKnownToHaveEnded: Bool { header.pointee.isTerminated.load(ordering: .relaxed) }
+    var isKnownToHaveEnded: Bool { resolved.header.pointee.isTerminated.load(ordering: .relaxed) }
 
     /// Waits until this actor has ended or the task is cancelled.
     func waitForEnd() async throws(CancellationError) -> ExitReason {

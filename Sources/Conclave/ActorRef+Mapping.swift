@@ -1,0 +1,63 @@
+internal import Synchronization
+
+extension ActorRef {
+    /// Returns a reference to the same actor that takes other messages, and converts each with `transform`.
+    ///
+    ///     sensor.send(.subscribe(context.myself.mapping(Double.self) { .temperature($0) }))
+    ///
+    /// No actor lies in between: `transform` runs on the sender's thread, and its result goes straight into the
+    /// mailbox. So one sender's messages stay in order across both references. Monitors, links and stops apply to the
+    /// actor itself. Each call makes a reference that is equal only to its copies, so keep it for repeated use.
+    public func mapping<Other>(
+        _ type: Other.Type = Other.self,
+        _ transform: @escaping @Sendable (Other) -> sending Message
+    ) -> ActorRef<Other> {
+        let original = cell.resolved
+        let mapping = Mapping(to: original) { message, ask, wait in
+            makeNode(transform(message.assumingMemoryBound(to: Other.self).pointee), for: ask, awaitedBy: wait)
+        }
+        let name = original.name ?? "\(original.header.pointee.runtime)"
+        return ActorRef<Other>((original.parent ?? original).makeStandIn(for: Other.self, name, mapping: mapping))
+    }
+
+    /// `offer` for a mapped reference, which cannot get the caller's message back out of a node.
+    @usableFromInline
+    func offerMapped(_ message: Transferred<Message>) -> Bool {
+        let (node, original) = (makeNode(message.value), cell.resolved)
+        if original.offer(node) { return true }
+        original.destroy(node)
+        return false
+    }
+}
+
+/// Makes the nodes of a mapped reference. They hold messages of the original actor, and go to its cell.
+final class Mapping: @unchecked Sendable {
+    // SAFETY: `convert` changes only in `deinit`. Its first argument points to a message of the mapped reference.
+    typealias Convert = @Sendable (UnsafeRawPointer, OpenAsk?, HandlerWait?) -> NodePointer
+
+    /// Never a mapped cell itself.
+    let original: ActorCell
+    fileprivate private(set) var convert: Convert?
+
+    fileprivate init(to original: ActorCell, _ convert: @escaping Convert) {
+        self.original = original
+        self.convert = convert
+    }
+
+    /// Avoids recursive release, because the closure may own another mapped reference.
+    deinit { ThreadState.current.release(convert as Any) { convert = nil } }
+}
+
+extension ActorCell {
+    /// Nil unless this is the cell of a mapped reference.
+    var original: ActorCell? { mapping?.original }
+
+    /// The cell of the actor that this one stands for, or else this one.
+    var resolved: ActorCell { original ?? self }
+
+    @usableFromInline
+    func makeMappedNode(_ message: UnsafeRawPointer, _ ask: OpenAsk?, _ wait: HandlerWait?) -> NodePointer {
+        guard let convert = mapping?.convert else { preconditionFailure("\(path) maps no messages") }
+        return convert(message, ask, wait)
+    }
+}

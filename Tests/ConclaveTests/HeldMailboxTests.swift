@@ -1,0 +1,104 @@
+import Conclave
+import Testing
+
+/// Asks whose answer is the next message of the actor that asked.
+@Suite(.timeLimit(.minutes(1))) struct HeldMailboxTests {
+    private let world = SteppedWorld()
+    private let journal = Journal<String>()
+    private let replies = Journal<Reply<Int>>()
+
+    private struct Keeper: Behavior {
+        let replies: Journal<Reply<Int>>
+        func receive(_ reply: consuming Reply<Int>, _ context: borrowing Context<Reply<Int>>) { replies.note(reply) }
+    }
+
+    /// Asks an actor that puts the token into `replies`.
+    private func asking(cancels: Bool = false) throws -> Puppet.Act {
+        let keeper = try world.system.spawn { [replies] in Keeper(replies: replies) }
+        return { context in
+            let ask = context.ask(keeper, holdingMailbox: true, { $0 }, { .note(describe($0)) })
+            if cancels { context.cancel(ask) }
+        }
+    }
+
+    private func asker(_ options: SpawnOptions = SpawnOptions()) throws -> ActorRef<Puppet.Message> {
+        try world.system.spawn(options: options) { [journal] in Puppet(journal) }
+    }
+
+    @Test(
+        "the answer is received before the messages that waited for it",
+        arguments: [Mailbox.unbounded, .bounded(3, overflow: .rejectNewest)]
+    )
+    func order(mailbox: Mailbox) async throws {
+        let actor = try asker(SpawnOptions(mailbox: mailbox))
+        actor.act(try asking())
+        actor.send(.note("before"))
+        world.settle()
+        actor.send(.note("during"))
+        #expect(!world.scheduler.step(), "a message wakes no actor that holds its mailbox")
+        #expect(journal.entries == [])
+        replies.entries[0](7)
+        world.settle()
+        #expect(journal.entries == ["7", "before", "during"])
+        await world.shutdown()
+    }
+
+    @Test("a timeout ends the hold, also one that began in started")
+    func timeout() async throws {
+        let ask = try asking()
+        let actor = try world.system.spawn { [journal] in Puppet(journal, starting: ask) }
+        actor.send(.note("waiting"))
+        world.settle()
+        #expect(journal.entries == [])
+        world.advance(by: .seconds(5))
+        #expect(journal.entries == ["timeout", "waiting"])
+        await world.shutdown()
+    }
+
+    @Test("the answers of one handler wait for the last, and a cancelled ask holds nothing")
+    func several() async throws {
+        let (actor, ask, cancelled) = (try asker(), try asking(), try asking(cancels: true))
+        actor.act { context in for act in [ask, ask, cancelled] { try act(context) } }
+        actor.send(.note("waiting"))
+        world.settle()
+        let open = replies.entries.filter(\.isAwaited)
+        open[1](2)
+        world.settle()
+        #expect(journal.entries == [])
+        open[0](1)
+        world.settle()
+        #expect(journal.entries == ["2", "1", "waiting"])
+        await world.shutdown()
+    }
+
+    @Test("a restart ends the hold, and the late answer does not end the next one")
+    func restart() async throws {
+        let (actor, ask) = (try asker(.permanent), try asking())
+        for message in [Puppet.Message.act(ask), .note("first"), .act(ask), .note("second")] { actor.send(message) }
+        world.settle()
+        actor.stop()
+        world.settle()
+        replies.entries[0](1)
+        world.settle()
+        #expect(journal.entries == ["first"])
+        replies.entries[1](2)
+        world.settle()
+        #expect(journal.entries == ["first", "2", "second"])
+        await world.shutdown()
+    }
+
+    @Test("a stop during the hold makes dead letters of the waiting messages alone")
+    func stop() async throws {
+        let actor = try asker()
+        actor.act(try asking())
+        actor.send(.note("lost"))
+        world.settle()
+        actor.stop()
+        world.settle()
+        replies.entries[0](1)
+        world.settle()
+        #expect(journal.entries == [])
+        #expect(world.system.deadLetterCount == 1)
+        await world.shutdown()
+    }
+}

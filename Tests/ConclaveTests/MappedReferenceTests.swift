@@ -1,0 +1,85 @@
+import Conclave
+import Testing
+
+@Suite(.timeLimit(.minutes(1))) struct MappedReferenceTests {
+    private let journal = Journal<String>()
+
+    @Test("messages through a reference and through its mappings arrive in the order sent")
+    func order() async throws {
+        let world = SteppedWorld()
+        let actor = try world.system.spawn("notes") { [journal] in Puppet(journal) }
+        let words = actor.mapping(String.self) { .note($0) }
+        let numbers = words.mapping(Int.self) { "\($0)" }
+        numbers.send(1)
+        actor.send(.note("2"))
+        words.send("3")
+        try await numbers.sendWhenRoom(4)
+        world.settle()
+        #expect(journal.entries == ["1", "2", "3", "4"])
+        #expect(numbers.path == "/notes")
+        await world.shutdown()
+    }
+
+    @Test("offer returns the caller's own message if the mailbox is full")
+    func offer() async throws {
+        let world = SteppedWorld()
+        let options = SpawnOptions(mailbox: .bounded(1, overflow: .rejectNewest))
+        let actor = try world.system.spawn(options: options) { [journal] in Puppet(journal) }
+        let numbers = actor.mapping(Int.self) { .note("\($0)") }
+        #expect(numbers.offer(1) == nil)
+        #expect(numbers.offer(2) == 2)
+        world.settle()
+        #expect(journal.entries == ["1"])
+        await world.shutdown()
+    }
+
+    @Test("an ask through a mapping has the results of a direct one, also for a key")
+    func ask() async throws {
+        let system = ActorSystem("mapped", failureOutput: .none)
+        let keyed = try system.spawn { KeyedActors(idleTime: .seconds(60)) { (_: String) in Puppet() } }
+        let counts = keyed.mapping(Reply<Int>.self) { .to("key", .count($0)) }
+        #expect(try await counts.ask(timeout: .seconds(45)) { $0 } == 1)
+        let actor = try system.spawn { [journal] in Puppet(journal) }
+        let failures = actor.mapping(Reply<Int>.self) { .fail($0) }
+        actor.act { $0.ask(failures, { $0 }, { .note(describe($0)) }) }
+        #expect(await journal.first(1) == ["selfCall"])
+        #expect(await askFailure { try await failures.ask(timeout: .seconds(45)) { $0 } }.hasPrefix("stopped(failed"))
+        await system.shutdown()
+    }
+
+    @Test("monitors, links, groups and stops apply to the actor behind a mapping")
+    func relations() async throws {
+        let world = SteppedWorld()
+        let words = try world.system.spawn { Puppet() }.mapping(String.self) { .note($0) }
+        let group = Group<String>()
+        group.join(words)
+        try world.system.spawn { [journal] in Puppet(journal) }.act { context in
+            context.monitor(words) { .note("down \($0)") }
+            context.trapExits { .note("exit \($0.isFrom(words))") }
+            context.link(words)
+        }
+        world.settle()
+        #expect(group.count == 1)
+        world.system.stop(words)
+        world.settle()
+        #expect(journal.entries == ["down shutdown", "exit true"])
+        #expect(group.count == 0)
+        words.send("late")
+        #expect(world.system.deadLetterCount == 1)
+        await world.shutdown()
+    }
+
+    @Test("a child that takes its parent's reference gets it in each incarnation")
+    func parent() async throws {
+        let world = SteppedWorld()
+        try world.system.spawn { [journal] in Puppet(journal) }.act { context in
+            let child = try context.spawn(options: .permanent) { parent in
+                Puppet(starting: { _ in parent.send(.note("started")) })
+            }
+            child.stop()
+        }
+        world.settle()
+        #expect(journal.entries == ["started", "started"])
+        await world.shutdown()
+    }
+}
