@@ -15,6 +15,7 @@ let package = Package(
         .library(name: "ConclaveSimulation", targets: ["ConclaveSimulation"]),
         .executable(name: "conclave", targets: ["ConclaveMain"]),
         .executable(name: "actor-bench", targets: ["ConclaveActorBench"]),
+        .executable(name: "savina", targets: ["ConclaveSavina"]),
         .executable(name: "demo-bank", targets: ["ConclaveBankDemo"]),
         .executable(name: "demo-agents", targets: ["ConclaveAgentsDemo"]),
         .executable(name: "demo-work-queue", targets: ["ConclaveWorkQueueDemo"]),
@@ -161,6 +162,7 @@ let package = Package(
         .executableTarget(name: "ConclaveMain", dependencies: ["ConclaveCommand"]),
 
         .executableTarget(name: "ConclaveActorBench", dependencies: ["Conclave"], path: "Demos/ActorBench"),
+        .executableTarget(name: "ConclaveSavina", dependencies: ["Conclave"], path: "Demos/Savina"),
         .target(name: "ConclaveDemoSupport", path: "Demos/DemoSupport"),
         .executableTarget(
             name: "ConclaveBankDemo",
