@@ -48,11 +48,16 @@ final class Directory: Sendable {
 
     /// - Parameters:
     ///   - actor: a local actor or a proxy.
-    ///   - recipient: nil if the address is only for a link.
+    ///   - recipient: nil for a proxy.
     ///   - isClaim: the address may never be used. The caller must pass its number to `Exports.endClaims`.
     func address(of actor: ActorHandle, _ recipient: (any Recipient)?, isClaim: Bool = false) -> RemoteAddress {
         if let outlet = actor.outlet as? ProxyOutlet { return outlet.original.address }
-        return exports.add(actor, recipient, isClaim: isClaim) { number in
+        return ownAddress(of: actor, recipient, isClaim: isClaim)
+    }
+
+    /// An address on this server, even for a proxy. A peer accepts links only from such addresses.
+    func ownAddress(of actor: ActorHandle, _ recipient: (any Recipient)?, isClaim: Bool = false) -> RemoteAddress {
+        exports.add(actor, recipient, isClaim: isClaim) { number in
             var address = RemoteAddress(server: id, process: process, export: number, path: actor.path)
             if case .bounded(let capacity, let overflow) = actor.mailbox, overflow != .dropOldest {
                 address.credits = capacity

@@ -50,7 +50,7 @@ extension Session {
 
     /// Returns false if the session has ended. Otherwise its end also ends the link.
     func link(_ link: LinkHandle, from actor: ActorHandle, to export: UInt64) -> Bool {
-        let address = directory.address(of: actor, nil)
+        let address = directory.ownAddress(of: actor, nil)
         return update { state in
             guard state.phase != .ended else { return false }
             state.lastNumber += 1
