@@ -96,7 +96,8 @@ import Testing
             for actor in actors { try await actor.settle() }
             while system.threadCount > 0 { await Task.yield() }
             let before = cpuTime()
-            _ = usleep(500_000)  // measured
+            // The test measures the processor time that the idle system uses during this sleep.
+            _ = usleep(500_000)
             let used = cpuTime() - before
             #expect(used < .milliseconds(5), "an idle system used \(used)")
             #expect(system.threadCount == 0)

@@ -32,6 +32,7 @@ import Testing
         Thread {
             shared.lock.lock()
             isHeld.signal()
+            // This is the subject of the test: a holder that keeps the lock far longer than a waiter spins.
             usleep(200_000)
             shared.lock.unlock()
         }.start()
@@ -113,6 +114,7 @@ import Testing
                             await onOwnThread {
                                 #expect(Self.becomeRealTime())
                                 for _ in 0..<30 {
+                                    // On waking, this real-time thread may preempt the holder of the lock.
                                     usleep(1000)
                                     #expect(shared.lock.withLock { shared.count } % 1000 == 0)
                                 }

@@ -266,6 +266,7 @@ private final class Witness: Sendable {
     /// Called by one thread only.
     func sleep() {
         let start = Self.now
+        // The sleep is the measurement: it takes longer if the machine delays this thread.
         Thread.sleep(forTimeInterval: 0.001)
         let end = Self.now
         let took = end - start
