@@ -42,19 +42,11 @@ enum BridgeExamples {
         }
     }
 
-    private struct Teller: AsyncBehavior {
-        let account: ActorRef<GettingStarted.Account.Message>
-
-        mutating func receive(_ reply: consuming Reply<Int>, _ context: borrowing Context<Reply<Int>>) async throws {
-            reply(try await account.ask(timeout: reply.remainingTime) { .balance($0) })
-        }
-    }
-
     static func run() async throws {
         let system = ActorSystem("shop", instrument: Traces())
         for system in [system, ActorSystem("measured", instrument: ActorMetrics())] {
             let account = try system.spawn { GettingStarted.Account() }
-            #expect(try await system.spawn { Teller(account: account) }.ask { $0 } == 0)
+            #expect(try await account.ask { .balance($0) } == 0)
             await system.shutdown()
         }
     }

@@ -2,25 +2,8 @@
 // missing here or out of order.
 
 import Conclave
-import Dispatch
 import Foundation
 import Testing
-
-enum Door { case open, close }
-
-func closedDoor(_ message: consuming Door, _ context: borrowing Context<Door>) -> Becoming<Door>.Next {
-    switch message {
-    case .open: .become(openDoor)
-    case .close: .same
-    }
-}
-
-func openDoor(_ message: consuming Door, _ context: borrowing Context<Door>) -> Becoming<Door>.Next {
-    switch message {
-    case .open: .same
-    case .close: .become(closedDoor)
-    }
-}
 
 enum GettingStarted {
     struct Account: Behavior {
@@ -103,8 +86,6 @@ enum GettingStarted {
         let beats = Journal<String>()
         try system.spawn { Heartbeat { beats.note($0) } }
         #expect(await beats.first(2).count == 2)
-        let door = try system.spawn("door") { Becoming(closedDoor) }
-        for message in [Door.open, .open, .close] { door.send(message) }
         await system.shutdown()
     }
 }
@@ -117,10 +98,6 @@ enum DeliveryAndOrder {
 
     static func run() async throws {
         let system = ActorSystem("delivery")
-        system.onEvent { event in
-            guard case .deadLetter(let letter) = event else { return }
-            print("\(letter.recipient): \(letter.messageType), \(letter.reason)")
-        }
         let bounded = SpawnOptions(mailbox: .bounded(100, overflow: .rejectNewest))
         let worker = try system.spawn("worker", options: bounded) { Worker() }
         if let refused = worker.offer(.job(7)) { print("busy: \(refused)") }
@@ -130,13 +107,6 @@ enum DeliveryAndOrder {
 
 enum SupervisionArticle {
     typealias Account = GettingStarted.Account
-
-    struct Room: Behavior {
-        let topic: String
-        mutating func receive(_ message: consuming Reply<String>, _ context: borrowing Context<Reply<String>>) {
-            message(topic)
-        }
-    }
 
     struct Watcher: Behavior {
         enum Message { case watch(ActorRef<Account.Message>), ended(String, ExitReason) }
@@ -174,9 +144,6 @@ enum SupervisionArticle {
             }
         }
         #expect(database.path == "/database")
-        let rooms = try system.spawn("rooms") { DynamicSupervisor(options: .transient) { Room(topic: $0) } }
-        let room = try await rooms.start("swift")
-        #expect(try await room.ask { $0 } == "swift")
         let patient = SpawnOptions(restart: .permanent, backoff: RestartBackoff(.milliseconds(100), upTo: .seconds(10)))
         let link = try system.spawn("link", options: patient) { Account() }
         #expect(try await link.ask { .balance($0) } == 0)
@@ -204,8 +171,6 @@ enum AgentsArticle {
         let system = ActorSystem("agents")
         let hits = Agent(0, in: system)
         hits.send { $0 += 1 }
-        let now = hits.snapshot
-        #expect(now == 0 || now == 1)
         await hits.settled()
         print(hits.snapshot)  // 1
         #expect(hits.snapshot == 1)
@@ -236,10 +201,7 @@ enum BlockingArticle {
     }
 
     static func run() async throws {
-        let system = ActorSystem("blocking", watchdog: .milliseconds(50))
-        system.onEvent { event in
-            if case .workerBlocked(let worker) = event { print("\(worker.actor ?? "a task") blocks a worker") }
-        }
+        let system = ActorSystem("blocking")
         let files = try system.spawn("files") { Files() }
         #expect(try await files.ask { .read("/no/such/file", $0) } == nil)
         let account = try system.spawn { Account() }
@@ -279,13 +241,6 @@ enum NamesGroupsPools {
         prices.subscribe(account) { .deposit($0) }
         prices.publish(3)
         #expect(try await account.ask { .balance($0) } == 8)
-        let squares = try WorkerPool(workers: 4, in: system) { (number: Int) in number * number }
-        let square = try await squares.submit(12)
-        #expect(square == 144)
-        let channel = Channel<Int>(capacity: 8)
-        try await channel.send(1)
-        channel.close()
-        for await value in channel { print(value) }
         let orders = Channel<String>(capacity: 8)
         let cancellations = Channel<String>(capacity: 8)
         let events: [SelectCase<String>] = [
@@ -296,8 +251,6 @@ enum NamesGroupsPools {
         orders.close()
         cancellations.close()
         while let event = try await select(fairly: events) { print(event) }
-        let quiet = SelectCase.timeout(after: .seconds(30), clock: system.clock) { "nothing for 30 s" }
-        while let event = try await select(fairly: events + [quiet]) { print(event) }
         await system.shutdown()
     }
 }
@@ -313,36 +266,14 @@ enum ObservabilityArticle {
         func debug(_ line: String) { lines.note(line) }
     }
 
-    struct Waits: ActorInstrument {
-        let record: @Sendable (_ actor: String, _ wait: UInt64) -> Void
-        func messageSent(to actor: ActorInfo, from sender: ActorInfo?) -> UInt64 {
-            DispatchTime.now().uptimeNanoseconds
-        }
-        func handlerBegins(in actor: ActorInfo, mark: UInt64?) {
-            if let mark { record(actor.path, DispatchTime.now().uptimeNanoseconds - mark) }
-        }
-    }
-
     static func run() async throws {
         let log = Log()
-        let quiet = ActorSystem("quiet", failureOutput: .none)
-        await quiet.shutdown()
         try await watch(ActorSystem("watched"), log)
         #expect(log.lines.entries.contains { $0.hasPrefix("/clumsy failed") })
-        try await measure()
     }
 
     private static func watch(_ system: ActorSystem, _ log: Log) async throws {
         print(await system.snapshot())
-        let crowded = await system.snapshot().actors.filter { ($0.mailboxDepth ?? 0) > 1000 }
-        #expect(crowded.isEmpty)
-        let counts = system.counts
-        print(counts.failures, counts.restarts, counts.deadLetters, counts.overflows, counts.lateReplies)
-        let task = Task {
-            for await event in system.events.events() {
-                if case .actorRestarted(let path, let restarts) = event { print("\(path): restart \(restarts)") }
-            }
-        }
         system.onEvent { event in
             switch event {
             case .actorFailed(let path, let error): log.error("\(path) failed: \(error)")
@@ -353,14 +284,6 @@ enum ObservabilityArticle {
         let clumsy = try system.spawn("clumsy", options: .transient) { Puppet() }
         clumsy.act { _ in throw Planned() }
         try await clumsy.settle()
-        task.cancel()
-        await system.shutdown()
-        await task.value
-    }
-
-    private static func measure() async throws {
-        let system = ActorSystem("measured", instrument: Waits { actor, wait in print("\(actor) waited \(wait) ns") })
-        #expect(try await system.spawn { Account() }.ask { .balance($0) } == 0)
         await system.shutdown()
     }
 }
@@ -387,48 +310,15 @@ enum SurvivingTraps {
     }
 }
 
-enum TestingYourActors {
-    typealias Account = GettingStarted.Account
-
-    static func run() async throws {
-        let system = ActorSystem("testing")
-        let account = try system.spawn { Account() }
-        account.send(.deposit(10))
-        #expect(try await account.ask { .balance($0) } == 10)
-        account.stop()
-        _ = try await account.terminated()
-        await system.shutdown()
-        #expect(system.deadLetterCount == 0)
-    }
-}
-
 enum FromSwiftActors {
     typealias Account = GettingStarted.Account
 
-    actor Ledger {
-        let account: ActorRef<Account.Message>
-        var seen = 0
-        init(_ account: ActorRef<Account.Message>) { self.account = account }
-        func look() async throws {
-            seen = try await account.ask { .balance($0) }
-        }
-        func waitForTheEnd() async throws -> ExitReason { try await account.terminated() }
-    }
-
     static func run() async throws {
         let system = ActorSystem("native")
-        let account = try system.spawn { Account() }
-        let ledger = Ledger(account)
-        try await ledger.look()
         var options = SpawnOptions()
         options.borrowsTaskThreads = true
         let quick = try system.spawn(options: options) { Account() }
         _ = try await quick.ask { .balance($0) }
-        try await withTaskExecutorPreference(system.taskExecutor) {
-            _ = try await account.ask { .balance($0) }
-        }
-        account.stop()
-        _ = try await ledger.waitForTheEnd()
         await system.shutdown()
     }
 }

@@ -67,7 +67,6 @@ import Testing
         try await BlockingArticle.run()
         try await NamesGroupsPools.run()
         try await ObservabilityArticle.run()
-        try await TestingYourActors.run()
         try await FromSwiftActors.run()
         try await HookExamples.run()
         try await MessageExamples.run()

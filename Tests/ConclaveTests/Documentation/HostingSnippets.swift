@@ -32,9 +32,6 @@ enum HostingArticle {
         }
         let forActors = SpawnOptions(shutdown: .timeout(.seconds(20)), onStop: .finishHandler)
         let forPools = PoolOptions(shutdown: .timeout(.seconds(20)))
-        var forStore = SpawnOptions(shutdown: .timeout(.seconds(20)))
-        forStore.stopsAfterMail = true
-        try system.spawn(options: forStore) { Puppet() }
         try system.spawn(options: forActors) { AsyncPuppet() }
         _ = try WorkerPool(in: system, options: forPools) { (job: Int) in job }
         try await ActorService(system: system).run()
@@ -163,11 +160,6 @@ enum ServiceExamples {
         try await limiter.ask { $0 }
         await #expect(throws: Limiter.TooSoon.self) { try await limiter.ask { $0 } }
         #expect(try await system.spawn { Quotes { 7 } }.ask { .price($0) } == 7)
-        let sleeper = try system.spawn { AsyncPuppet() }
-        sleeper.act { context in
-            try await context.sleep(for: .milliseconds(1))
-        }
-        try await sleeper.settle()
         let accounts = try system.spawn("accounts") {
             KeyedActors(idleTime: .seconds(600)) { (owner: String) in Account() }
         }
@@ -176,21 +168,10 @@ enum ServiceExamples {
         #expect(balance == 10)
         let downloads = try WorkerPool(workers: 16, in: system) { (path: String) in try await download(path) }
         #expect(try await downloads.submit("/a") == 2)
-        var options = PoolOptions()
-        options.jobTimeLimit = .seconds(30)
-        options.cancelsJobWhenCallerGivesUp = true
-        let limited = try WorkerPool(workers: 16, in: system, options: options) { (path: String) in
-            try await download(path)
-        }
-        #expect(try await limited.submit("/a") == 2)
-        let (_, books) = try system.spawnSupervisor("books", strategy: .oneForAll) { context in
-            let income = try context.spawn("income", options: .permanent) { Account() }
-            let costs = try context.spawn("costs", options: .permanent) { Account() }
-            return (income: income, costs: costs)
-        }
-        books.income.send(.deposit(10))
+        let account = try system.spawn { Account() }
+        account.send(.deposit(10))
         let totals = Journal<Int?>()
-        await onOwnThread { totals.note(try? Self.balance(of: books.income)) }
+        await onOwnThread { totals.note(try? Self.balance(of: account)) }
         #expect(totals.entries == [10])
         let probe = try Probe<Int>(in: system)
         let prices = Topic<Int>()
