@@ -51,7 +51,7 @@ struct Client: Behavior {
 // MARK: Logistic map: each of ten series waits for its computer before it takes its next order
 
 struct Series: AsyncBehavior {
-    enum Message { case next, get, computed(Result<Double, any Error>) }
+    enum Message { case next, get }
     static let (count, terms) = (10, 50_000)
     let computer: ActorRef<Computer.Request>, results: Results
     var term: Double
@@ -60,31 +60,32 @@ struct Series: AsyncBehavior {
         switch message {
         case .next: term = try await computer.ask { [term] in Computer.Request(term: term, reply: $0) }
         case .get: results.send(Int(term * 1e6))
-        case .computed: break
         }
     }
 
     static func start(_ system: ActorSystem, _ results: Results) throws {
-        try run(system) { Series(computer: $0, results: results, term: $1) }
+        try run(system, next: .next, get: .get) { Series(computer: $0, results: results, term: $1) }
     }
 
     static func run<Made: ActorBehavior & SendableMetatype>(
         _ system: ActorSystem,
+        next: Made.Message,
+        get: Made.Message,
         _ make: @escaping @Sendable (ActorRef<Computer.Request>, Double) -> Made
-    ) throws where Made.Message == Message {
+    ) throws where Made.Message: Sendable {
         let all = try (0..<count).map { id in
             let offset = Double(id) * 0.0025
             let computer = try system.spawn { Computer(rate: 3.46 + offset) }
             return try system.spawn { make(computer, offset) }
         }
-        for _ in 0..<terms { for series in all { series.send(.next) } }
-        for series in all { series.send(.get) }
+        for _ in 0..<terms { for series in all { series.send(next) } }
+        for series in all { series.send(get) }
     }
 }
 
 /// The same without a task: it holds its mailbox until the answer arrives.
 struct HoldingSeries: Behavior {
-    typealias Message = Series.Message
+    enum Message { case next, get, computed(Result<Double, any Error>) }
     let computer: ActorRef<Computer.Request>, results: Results
     var term: Double
 
@@ -99,7 +100,7 @@ struct HoldingSeries: Behavior {
     }
 
     static func start(_ system: ActorSystem, _ results: Results) throws {
-        try Series.run(system) { HoldingSeries(computer: $0, results: results, term: $1) }
+        try Series.run(system, next: .next, get: .get) { HoldingSeries(computer: $0, results: results, term: $1) }
     }
 }
 
@@ -114,11 +115,19 @@ struct Computer: Behavior {
 
 // MARK: Bank: an account waits for the recipient's receipt before it takes its next message
 
+/// What the teller sends to either kind of account.
+protocol AccountMessage: Sendable {
+    static func transfer(_ amount: Int, to: ActorRef<Self>, teller: ActorRef<TellerMessage>) -> Self
+    static var close: Self { get }
+}
+
+enum TellerMessage { case start, done }
+
 struct Account: AsyncBehavior {
-    enum Message {
-        case transfer(Int, to: ActorRef<Message>, teller: ActorRef<Teller.Message>), deposit(Int, Reply<Void>), close
-        case deposited(Result<Void, any Error>, teller: ActorRef<Teller.Message>)
+    enum Message: AccountMessage {
+        case transfer(Int, to: ActorRef<Message>, teller: ActorRef<TellerMessage>), deposit(Int, Reply<Void>), close
     }
+    static let (count, transfers) = (1000, 250_000)
     let id: Int, results: Results
     var balance = 0
 
@@ -131,17 +140,24 @@ struct Account: AsyncBehavior {
         case .deposit(let amount, let reply):
             balance += amount
             reply()
-        case .deposited: break
         case .close:
             results.send(id * balance)
             context.stop()
         }
     }
+
+    static func start(_ system: ActorSystem, _ results: Results) throws {
+        let accounts = try (0..<count).map { id in try system.spawn { Account(id: id, results: results) } }
+        try system.spawn { Teller(accounts: accounts) }.send(.start)
+    }
 }
 
 /// The same without a task: it holds its mailbox until the receipt arrives.
 struct HoldingAccount: Behavior {
-    typealias Message = Account.Message
+    enum Message: AccountMessage {
+        case transfer(Int, to: ActorRef<Message>, teller: ActorRef<TellerMessage>), deposit(Int, Reply<Void>), close
+        case deposited(Result<Void, any Error>, teller: ActorRef<TellerMessage>)
+    }
     let id: Int, results: Results
     var balance = 0
 
@@ -167,35 +183,29 @@ struct HoldingAccount: Behavior {
     }
 
     static func start(_ system: ActorSystem, _ results: Results) throws {
-        let accounts = try (0..<Teller.count).map { id in try system.spawn { Self(id: id, results: results) } }
+        let accounts = try (0..<Account.count).map { id in try system.spawn { Self(id: id, results: results) } }
         try system.spawn { Teller(accounts: accounts) }.send(.start)
     }
 }
 
-struct Teller: Behavior {
-    enum Message { case start, done }
-    static let (count, transfers) = (1000, 250_000)
-    let accounts: [ActorRef<Account.Message>]
+struct Teller<Order: AccountMessage>: Behavior {
+    typealias Message = TellerMessage
+    let accounts: [ActorRef<Order>]
     var done = 0
 
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
         switch message {
         case .start:
             var random = Random(seed: 1)
-            for _ in 0..<Self.transfers {
+            for _ in 0..<Account.transfers {
                 // Money moves only to higher numbers, so no accounts wait for each other in a cycle.
-                let from = random.next(below: Self.count / 10 * 8)
-                let to = from + max(1, random.next(below: Self.count - from))
+                let from = random.next(below: Account.count / 10 * 8)
+                let to = from + max(1, random.next(below: Account.count - from))
                 accounts[from].send(.transfer(random.next(below: 1000), to: accounts[to], teller: context.myself))
             }
         case .done:
             done += 1
-            if done == Self.transfers { for account in accounts { account.send(.close) } }
+            if done == Account.transfers { for account in accounts { account.send(.close) } }
         }
-    }
-
-    static func start(_ system: ActorSystem, _ results: Results) throws {
-        let accounts = try (0..<count).map { id in try system.spawn { Account(id: id, results: results) } }
-        try system.spawn { Teller(accounts: accounts) }.send(.start)
     }
 }
