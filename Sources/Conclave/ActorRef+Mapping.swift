@@ -16,8 +16,8 @@ extension ActorRef {
         let mapping = Mapping(to: original) { message, ask, wait in
             makeNode(transform(message.assumingMemoryBound(to: Other.self).pointee), for: ask, awaitedBy: wait)
         }
-        let name = original.name ?? "\(original.header.pointee.runtime)"
-        return ActorRef<Other>((original.parent ?? original).makeStandIn(for: Other.self, name, mapping: mapping))
+        let parent = original.parent ?? original
+        return ActorRef<Other>(parent.makeStandIn(for: Other.self, original.label, mapping: mapping))
     }
 
     /// `offer` for a mapped reference, which cannot get the caller's message back out of a node.

@@ -19,6 +19,7 @@ public struct ActorRef<Message>: Sendable {
         guard let thread = ThreadState.sender, cell.isPlain.load(ordering: .relaxed), !thread.isWatched else {
             return sendSpecially(message)
         }
+        if NodeBlock.suits(Message.self), cell.hasBacklog { return sendInBlock(message, thread) }
         cell.enqueue(Self.makeNode(message, thread), thread)
     }
 

@@ -314,7 +314,7 @@ public final class ActorSystem: @unchecked Sendable {
     /// Actors whose memory is in use, including the root. For tests.
     package var liveCellCount: Int { cellCount.sum }
     /// Timers that have neither fired nor been cancelled. For tests.
-    package var liveTimerCount: Int { timers.count }
+    package var liveTimerCount: Int { timers.all.count }
 }
 
 extension ActorCell {

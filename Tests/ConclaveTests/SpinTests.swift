@@ -69,7 +69,7 @@ import Testing
         var live: [TimerEntry] = []
         for deadline in (1...UInt64(3000)).shuffled(using: &random) {
             live.append(TimerCallback { _ in })
-            recent.insert(live[live.count - 1], deadline: deadline, overflowingInto: &heap)
+            recent.insert(live[live.count - 1], deadline: deadline) { heap.insert($0, deadline: $0.deadline) }
             guard Bool.random(using: &random) else { continue }
             let entry = live.remove(at: .random(in: live.indices, using: &random))
             let places = [recent.remove(entry), heap.remove(entry), recent.remove(entry)]
@@ -77,19 +77,35 @@ import Testing
         }
         let count = recent.count + heap.count
         #expect(count == live.count)
-        recent.moveAll(to: &heap)
+        recent.moveAll { heap.insert($0, deadline: $0.deadline) }
         let due = live.compactMap { _ in heap.popDue(at: .max)?.deadline }
         #expect(due == live.map(\.deadline).sorted())
+    }
+
+    @Test("a timeout fires although it was added to another shard while the alarm rang")
+    func shardedTimeouts() async {
+        let timers = TimerService(source: DispatchTimeSource())
+        for round in 0..<1000 {
+            let (fired, shard) = (Journal<Int>(), UInt8(round % ThreadState.shardCount))
+            timers.addTimeout(TimerCallback { _ in fired.note(1) }, deadline: timers.now, in: 0)
+            // Each round adds the second timeout at another moment. No later alarm can make up for a missed one.
+            let second = timers.deadline(after: .nanoseconds(round * 200))
+            while timers.now < second {}
+            timers.addTimeout(TimerCallback { _ in fired.note(2) }, deadline: second, in: shard)
+            guard await fired.first(2).count == 2 else { break }
+        }
+        #expect(timers.all.isEmpty)
+        await timers.shutdown()
     }
 
     @Test("a timeout that is added after the shutdown is reported, so that its ask can end")
     func lateTimeout() {
         let timers = TimerService(source: DispatchTimeSource())
         let fired = Counter()
-        #expect(timers.addTimeout(TimerCallback { _ in fired.up() }, deadline: .max))
+        #expect(timers.addTimeout(TimerCallback { _ in fired.up() }, deadline: .max, in: 3))
         timers.release()
         #expect(fired.value == 1)
-        #expect(!timers.addTimeout(TimerCallback { _ in }, deadline: .max))
+        #expect(!timers.addTimeout(TimerCallback { _ in }, deadline: .max, in: 0))
         timers.release()
     }
 }

@@ -7,14 +7,16 @@ struct RecentTimers: ~Copyable {
     private let slots = UnsafeMutablePointer<TimerEntry?>.allocate(capacity: capacity)
     private var next: UInt8 = 0
     private(set) var count = 0
+    /// Keeps the values of different threads in different cache lines.
+    private let gap = (0, 0, 0, 0, 0, 0, 0, 0)
 
     init() { slots.initialize(repeating: nil, count: Self.capacity) }
 
     deinit { slots.deinitialize(count: Self.capacity).deallocate() }
 
-    /// Moves the entry that had the same slot, if any, to `heap`.
-    mutating func insert(_ entry: TimerEntry, deadline: UInt64, overflowingInto heap: inout TimerHeap) {
-        move(slot: Int(next), to: &heap)
+    /// Passes the entry that had the same slot, if any, to `overflow`.
+    mutating func insert(_ entry: TimerEntry, deadline: UInt64, overflow: (TimerEntry) -> Void) {
+        move(slot: Int(next), to: overflow)
         entry.deadline = deadline
         entry.recentSlot = next
         slots[Int(next)] = entry
@@ -31,13 +33,13 @@ struct RecentTimers: ~Copyable {
     }
 
     /// Oldest first.
-    mutating func moveAll(to heap: inout TimerHeap) {
-        for age in 0..<Self.capacity where count > 0 { move(slot: (Int(next) + age) % Self.capacity, to: &heap) }
+    mutating func moveAll(to body: (TimerEntry) -> Void) {
+        for age in 0..<Self.capacity where count > 0 { move(slot: (Int(next) + age) % Self.capacity, to: body) }
     }
 
-    private mutating func move(slot: Int, to heap: inout TimerHeap) {
+    private mutating func move(slot: Int, to body: (TimerEntry) -> Void) {
         guard let entry = slots[slot].take() else { return }
         count -= 1
-        heap.insert(entry, deadline: entry.deadline)
+        body(entry)
     }
 }

@@ -58,6 +58,16 @@ static inline void conclave_cpu_relax(void) {
 #endif
 }
 
+// Starts to fetch the cache line of `address`, which the caller will soon write.
+static inline void conclave_prefetch_for_write(const void *address) {
+#if defined(__x86_64__)
+    // The builtin would only fetch the line for reading, unless the build names a newer processor.
+    __asm__ volatile("prefetchw (%0)" : : "r"(address));
+#else
+    __builtin_prefetch(address, 1);
+#endif
+}
+
 // The CRC-32C checksum of `count` bytes, continuing from the checksum `previous`. Pass 0 to start.
 uint32_t conclave_crc32c(uint32_t previous, const void *bytes, size_t count);
 

@@ -7,7 +7,8 @@ internal import Synchronization
 @usableFromInline
 class AskPromise: TimerEntry, @unchecked Sendable {
     // SAFETY: `phase` is atomic and lets only one thread call `conclude`. `request` is set before the request can
-    // wait, and before another thread reads it. The rest is constant or atomic.
+    // wait, and before another thread reads it. The asker takes `outcome` after `conclude`. The rest is constant
+    // or atomic.
 
     private enum Phase {
         /// Not settled, and no task is suspended.
@@ -20,6 +21,7 @@ class AskPromise: TimerEntry, @unchecked Sendable {
         static var concluded: UInt8 { 3 }
     }
     private final let phase = Atomic<UInt8>(Phase.open)
+    private final let timerShard: UInt8
     /// The actor that was asked. This reference keeps the system and its timers alive.
     final let asked: ActorCell
 
@@ -31,17 +33,31 @@ class AskPromise: TimerEntry, @unchecked Sendable {
     /// Fired when the ask fails. See `onFailure`.
     private final let failureNotice = AtomicLazyReference<TimerEntry>()
 
-    init(asking asked: ActorCell, isFollowed: Bool = true) {
-        let asked = asked.resolved
-        self.asked = asked
-        open = isFollowed ? asked.owningSystem._withUnsafeGuaranteedRef { $0.openAsks.begin(asking: asked) } : nil
+    /// Stored by the thread that settles the ask, before it calls `conclude`.
+    @exclusivity(unchecked) final var outcome: AskOutcome?
+
+    /// Retains the actor only once, because its senders compete for its reference count.
+    init(asking actor: borrowing ActorCell, isFollowed: Bool = true) {
+        let header = actor.header.pointee.isMapped ? actor.resolved.header : actor.header
+        let isKeyed = header.pointee.keyedRole == .parent
+        (open, timerShard) = actor.owningSystem._withUnsafeGuaranteedRef {
+            (isFollowed ? $0.openAsks.begin(isAddressed: isKeyed) : nil, $0.timers.shardOfCaller)
+        }
+        asked = actor.resolved
         super.init()
     }
 
-    /// Delivers the outcome. Called once.
+    /// Delivers `outcome`. Called once.
     ///
     /// - Parameter isAwaited: a task is suspended until the outcome is available.
-    func conclude(_ outcome: AskOutcome, isAwaited: Bool) { fatalError("AskPromise.conclude is abstract") }
+    func conclude(isAwaited: Bool) { noteConclusion() }
+
+    /// Returns the node of the value. Called once, after `conclude` has begun.
+    @usableFromInline
+    final func takeOutcome() throws -> NodePointer {
+        guard let outcome = outcome.take() else { preconditionFailure("an ask was settled without an outcome") }
+        return try outcome.get()
+    }
 
     override func fire() { fail(.timeout) }
 
@@ -80,7 +96,8 @@ class AskPromise: TimerEntry, @unchecked Sendable {
             atomicMemoryFence(ordering: .sequentiallyConsistent)  // see `onFailure`
             failureNotice.load()?.fire()
         }
-        conclude(outcome, isAwaited: isAwaited)
+        self.outcome = outcome
+        conclude(isAwaited: isAwaited)
         return true
     }
 
@@ -93,7 +110,7 @@ class AskPromise: TimerEntry, @unchecked Sendable {
         return asked.owningSystem._withUnsafeGuaranteedRef { system in
             let deadline = (start ?? system.timers.now).addingWithoutOverflow(timeout.nanoseconds)
             defer { if open == nil { system.openAsks.noteTimer(ofUnfollowed: self) } }
-            return system.timers.addTimeout(self, deadline: deadline)
+            return system.timers.addTimeout(self, deadline: deadline, in: timerShard)
         }
     }
 
@@ -115,13 +132,16 @@ class AskPromise: TimerEntry, @unchecked Sendable {
     final var remainingTime: Duration {
         guard isPending else { return .zero }
         let timers = asked.system.timers
-        guard let deadline = timers.deadline(of: self) else {
+        guard let deadline = timers.deadline(of: self, in: timerShard) else {
             return (self as? AwaitedAsk)?.timeoutBeforeTimer ?? .zero
         }
         return .nanoseconds(deadline - min(deadline, timers.now))
     }
 
-    final func cancelTimer() { _ = asked.owningSystem._withUnsafeGuaranteedRef { $0.timers.cancel(self) } }
+    /// Best called by the asker, so that the shard of its timer stays with its processor.
+    final func cancelTimer() {
+        asked.owningSystem._withUnsafeGuaranteedRef { $0.timers.cancelTimeout(self, in: timerShard) }
+    }
 
     @usableFromInline
     final func noteLateReply() { asked.owningSystem._withUnsafeGuaranteedRef { $0.noteLateReply() } }
@@ -160,6 +180,12 @@ class AskPromise: TimerEntry, @unchecked Sendable {
 
     /// Releasing: the asker sees the outcome.
     final func noteConclusion() { phase.store(Phase.concluded, ordering: .releasing) }
+
+    /// Waits for another thread that has settled the ask.
+    final func awaitConclusion() {
+        var pause = Pause()
+        while !isConcluded { pause.wait() }
+    }
 
     /// Acquiring: see `noteConclusion`.
     @usableFromInline

@@ -1,12 +1,10 @@
 /// A task's ask. If the task lends its thread or spins, the ask can be settled without suspending it.
 @usableFromInline
 final class AwaitedAsk: AskPromise, @unchecked Sendable {
-    // SAFETY: `continuation` is written before `beginAwaiting` and read by the thread that settles the ask. That thread
-    // writes `outcome` before it concludes, and the asking task reads it after that. Only the asking task uses
-    // `handlerWait`. It writes `isFromActor` and `timeoutBeforeTimer` before another thread knows the ask. No two
-    // accesses overlap, so none needs an exclusivity check.
+    // SAFETY: `continuation` is written before `beginAwaiting` and read by the thread that settles the ask. Only the
+    // asking task uses `handlerWait`. It writes `isFromActor` and `timeoutBeforeTimer` before another thread knows the
+    // ask. No two accesses overlap, so none needs an exclusivity check.
     @exclusivity(unchecked) private var continuation: UnsafeContinuation<Void, Never>?
-    @exclusivity(unchecked) private var outcome: AskOutcome?
     /// The asking task runs as an actor's code.
     @exclusivity(unchecked) @usableFromInline private(set) var isFromActor = false
     @exclusivity(unchecked) var handlerWait: HandlerWait?
@@ -29,8 +27,7 @@ final class AwaitedAsk: AskPromise, @unchecked Sendable {
 
     override func fire() { end(throwing: (isFromActor ? HandlerWait.cycle(at: self) : nil) ?? AskError.timeout) }
 
-    override func conclude(_ outcome: AskOutcome, isAwaited: Bool) {
-        self.outcome = outcome
+    override func conclude(isAwaited: Bool) {
         // A task that is not suspended yet withdraws its request itself.
         guard isAwaited, let continuation else { return noteConclusion() }
         withdrawRequest()
@@ -58,15 +55,13 @@ final class AwaitedAsk: AskPromise, @unchecked Sendable {
             await withUnsafeContinuation { continuation in
                 self.continuation = continuation
                 if beginAwaiting() { return spins ? () : send(self) }
-                var pause = Pause()
-                while !isConcluded { pause.wait() }
+                awaitConclusion()
                 withdrawRequest()
                 continuation.resume()
             }
         } onCancel: {
             end(throwing: CancellationError())
         }
-        // Not where the ask is settled: the timers' memory then stays with the processors of the askers.
         cancelTimer()
     }
 
@@ -88,7 +83,6 @@ final class AwaitedAsk: AskPromise, @unchecked Sendable {
     func takeValue() throws -> NodePointer {
         precondition(isConcluded, "the outcome of an ask was read before it was settled")
         if isFromActor { handlerWait.take()?.end() }
-        guard let outcome else { preconditionFailure("an ask was settled without an outcome") }
-        return try outcome.get()
+        return try takeOutcome()
     }
 }

@@ -23,20 +23,15 @@ extension ActorRef {
 }
 
 private final class BlockingAsk: AskPromise, @unchecked Sendable {
-    // SAFETY: the thread that settles the ask writes `outcome` before it signals, and the asker reads it after that.
-    private var outcome: AskOutcome?
+    // SAFETY: constant.
     private let isOver = DispatchSemaphore(value: 0)
 
-    override func conclude(_ outcome: AskOutcome, isAwaited: Bool) {
-        self.outcome = outcome
-        isOver.signal()
-    }
+    override func conclude(isAwaited: Bool) { isOver.signal() }
 
     func wait() throws -> NodePointer {
         isOver.wait()
         cancelTimer()
         withdrawRequest()
-        guard let outcome else { preconditionFailure("an ask was settled without an outcome") }
-        return try outcome.get()
+        return try takeOutcome()
     }
 }

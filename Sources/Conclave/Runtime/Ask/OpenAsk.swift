@@ -93,7 +93,9 @@ struct OpenAsks: ~Copyable, Sendable {
     }
 
     /// For an ask by the calling code. Nil if asks are not followed.
-    func begin(asking asked: ActorCell) -> OpenAsk? {
+    ///
+    /// - Parameter isAddressed: the request goes to a `KeyedActors`.
+    func begin(isAddressed: Bool) -> OpenAsk? {
         guard areFollowed.load(ordering: .relaxed) else { return nil }
         let thread = ThreadState.current
         let (own, inherited) = (thread.incarnationInCode?.call { $0.origin } ?? nil, thread.pointee.cause?.origin)
@@ -101,7 +103,7 @@ struct OpenAsks: ~Copyable, Sendable {
             number: begun.add(1, ordering: .relaxed).newValue,
             origin: inherited?.isStopping == true && own?.isStopping != true ? inherited : own ?? inherited
         )
-        if asked.header.pointee.keyedRole != .parent { loosen(ask) }
+        if !isAddressed { loosen(ask) }
         return ask
     }
 

@@ -21,7 +21,8 @@ final class PipedAsk: AskPromise, @unchecked Sendable {
     private let baggage: Baggage?
 
     @usableFromInline
-    init(from incarnation: IncarnationPointer, asking asked: ActorCell, holds: Bool, write: @escaping Writer) {
+    init(from incarnation: IncarnationPointer, asking asked: borrowing ActorCell, holds: Bool, write: @escaping Writer)
+    {
         asker = incarnation.pointee.cell
         holdsMailbox = holds
         self.write = write
@@ -49,10 +50,10 @@ final class PipedAsk: AskPromise, @unchecked Sendable {
         return true
     }
 
-    override func conclude(_ outcome: AskOutcome, isAwaited: Bool) {
-        clear()
-        guard let incarnation else { return write?(outcome, nil) ?? () }
-        let answer = Answer(self, outcome)
+    override func conclude(isAwaited: Bool) {
+        withdrawRequest()
+        let answer = Answer(self)
+        guard let incarnation else { return }  // the answer is destroyed
         if holdsMailbox { asker.header.post(.answer(answer, incarnation: incarnation)) } else { asker.deliver(answer) }
     }
 
@@ -61,29 +62,27 @@ final class PipedAsk: AskPromise, @unchecked Sendable {
         guard settle() != nil else { return }
         if incarnation != nil { asker.lane?.pendingAsks.subtract(1, ordering: .relaxed) }
         if holdsMailbox, incarnation == asker.life.incarnation, asker.isHoldingMailbox { asker.require().holds -= 1 }
-        clear()
-    }
-
-    private func clear() {
         cancelTimer()
         withdrawRequest()
     }
 
-    /// Owns the outcome until the asker receives it.
+    /// Owns the timer, and the outcome until the asker receives it.
     private final class Answer: Signal {
         private let ask: PipedAsk
-        @exclusivity(unchecked) private var outcome: AskOutcome?
 
-        init(_ ask: PipedAsk, _ outcome: AskOutcome) { (self.ask, self.outcome) = (ask, outcome) }
+        init(_ ask: PipedAsk) { self.ask = ask }
 
-        deinit { if let outcome { ask.write?(outcome, nil) } }
+        deinit {
+            ask.cancelTimer()
+            if let outcome = ask.outcome.take() { ask.write?(outcome, nil) }
+        }
 
         override var baggage: Baggage? { ask.baggage }
 
         override func makeMessage(at destination: UnsafeMutableRawPointer) -> Bool {
             ask.asker.lane?.pendingAsks.subtract(1, ordering: .relaxed)
             guard !ask.isWithdrawn, ask.incarnation == ask.asker.life.incarnation, let write = ask.write,
-                let outcome = outcome.take()
+                let outcome = ask.outcome.take()
             else { return false }
             write(outcome, destination)
             return true
@@ -104,6 +103,6 @@ extension ActorCell {
         guard asking == life.incarnation, isHoldingMailbox else { return deliver(answer) }
         let relations = require()
         relations.holds -= 1
-        relations.heldAnswers = (relations.heldAnswers ?? NodeChain()).appending(answer.makeNode(ThreadState.current))
+        relations.heldAnswers.append(answer.makeNode(ThreadState.current))
     }
 }

@@ -12,7 +12,7 @@ final class ActorCell: @unchecked Sendable {
     // Exclusivity checks are off, because only one thread uses the variables at a time and no access runs other code.
     // Swift's own checks account for a sixth of an actor's total cost.
 
-    /// The address of the last node in the mailbox, or `idle`.
+    /// The address of the last node in the mailbox, with `NodeBlock.tailBit` if it lies in a block, or `idle`.
     ///
     /// One exchange enqueues a message and shows whether the mailbox was idle. A separate count could disagree with the
     /// list, and two threads would run the actor.
@@ -36,9 +36,11 @@ final class ActorCell: @unchecked Sendable {
     let restart: RestartType
     let isSignificant: Bool
     let onRestart: OnRestart
+    /// Counts the nodes since the mailbox was idle or a block ended early. Relaxed: a hint, which may miss some.
+    @usableFromInline let backlog = Atomic<UInt8>(0)
+    @exclusivity(unchecked) var life: Lifecycle { didSet { header.pointee.isReceiving = life.phase == .running } }
     /// The parent's child table holds this actor's name.
     @exclusivity(unchecked) var ownsName = false
-    @exclusivity(unchecked) var life: Lifecycle { didSet { header.pointee.isReceiving = life.phase == .running } }
     /// The parent waits for `childStarted` after the next start.
     @exclusivity(unchecked) var isStartAnswered = false
     /// The parent has been notified that it need not wait for this actor any longer.
@@ -192,14 +194,17 @@ final class ActorCell: @unchecked Sendable {
         return queue
     }
 
-    /// The position in the tree, as `/parent/child`. An actor without a name appears as its type.
+    /// The name, or else the type of the behaviour.
+    var label: String { name ?? "\(header.pointee.runtime)" }
+
+    /// The position in the tree, as `/parent/child`.
     var path: String {
         guard parent != nil else { return "/" }
         // Not recursive: a tree may be deeper than the stack.
         var names: [String] = []
         var cell = self
         while let parent = cell.parent {
-            names.append(cell.name ?? "\(cell.header.pointee.runtime)")
+            names.append(cell.label)
             cell = parent
         }
         return "/" + names.reversed().joined(separator: "/")

@@ -30,14 +30,14 @@ final class CellRelations {
     var idleTimer: IdleTimer?
     /// This incarnation's background work that has not delivered its result yet.
     var work = WaitingLine<MessageWork>()
-    var stash: NodeChain?
+    @exclusivity(unchecked) var stash = NodeChain()
     /// The stashed messages are to be received again.
     var unstashes = false
     /// The open asks that hold the mailbox, and the answers that wait for the last of them.
     @exclusivity(unchecked) var holds = 0
-    @exclusivity(unchecked) var heldAnswers: NodeChain?
+    @exclusivity(unchecked) var heldAnswers = NodeChain()
     /// What `started` has sent to its own actor, and signals of `unstashFirst`. Held until the running code returns.
-    var sentAhead: NodeChain?
+    @exclusivity(unchecked) var sentAhead = NodeChain()
     /// Asks whose tokens the current handler has dropped without an answer.
     @exclusivity(unchecked) var droppedAsks: [AskPromise] = []
     /// Set only for the root of a system, which keeps the system alive for all its actors.
@@ -65,7 +65,7 @@ final class CellRelations {
     }
 
     /// Whether timers, background work or stashed messages are pending.
-    var isBusy: Bool { !timers.isEmpty || !work.isEmpty || stash != nil }
+    var isBusy: Bool { !timers.isEmpty || !work.isEmpty || !stash.isEmpty }
 
     func endActivities() {
         idleTimer?.cancel()

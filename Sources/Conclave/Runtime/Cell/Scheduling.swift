@@ -42,15 +42,20 @@ extension ActorCell {
 
     /// Appends a node to the mailbox. Returns true if the actor was idle; the caller then has the scheduling right.
     @inlinable @inline(__always)
-    func link(_ node: NodePointer) -> Bool {
+    func link(_ node: NodePointer, tailBit: UInt = 0) -> Bool {
         // Releasing: the payload is written before the node is reachable. Acquiring: if the mailbox was idle, the
         // caller sees everything that the last holder of the scheduling right wrote.
-        let previous = tail.exchange(node.address, ordering: .acquiringAndReleasing)
+        let previous = tail.exchange(node.address | tailBit, ordering: .acquiringAndReleasing)
         if previous == CellHeader.idle {
+            backlog.store(0, ordering: .relaxed)
             header.pointee.head = node
             return true
         }
-        NodePointer.at(previous).pointee.next.store(node.address, ordering: .releasing)
+        if tailBit == 0 {
+            let endsBlock = previous & NodeBlock.tailBit != 0
+            backlog.store(endsBlock ? 0 : backlog.load(ordering: .relaxed) &+ 1, ordering: .relaxed)
+        }
+        NodePointer.at(previous & ~NodeBlock.tailBit).pointee.next.store(node.address, ordering: .releasing)
         return false
     }
 }
@@ -126,7 +131,7 @@ extension UnsafeMutablePointer where Pointee == CellHeader {
         // long as the caller has the right, and is not touched afterwards.
         pointee.cellReference._withUnsafeGuaranteedRef {
             $0.tail.compareExchange(
-                expected: last.address,
+                expected: last.address | (last.pointee.sizeClass == SizeClass.inBlock ? NodeBlock.tailBit : 0),
                 desired: CellHeader.idle,
                 successOrdering: .releasing,
                 failureOrdering: .relaxed

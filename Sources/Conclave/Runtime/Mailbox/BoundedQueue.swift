@@ -104,7 +104,7 @@ struct BoundedQueue {
     mutating func remove(_ waiter: RoomWaiter) -> Bool {
         let previous = waiter.previous
         guard waiters.remove(waiter) else { return false }
-        waiter.signals.handOut { place($0, behind: previous) }
+        while let signal = waiter.signals.popFirst() { place(signal, behind: previous) }
         return true
     }
 
@@ -167,11 +167,11 @@ struct BoundedQueue {
         append(waiter.message.unsafelyUnwrapped)
         waiter.message = nil
         messageCount += 1
-        waiter.signals.handOut { append($0) }
+        while let signal = waiter.signals.popFirst() { append(signal) }
     }
 
     private mutating func place(_ signal: NodePointer, behind waiter: RoomWaiter?) {
-        if let waiter { waiter.signals = waiter.signals.appending(signal) } else { append(signal) }
+        if let waiter { waiter.signals.append(signal) } else { append(signal) }
     }
 
     // Relaxed everywhere: the links of nodes in this queue are only accessed under its lock.

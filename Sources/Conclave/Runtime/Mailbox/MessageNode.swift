@@ -5,7 +5,7 @@ public import Synchronization
 /// Not generic: an `Atomic` inside a generic noncopyable type makes the compiler look up metadata for each access.
 @usableFromInline
 struct NodeHeader: ~Copyable {
-    /// In a mailbox: the next node's address, 0 until its sender has linked it. In a pool: the next free node.
+    /// The address of the next node in the mailbox, or 0 until its sender has linked it.
     @usableFromInline let next: Atomic<UInt>
     /// Each sender sets it, so a free node may keep its old kind.
     @usableFromInline var kind: NodeKind

@@ -4,8 +4,12 @@ public import Synchronization
 /// The node sizes that are pooled. Larger nodes are allocated and freed one at a time.
 @usableFromInline
 enum SizeClass {
-    @inlinable static var count: Int { 4 }
-    @inlinable static var unpooled: UInt32 { 4 }
+    @inlinable static var count: Int { 5 }
+    /// A whole `NodeBlock`.
+    @inlinable static var block: UInt32 { 4 }
+    @inlinable static var unpooled: UInt32 { 5 }
+    /// A part of a `NodeBlock`.
+    @inlinable static var inBlock: UInt32 { 6 }
 
     /// The smallest class that holds `payloadBytes` after the header. Nodes have 32, 64, 128 or 256 bytes in all.
     @inlinable
@@ -18,20 +22,17 @@ enum SizeClass {
         return unpooled
     }
 
-    static func nodeSizeBytes(_ sizeClass: UInt32) -> Int { 32 << Int(sizeClass) }
+    @inlinable static func nodeSizeBytes(_ sizeClass: UInt32) -> Int { 32 << Int(sizeClass) }
 }
 
+/// A thread's free nodes of one size.
+///
+/// An array, because to follow a list of nodes that another processor has used would miss the cache at each step.
 @usableFromInline
 struct FreeList {
-    /// The first free node's address, or 0.
-    @usableFromInline var first: UInt = 0
-    @usableFromInline var count: Int = 0
-
-    mutating func push(_ node: NodePointer) {
-        node.pointee.next.store(first, ordering: .relaxed)
-        first = node.address
-        count += 1
-    }
+    /// Room for two magazines. The node that was freed last is used next.
+    @usableFromInline let nodes = UnsafeMutablePointer<NodePointer>.allocate(capacity: 2 * NodePool.magazineSize)
+    @usableFromInline var count = 0
 }
 
 /// Allocates mailbox nodes from a free list for each thread and size. A shared depot balances the lists.
@@ -44,26 +45,27 @@ enum NodePool {
     @inlinable @inline(__always)
     static func allocate(_ sizeClass: UInt32, _ thread: ThreadPointer) -> NodePointer {
         let list = thread.pointee.freeLists + Int(sizeClass)
-        if list.pointee.first == 0 { refill(sizeClass, list) }
-        let node = NodePointer.at(list.pointee.first)
-        list.pointee.first = node.pointee.next.load(ordering: .relaxed)
+        if list.pointee.count == 0 { refill(sizeClass, thread) }
         list.pointee.count &-= 1
+        let node = list.pointee.nodes[list.pointee.count]
         node.pointee.next.store(0, ordering: .relaxed)
         return node
     }
 
-    @inlinable
+    @inlinable @inline(__always)
     static func free(_ node: NodePointer, _ thread: ThreadPointer) {
         let sizeClass = node.pointee.sizeClass
-        if sizeClass == SizeClass.unpooled {
+        if sizeClass < SizeClass.unpooled {
+            let list = thread.pointee.freeLists + Int(sizeClass)
+            (list.pointee.nodes + list.pointee.count).initialize(to: node)
+            list.pointee.count &+= 1
+            if list.pointee.count == 2 * magazineSize { flush(sizeClass, thread) }
+        } else if sizeClass == SizeClass.unpooled {
             deallocateUnpooled(node)
-            return
+        } else if !NodeBlock.holds(node.address, and: node.pointee.next.load(ordering: .relaxed)) {
+            // A mailbox frees its nodes in order, after it has read their links.
+            NodeBlock.free(endingAt: node, thread)
         }
-        let list = thread.pointee.freeLists + Int(sizeClass)
-        node.pointee.next.store(list.pointee.first, ordering: .relaxed)
-        list.pointee.first = node.address
-        list.pointee.count &+= 1
-        if list.pointee.count >= 2 * magazineSize { flush(sizeClass, list, keeping: magazineSize) }
     }
 
     @usableFromInline
@@ -87,7 +89,7 @@ enum NodePool {
         let thread = ThreadState.current
         unpooled.add(-1, thread)
         // The node does not know its size, so it counts as much as the largest pooled node.
-        MemoryReturn.noteFreed(bytes: SizeClass.nodeSizeBytes(SizeClass.unpooled - 1), thread)
+        MemoryReturn.noteFreed(bytes: SizeClass.nodeSizeBytes(SizeClass.block - 1), thread)
         (node.pointee.hasEnvelope ? node.envelope.deinitialize(count: 1) : UnsafeMutableRawPointer(node)).deallocate()
     }
 
@@ -121,7 +123,7 @@ enum NodePool {
         return SizeClass.of(payloadBytes: byteCount - NodeHeader.payloadOffset)
     }
 
-    private static func initializeNode(_ memory: UnsafeMutableRawPointer, _ sizeClass: UInt32) -> NodePointer {
+    static func initializeNode(_ memory: UnsafeMutableRawPointer, _ sizeClass: UInt32) -> NodePointer {
         let node = memory.bindMemory(to: NodeHeader.self, capacity: 1)
         node.initialize(to: NodeHeader(next: Atomic(0), kind: .hollow, sizeClass: sizeClass))
         return node
@@ -129,42 +131,34 @@ enum NodePool {
 
     /// Fills an empty list with a magazine from the depot, or with a newly allocated slab.
     @usableFromInline @inline(never)
-    static func refill(_ sizeClass: UInt32, _ list: UnsafeMutablePointer<FreeList>) {
-        if let first = depot(sizeClass).pop() {
-            list.pointee = FreeList(first: first, count: magazineSize)
-            return
-        }
+    static func refill(_ sizeClass: UInt32, _ thread: ThreadPointer) {
+        let list = thread.pointee.freeLists + Int(sizeClass)
+        let magazine = depot(sizeClass).pop() ?? makeSlab(sizeClass)
+        for node in magazine.reversed() { conclave_prefetch_for_write(node) }
+        list.pointee.nodes.initialize(from: magazine, count: magazine.count)
+        list.pointee.count = magazine.count
+    }
+
+    private static func makeSlab(_ sizeClass: UInt32) -> [NodePointer] {
         let size = SizeClass.nodeSizeBytes(sizeClass)
-        let slab = UnsafeMutableRawPointer.allocate(byteCount: size * magazineSize, alignment: 64)
+        let slab = UnsafeMutableRawPointer.allocate(byteCount: size * magazineSize, alignment: max(size, 64))
         depot(sizeClass).addSlab(slab)
-        var fresh = FreeList()
-        for position in (0..<magazineSize).reversed() { fresh.push(initializeNode(slab + position * size, sizeClass)) }
-        list.pointee = fresh
+        return (1...magazineSize).map { initializeNode(slab + (magazineSize - $0) * size, sizeClass) }
     }
 
-    /// Moves whole magazines to the depot until fewer than `keeping` + `magazineSize` nodes are left.
+    /// Moves one magazine of a full list to the depot.
     @usableFromInline @inline(never)
-    static func flush(_ sizeClass: UInt32, _ list: UnsafeMutablePointer<FreeList>, keeping: Int) {
-        while list.pointee.count >= keeping + magazineSize {
-            let first = list.pointee.first
-            var last = NodePointer.at(first)
-            for _ in 1..<magazineSize { last = NodePointer.at(last.pointee.next.load(ordering: .relaxed)) }
-            list.pointee.first = last.pointee.next.load(ordering: .relaxed)
-            list.pointee.count -= magazineSize
-            last.pointee.next.store(0, ordering: .relaxed)
-            depot(sizeClass).push(first)
-            // A thread that keeps nothing is ending, and must not look up its state.
-            if keeping > 0 {
-                MemoryReturn.noteFreed(bytes: magazineSize * SizeClass.nodeSizeBytes(sizeClass), ThreadState.current)
-            }
-        }
+    static func flush(_ sizeClass: UInt32, _ thread: ThreadPointer) {
+        let list = thread.pointee.freeLists + Int(sizeClass)
+        list.pointee.count = magazineSize
+        depot(sizeClass).push(UnsafeBufferPointer(start: list.pointee.nodes + magazineSize, count: magazineSize))
+        MemoryReturn.noteFreed(bytes: magazineSize * SizeClass.nodeSizeBytes(sizeClass), thread)
     }
 
-    /// Empties a list when its thread ends. Full magazines go to the depot, the rest to the depot's loose nodes.
-    static func drain(_ sizeClass: UInt32, _ list: UnsafeMutablePointer<FreeList>) {
-        flush(sizeClass, list, keeping: 0)
-        depot(sizeClass).pushLoose(list.pointee)
-        list.pointee = FreeList()
+    /// Moves the nodes of a thread that ends to the depot, and frees its list.
+    static func drain(_ sizeClass: UInt32, _ list: FreeList) {
+        if list.count > 0 { depot(sizeClass).push(UnsafeBufferPointer(start: list.nodes, count: list.count)) }
+        list.nodes.deallocate()
     }
 
     /// Frees the slabs of which no node is in use or in the free list of a thread.

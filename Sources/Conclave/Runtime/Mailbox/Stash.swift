@@ -19,8 +19,7 @@ extension Context {
                 cell.header.pointee.isInstrumented || !envelope.isEmpty
                 ? ActorRef<Message>.makeNode(message, thread, mark: BatchProbe.noMark, envelope)
                 : ActorRef<Message>.makeNode(message, thread)
-            let relations = cell.require()
-            relations.stash = (relations.stash ?? NodeChain()).appending(node)
+            cell.require().stash.append(node)
         }
     }
 
@@ -30,15 +29,14 @@ extension Context {
     /// Receives the oldest stashed message next, if there is one, and keeps the others. Takes constant time.
     public func unstashFirst() {
         call { cell in
-            guard let relations = cell.relations, relations.stash != nil else { return }
-            let signal = UnstashSignal<Message>(cell).makeNode(ThreadState.current)
-            relations.sentAhead = (relations.sentAhead ?? NodeChain()).appending(signal)
+            guard let relations = cell.relations, !relations.stash.isEmpty else { return }
+            relations.sentAhead.append(UnstashSignal<Message>(cell).makeNode(ThreadState.current))
             incarnation.pointee.needsAttention = true
         }
     }
 
     /// The number of stashed messages.
-    public var stashCount: Int { call { $0.relations?.stash?.count ?? 0 } ?? 0 }
+    public var stashCount: Int { call { $0.relations?.stash.count ?? 0 } ?? 0 }
 }
 
 /// The stash was full.
@@ -66,10 +64,7 @@ private final class UnstashSignal<Message>: Signal {
     override var baggage: Baggage? { packed }
 
     override func makeMessage(at destination: UnsafeMutableRawPointer) -> Bool {
-        guard incarnation == cell.life.incarnation, let stash = cell.relations?.stash, let node = stash.first else {
-            return false
-        }
-        cell.require().stash = stash.droppingFirstMessage()
+        guard incarnation == cell.life.incarnation, let node = cell.relations?.stash.popFirst() else { return false }
         if node.pointee.hasEnvelope { packed = node.openEnvelope() }
         destination.initializeMemory(as: Message.self, to: node.payload.assumingMemoryBound(to: Message.self).move())
         NodePool.free(node, ThreadState.current)
@@ -78,41 +73,40 @@ private final class UnstashSignal<Message>: Signal {
 }
 
 struct NodeChain {
-    private(set) var first: NodePointer?
-    private(set) var last: NodePointer?
+    private var first: NodePointer?
+    private var last: NodePointer?
     /// Messages, excluding signals.
     private(set) var count = 0
 
     // Relaxed: only the chain's owner follows these links, under the scheduling right or a lock.
 
-    func appending(_ node: NodePointer) -> NodeChain {
-        var chain = self
-        if let last { last.pointee.next.store(node.address, ordering: .relaxed) } else { chain.first = node }
-        chain.last = node
-        if node.pointee.kind == .message { chain.count += 1 }
-        return chain
+    var isEmpty: Bool { first == nil }
+
+    mutating func append(_ node: NodePointer) {
+        if let last { last.pointee.next.store(node.address, ordering: .relaxed) } else { first = node }
+        last = node
+        if node.pointee.kind == .message { count += 1 }
     }
 
-    /// Nil if no node is left.
-    fileprivate func droppingFirstMessage() -> NodeChain? {
-        guard let first, first != last else { return nil }
-        return NodeChain(first: .at(first.pointee.next.load(ordering: .relaxed)), last: last, count: count - 1)
+    mutating func popFirst() -> NodePointer? {
+        guard let node = first else { return nil }
+        (first, last) = node == last ? (nil, nil) : (.at(node.pointee.next.load(ordering: .relaxed)), last)
+        if node.pointee.kind == .message { count -= 1 }
+        return node
     }
 
-    /// Passes each node to `body`, which may link it elsewhere.
-    func handOut(to body: (NodePointer) -> Void) {
-        var next = first
-        while let node = next {
-            next = node == last ? nil : NodePointer.at(node.pointee.next.load(ordering: .relaxed))
-            body(node)
-        }
+    /// Puts all nodes in front of `next`. Returns the first node of the joint list.
+    fileprivate mutating func prepend(to next: NodePointer) -> NodePointer {
+        defer { self = NodeChain() }
+        last?.pointee.next.store(next.address, ordering: .relaxed)
+        return first ?? next
     }
 }
 
 extension ActorCell {
     /// Takes effect after the current message, because the mailbox loop still uses the mailbox.
     fileprivate func unstash() {
-        guard relations?.stash != nil else { return }
+        guard relations?.stash.isEmpty == false else { return }
         require().unstashes = true
         incarnation.pointee.needsAttention = true
     }
@@ -121,31 +115,26 @@ extension ActorCell {
     func restoreStash() {
         guard let relations else { return }
         relations.unstashes = false
-        if let stash = relations.stash.take() { putInFront(stash) }
+        putInFront(&relations.stash)
     }
 
     /// Queues a self-send from `started` ahead of other messages. Returns false if these sends already fill the
     /// mailbox. All later ones, including signals, then go to the mailbox too, and so stay in order.
     func sendAhead(_ node: NodePointer) -> Bool {
         let relations = require()
-        let ahead = relations.sentAhead ?? NodeChain()
-        if let lane, ahead.count >= lane.capacity { return false }
-        relations.sentAhead = ahead.appending(node)
+        if let lane, relations.sentAhead.count >= lane.capacity { return false }
+        relations.sentAhead.append(node)
         incarnation.pointee.needsAttention = true
         return true
     }
 
     /// Like `restoreStash`, for the answers to asks that held the mailbox.
-    func restoreAnswers() { if let answers = relations?.heldAnswers.take() { putInFront(answers) } }
+    func restoreAnswers() { if let relations { putInFront(&relations.heldAnswers) } }
 
     /// Like `restoreStash`, for `CellRelations.sentAhead`.
-    func restoreSentAhead() {
-        if let ahead = relations?.sentAhead.take() { putInFront(ahead) }
-    }
+    func restoreSentAhead() { if let relations { putInFront(&relations.sentAhead) } }
 
-    private func putInFront(_ chain: NodeChain) {
-        guard let first = chain.first, let last = chain.last else { return }
-        last.pointee.next.store(header.pointee.head.unsafelyUnwrapped.address, ordering: .relaxed)
-        header.pointee.head = first
+    private func putInFront(_ chain: inout NodeChain) {
+        header.pointee.head = chain.prepend(to: header.pointee.head.unsafelyUnwrapped)
     }
 }

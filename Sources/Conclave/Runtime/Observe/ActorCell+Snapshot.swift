@@ -14,7 +14,7 @@ extension ActorCell {
         }
         let details = ActorSnapshot.Details(
             restartCount: relations?.restartCount ?? 0,
-            stashDepth: relations?.stash?.count ?? 0,
+            stashDepth: relations?.stash.count ?? 0,
             timerCount: relations?.timers.count ?? 0,
             watcherCount: relations.map { $0.listings.count + $0.watches.count } ?? 0,
             monitoring: relations?.monitoring.all.map(\.target.path) ?? [],
@@ -41,7 +41,7 @@ extension ActorCell {
     ) -> ActorSnapshot {
         ActorSnapshot(
             path: path,
-            label: name ?? "\(header.pointee.runtime)",
+            label: label,
             messageType: header.pointee.runtime.messageType,
             state: state,
             current: current,

@@ -20,16 +20,13 @@ private final class RelayedAsk<Value>: AskPromise, @unchecked Sendable {
         super.init(asking: root)
     }
 
-    override func conclude(_ outcome: AskOutcome, isAwaited: Bool) {
+    override func conclude(isAwaited: Bool) {
         cancelTimer()
         // The relay runs a user's `encode(to:)` or `description`. A trap there must end only the actor. The asker has
         // a timer of its own.
         conclave_leave_section()
         defer { conclave_enter_section() }
-        switch outcome {
-        case .success(let node): relay(.value(NodePool.take(Value.self, node)))
-        case .failure(let error): relay(.thrown(error))
-        }
+        do { relay(.value(NodePool.take(Value.self, try takeOutcome()))) } catch { relay(.thrown(error)) }
     }
 
     override func fail(_ error: AskError) {

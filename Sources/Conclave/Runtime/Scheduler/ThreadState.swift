@@ -72,10 +72,12 @@ struct ThreadState: ~Copyable {
     @usableFromInline var isExplored = false
     /// See `MemoryReturn.noteEndedActor`.
     var endedActors = 0
+    /// Differs between most threads that run at the same time.
+    let number = all.withLock { $0.count }
 
     init() {
         freeLists = .allocate(capacity: SizeClass.count)
-        freeLists.initialize(repeating: FreeList(), count: SizeClass.count)
+        for sizeClass in 0..<SizeClass.count { (freeLists + sizeClass).initialize(to: FreeList()) }
         releases.initialize(to: ReleaseQueue())
     }
 
@@ -124,9 +126,7 @@ struct ThreadState: ~Copyable {
         let address = UInt(bitPattern: state)
         all.withLock { _ = $0.remove(address) }
         state.leaveCode()  // the thread may be held
-        for sizeClass in 0..<SizeClass.count {
-            NodePool.drain(UInt32(sizeClass), state.pointee.freeLists + sizeClass)
-        }
+        for sizeClass in 0..<SizeClass.count { NodePool.drain(UInt32(sizeClass), state.pointee.freeLists[sizeClass]) }
         state.pointee.freeLists.deallocate()
         state.pointee.releases.deinitialize(count: 1).deallocate()
         conclave_set_thread_state(nil)

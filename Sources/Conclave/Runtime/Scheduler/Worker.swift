@@ -8,7 +8,7 @@ struct WorkerState: ~Copyable {
     /// The actor or job woken last. It runs next, so that a request and its reply need no other thread. 0 if empty.
     @usableFromInline let nextSlot = Atomic<UInt>(0)
     /// The number of batches begun. If it does not change, the thread is still in the same batch.
-    let batches = Atomic<UInt32>(0)
+    @usableFromInline let batches = Atomic<UInt32>(0)
     /// Whether the thread must check in with the scheduler after its batch: it may have been replaced.
     @usableFromInline let needsCheckIn = Atomic<Bool>(false)
     let runQueue = RunQueue()
@@ -16,6 +16,8 @@ struct WorkerState: ~Copyable {
     /// because changing a plain field is an access to the whole struct, which other threads read.
     let wakeCount = Atomic<Int>(0)
     let wakingBatch = Atomic<UInt32>(0)
+    /// The last batch that has given the actor in the next-slot a backlog. Atomic for the same reason.
+    @usableFromInline let floodingBatch = Atomic<UInt32>(0)
     /// The worker's scheduler. Not retained: a scheduler outlives its workers' threads.
     private let owner: Unmanaged<DispatchScheduler>
     @usableFromInline let schedulerID: UInt
@@ -46,9 +48,11 @@ extension UnsafeMutablePointer where Pointee == WorkerState {
 
     @inlinable
     func wakeNext(bits woken: UInt) {
-        // Releasing: a thief sees what we wrote before the wake-up. Only this thread fills the slot, so an empty slot
-        // stays empty until the store.
-        if pointee.nextSlot.load(ordering: .relaxed) == 0 {
+        // Relaxed: only this thread changes the two counts and fills the slot, so an empty slot stays empty.
+        if pointee.floodingBatch.load(ordering: .relaxed) == pointee.batches.load(ordering: .relaxed) {
+            queue(bits: woken)
+        } else if pointee.nextSlot.load(ordering: .relaxed) == 0 {
+            // Releasing: a thief sees what we wrote before the wake-up.
             pointee.nextSlot.store(woken, ordering: .releasing)
         } else {
             displaceNext(by: woken)
@@ -81,6 +85,7 @@ extension UnsafeMutablePointer where Pointee == WorkerState {
     }
 
     /// Adds an item to the end of the run queue and wakes an idle worker. Called by the worker's own thread.
+    @usableFromInline
     func queue(bits: UInt) {
         // A stack overflow here would lose the item, because no other thread knows about it yet.
         conclave_enter_section()
@@ -96,6 +101,18 @@ extension UnsafeMutablePointer where Pointee == WorkerState {
         let isFirst = batch != pointee.wakingBatch.load(ordering: .relaxed)
         if isFirst { pointee.wakingBatch.store(batch, ordering: .relaxed) }
         pointee.wakeCount.store(isFirst ? 1 : pointee.wakeCount.load(ordering: .relaxed) &+ 1, ordering: .relaxed)
+    }
+
+    /// Lets other workers run `header`'s actor, which has a backlog, if it waits in the next-slot. For the rest of this
+    /// batch, woken actors avoid that slot. Called by the worker's own thread.
+    @usableFromInline
+    func noteBacklog(of header: CellPointer) {
+        // Relaxed: only this thread fills the slot.
+        guard pointee.nextSlot.load(ordering: .relaxed) == UInt(bitPattern: header) else { return }
+        pointee.floodingBatch.store(pointee.batches.load(ordering: .relaxed), ordering: .relaxed)
+        conclave_enter_section()  // see `queue`
+        defer { conclave_leave_section() }
+        if let next = rescueNext() { wakeNext(bits: next.bits) }
     }
 
     /// Whether the current batch has woken enough actors that it should end and let them run.

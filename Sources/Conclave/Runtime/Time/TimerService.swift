@@ -1,10 +1,13 @@
+internal import Synchronization
+
 /// All timers of a system, in one heap with one alarm.
+///
+/// The timeout of an ask first waits in a shard of `recent`, and moves to the heap whenever timers are due. A thread
+/// that needs both locks takes that of the shard first.
 @usableFromInline
 final class TimerService: Sendable {
-    private struct State: ~Copyable {
+    private struct State {
         var heap = TimerHeap()
-        var recent = RecentTimers()
-        var isReleased = false
         var alarm: UInt64?
         /// Made once and kept. Without a weak reference, the leak sanitizer reports the service's side table.
         var handler: (@Sendable () -> Void)?
@@ -19,18 +22,15 @@ final class TimerService: Sendable {
             alarm = deadline
             return true
         }
-
-        mutating func takeDue(at now: UInt64) -> [TimerEntry] {
-            recent.moveAll(to: &heap)
-            var due: [TimerEntry] = []
-            while let entry = heap.popDue(at: now) { due.append(entry) }
-            alarm = heap.nextDeadline
-            return due
-        }
     }
 
     let source: any TimeSource
     private let state = Guarded(State())
+    private let recent: Shards<Guarded<RecentTimers>>
+    /// The alarm rings no later than this. Relaxed, like `isReleased`: `takeDue` empties the shards after both have
+    /// changed. So either it finds a new timeout, or `addTimeout` sees the change.
+    private let latestAlarm = Atomic<UInt64>(.max)
+    private let isReleased = Atomic(false)
 
     /// Whether `source` is the monotonic clock.
     let isReal: Bool
@@ -38,27 +38,19 @@ final class TimerService: Sendable {
     init(source: any TimeSource) {
         self.source = source
         isReal = source is DispatchTimeSource
+        recent = Shards(count: isReal ? ThreadState.shardCount : 1) { Guarded(RecentTimers()) }
     }
 
     var now: UInt64 { isReal ? MonotonicClock.now : source.now }
-    /// Timers that have neither fired nor been cancelled.
-    var count: Int { state.withLock { $0.heap.count + $0.recent.count } }
 
-    /// The same timers, in no order.
+    /// Timers that have neither fired nor been cancelled, in no order.
     var all: [TimerEntry] {
-        state.withLock { state in
-            state.recent.moveAll(to: &state.heap)
-            return state.heap.entries
-        }
+        emptyShards()
+        return state.withLock { $0.heap.entries }
     }
 
     /// The time after `delay`. A negative delay counts as 0.
     func deadline(after delay: Duration) -> UInt64 { now.addingWithoutOverflow(delay.nanoseconds) }
-
-    /// Nil if the timer was never added.
-    func deadline(of entry: TimerEntry) -> UInt64? {
-        state.withLock { _ in entry.deadline == 0 ? nil : entry.deadline }
-    }
 
     func add(_ entry: TimerEntry, deadline: UInt64) {
         let isEarliest = state.withLock { state in
@@ -68,20 +60,45 @@ final class TimerService: Sendable {
         if isEarliest { rearm() }
     }
 
-    /// Like `add`, for a timer that will probably be cancelled. Returns false if `release` has run already.
-    @discardableResult
-    func addTimeout(_ entry: TimerEntry, deadline: UInt64) -> Bool {
-        let (isEarliest, isReleased) = state.withLock { state in
-            state.recent.insert(entry, deadline: deadline, overflowingInto: &state.heap)
-            return (state.advanceAlarm(to: deadline), state.isReleased)
-        }
-        if isEarliest { rearm() }
-        return !isReleased
-    }
-
     /// Returns false if the timer has already fired or been cancelled.
     @discardableResult
-    func cancel(_ entry: TimerEntry) -> Bool { state.withLock { $0.recent.remove(entry) || $0.heap.remove(entry) } }
+    func cancel(_ entry: TimerEntry) -> Bool { state.withLock { $0.heap.remove(entry) } }
+
+    // MARK: Timeouts
+
+    /// The shard for a new timeout. In a simulation, the order of timers must not depend on the calling thread.
+    var shardOfCaller: UInt8 { isReal ? UInt8(ThreadState.current.shard) : 0 }
+
+    /// Like `add`, for a timer that will probably be cancelled. Returns false if `release` has run already.
+    @discardableResult
+    func addTimeout(_ entry: TimerEntry, deadline: UInt64, in shard: UInt8) -> Bool {
+        recent[Int(shard)].pointee.withLock { $0.insert(entry, deadline: deadline) { moveToHeap($0) } }
+        if deadline <= latestAlarm.load(ordering: .relaxed) {
+            let isEarliest = state.withLock { state in
+                latestAlarm.store(deadline, ordering: .relaxed)
+                return state.advanceAlarm(to: deadline)
+            }
+            if isEarliest { rearm() }
+        }
+        return !isReleased.load(ordering: .relaxed)
+    }
+
+    func cancelTimeout(_ entry: TimerEntry, in shard: UInt8) {
+        if !recent[Int(shard)].pointee.withLock({ $0.remove(entry) }) { cancel(entry) }
+    }
+
+    /// Nil if the timeout was never added.
+    func deadline(of entry: TimerEntry, in shard: UInt8) -> UInt64? {
+        recent[Int(shard)].pointee.withLock { _ in entry.deadline == 0 ? nil : entry.deadline }
+    }
+
+    private func moveToHeap(_ entry: TimerEntry) { state.withLock { $0.heap.insert(entry, deadline: entry.deadline) } }
+
+    private func emptyShards() {
+        for shard in 0..<recent.count { recent[shard].pointee.withLock { $0.moveAll(to: moveToHeap) } }
+    }
+
+    // MARK: Firing
 
     /// Like `release`, but also waits for timers that are firing, so that no timer is retained afterwards.
     func shutdown() async {
@@ -98,13 +115,13 @@ final class TimerService: Sendable {
     /// Fires all remaining timers early and stops the clock. Called when no actor is left. The remaining timers are
     /// timeouts of asks whose tokens are held outside the system. Their askers must not wait forever.
     func release() {
-        var left: [TimerEntry] = []
+        isReleased.store(true, ordering: .relaxed)
         state.withLock { state in
-            left = state.takeDue(at: .max)
-            state.isReleased = true
+            state.alarm = nil
             source.setAlarm(at: nil) {}
         }
-        for entry in left { entry.fire() }
+        for entry in takeDue(at: .max) { entry.fire() }
+        rearm()  // for a timer that was added meanwhile
     }
 
     /// Sets the alarm from the state. Under the lock, so that two threads cannot set it in the wrong order.
@@ -118,6 +135,7 @@ final class TimerService: Sendable {
     }
 
     private func fireDue() {
+        state.withLock { $0.firing += 1 }
         fireEntries()
         rearm()
         let waiters = state.withLock { state in
@@ -128,11 +146,19 @@ final class TimerService: Sendable {
     }
 
     /// A function of its own, so that the entries are released before `firing` falls.
-    private func fireEntries() {
-        let due = state.withLock { state in
-            state.firing += 1
-            return state.takeDue(at: source.now)
+    private func fireEntries() { for entry in takeDue(at: source.now) { entry.fire() } }
+
+    private func takeDue(at now: UInt64) -> [TimerEntry] {
+        state.withLock { state in
+            state.alarm = nil
+            latestAlarm.store(.max, ordering: .relaxed)
         }
-        for entry in due { entry.fire() }
+        emptyShards()
+        return state.withLock { state in
+            var due: [TimerEntry] = []
+            while let entry = state.heap.popDue(at: now) { due.append(entry) }
+            if let next = state.heap.nextDeadline { _ = state.advanceAlarm(to: next) }
+            return due
+        }
     }
 }

@@ -1,0 +1,49 @@
+internal import Synchronization
+
+/// Values on separate cache lines, so that threads can use them without contention. Any thread may use any of them.
+struct Shards<Value: ~Copyable & Sendable>: ~Copyable, @unchecked Sendable {
+    // SAFETY: `memory` is constant, and so are the values, which are `Sendable`.
+    private let memory: UnsafeMutableRawPointer
+    let count: Int
+
+    /// Bytes from one value to the next: two cache lines, since processors fetch them in pairs.
+    private static var stride: Int { 128 }
+
+    init(count: Int = ThreadState.shardCount, _ make: () -> Value) {
+        precondition(MemoryLayout<Value>.size <= Self.stride, "a shard must fit into two cache lines")
+        self.count = count
+        memory = .allocate(byteCount: count * Self.stride, alignment: Self.stride)
+        for index in 0..<count { (memory + index * Self.stride).initializeMemory(as: Value.self, to: make()) }
+    }
+
+    deinit {
+        for index in 0..<count { self[index].deinitialize(count: 1) }
+        memory.deallocate()
+    }
+
+    subscript(index: Int) -> UnsafeMutablePointer<Value> {
+        (memory + index * Self.stride).assumingMemoryBound(to: Value.self)
+    }
+}
+
+extension ThreadState {
+    /// Eight for workers, and eight for other threads.
+    static var shardCount: Int { 16 }
+}
+
+extension UnsafeMutablePointer where Pointee == ThreadState {
+    var shard: Int { pointee.worker.map { $0.pointee.index & 7 } ?? 8 + pointee.number & 7 }
+}
+
+/// A counter that threads update on separate cache lines.
+struct ShardedCount: ~Copyable, Sendable {
+    private let shards = Shards { Atomic<Int>(0) }
+
+    /// Relaxed: no other data depends on the count.
+    func add(_ difference: Int, _ thread: ThreadPointer) {
+        shards[thread.shard].pointee.wrappingAdd(difference, ordering: .relaxed)
+    }
+
+    /// Exact only while no thread calls `add`.
+    var sum: Int { (0..<shards.count).reduce(0) { $0 &+ shards[$1].pointee.load(ordering: .relaxed) } }
+}
