@@ -245,8 +245,13 @@ let package = Package(
             dependencies: ["ConclaveCommand", "ConclavePlantedBugs", "ConclaveRaft", "RaftCore"],
             path: "Tests/Programs/PlantedConclave"
         ),
-        // Test size settings, and random numbers whose seed is printed.
-        .target(name: "ConclaveTestSupport", dependencies: ["ConclaveSeededRandom"], path: "Tests/TestSupport"),
+        .target(name: "StepCounter", path: "Tests/StepCounter"),
+        // Test size settings, counts of steps, and random numbers whose seed is printed.
+        .target(
+            name: "ConclaveTestSupport",
+            dependencies: ["ConclaveSeededRandom", "StepCounter"],
+            path: "Tests/TestSupport"
+        ),
         // Scripted scenarios for the Raft core.
         .target(
             name: "RaftScenario",
@@ -331,7 +336,7 @@ let package = Package(
     swiftLanguageModes: [.v6]
 )
 
-let writtenInC = ["ConclavePageAssets", "ConclavePlatform", "ConclaveSimulationPlatform"]
+let writtenInC = ["ConclavePageAssets", "ConclavePlatform", "ConclaveSimulationPlatform", "StepCounter"]
 for target in package.targets where !writtenInC.contains(target.name) {
     target.swiftSettings =
         (target.swiftSettings ?? []) + [

@@ -3,32 +3,77 @@ import Testing
 
 @testable import Conclave
 
-/// The cost of an operation on one actor must not grow with the number of related actors.
-@Suite(.serialized, .timeLimit(.minutes(3))) struct CostTests {
-    /// Runs `work`, which checks its results, for eight times `count` objects.
-    ///
-    /// With `CONCLAVE_MEASURE=1`, compares its time with that for `count` objects. Quadratic work takes 64 times as
-    /// long, linear work 8 times. The best of several ratios counts, because other programs may use the machine.
-    private func expectLinear(
-        _ count: Int = 1_000,
-        _ location: SourceLocation = #_sourceLocation,
-        _ work: (Int) async throws -> Void
-    ) async throws {
-        guard TestSettings.measures else { return try await work(8 * count) }
-        var ratios: [Double] = []
-        while ratios.count < 5 {
-            let few = try await ContinuousClock().measure { try await work(count) }
-            let many = try await ContinuousClock().measure { try await work(8 * count) }
-            ratios.append(many / few)
-            if many / few < 24 { return }
+/// The cost of an operation on one actor must not grow with the number of related actors or messages.
+///
+/// These tests count steps and read no clock. `Steps` lists the work that they cannot see.
+@Suite(.timeLimit(.minutes(3)), .enabled(if: Steps.areCounted, "this build or system cannot count steps"))
+struct CostTests {
+    private static let sizes = (few: 200, many: 1_600)
+    /// Linear work grows 8 times, and quadratic work 64 times. The margin is for heaps, binary searches and
+    /// the collisions in hash tables, which differ in each process.
+    private static let growthLimit = 10.0
+
+    /// How many times as many steps `work` takes for eight times as many objects.
+    private func growth(_ work: (SteppedWorld, Int) throws -> Void) async throws -> Double {
+        func steps(_ count: Int) async throws -> Double {
+            let world = SteppedWorld(restartIntensity: RestartIntensity(count + 1, per: .seconds(5)))
+            let steps = try Steps.count { try work(world, count) }
+            await world.shutdown()
+            return Double(steps)
         }
-        Issue.record("eight times as many took \(ratios) times as long", sourceLocation: location)
+        // The first run also pays for what the runtime sets up once.
+        _ = try await steps(Self.sizes.few)
+        let few = try await steps(Self.sizes.few)
+        try #require(few >= Double(Self.sizes.few), "the counter does not see this work")
+        return try await steps(Self.sizes.many) / few
+    }
+
+    private func expectLinear(
+        _ location: SourceLocation = #_sourceLocation,
+        _ work: (SteppedWorld, Int) throws -> Void
+    ) async throws {
+        let growth = try await growth(work)
+        #expect(growth < Self.growthLimit, sourceLocation: location)
+    }
+
+    @Test("the counter accepts a linear loop")
+    func linearLoop() async throws {
+        try await expectLinear { _, count in
+            let objects = (0..<count).map { _ in Counter() }
+            for object in objects { object.up() }
+        }
+    }
+
+    @Test("the counter refuses a search of an array for each of its elements")
+    func quadraticSearch() async throws {
+        let ofObjects = try await growth { _, count in
+            let objects = (0..<count).map { _ in Counter() }
+            for object in objects { _ = objects.firstIndex { $0 === object } }
+        }
+        let ofNumbers = try await growth { _, count in
+            let numbers = Array(0..<count)
+            for number in numbers { _ = numbers.firstIndex(of: number) }
+        }
+        #expect(ofObjects > 4 * Self.growthLimit)
+        #expect(ofNumbers > 4 * Self.growthLimit)
+    }
+
+    @Test("the counter refuses a copy of an array for each of its elements")
+    func quadraticCopy() async throws {
+        let growth = try await growth { _, count in
+            var numbers = Array(0..<count)
+            for index in 0..<count {
+                let before = numbers
+                numbers[index] = 0
+                withExtendedLifetime(before) {}
+            }
+        }
+        #expect(growth > 4 * Self.growthLimit)
     }
 
     @Test("timers of one actor that fire together")
     func timers() async throws {
-        try await expectLinear { count in
-            let world = SteppedWorld()
+        try await expectLinear { world, count in
             let actor = try world.system.spawn { Puppet() }
             let journal = Journal<Int>()
             actor.act { context in
@@ -37,14 +82,12 @@ import Testing
             world.settle()
             world.advance(by: .seconds(1))
             #expect(journal.count == count)
-            await world.shutdown()
         }
     }
 
     @Test("timers of one actor that are cancelled, in any order")
     func cancelledTimers() async throws {
-        try await expectLinear { count in
-            let world = SteppedWorld()
+        try await expectLinear { world, count in
             try world.system.spawn { Puppet() }.act { context in
                 let timers = (0..<count).map { _ in context.after(.seconds(1), send: .note("late")) }
                 for offset in 0..<7 {
@@ -53,14 +96,12 @@ import Testing
             }
             world.settle()
             #expect(world.system.liveTimerCount == 0)
-            await world.shutdown()
         }
     }
 
     @Test("monitored actors that end")
     func monitors() async throws {
-        try await expectLinear { count in
-            let world = SteppedWorld()
+        try await expectLinear { world, count in
             let journal = Journal<String>()
             let watcher = try world.system.spawn { Puppet(journal) }
             // Each has 50 monitors. The cost of more actors would hide that of the monitors.
@@ -72,14 +113,12 @@ import Testing
             for other in others { other.stop() }
             world.settle()
             #expect(journal.count == count)
-            await world.shutdown()
         }
     }
 
     @Test("monitors of one actor whose watchers end")
     func watchers() async throws {
-        try await expectLinear { count in
-            let world = SteppedWorld()
+        try await expectLinear { world, count in
             let target = try world.system.spawn { Puppet() }
             let ends = Counter()
             let watchers = try (0..<count).map { _ in try world.system.spawn { Puppet(stopping: { _, _ in ends.up() }) }
@@ -89,14 +128,12 @@ import Testing
             for watcher in watchers { watcher.stop() }
             world.settle()
             #expect(ends.value == count)
-            await world.shutdown()
         }
     }
 
     @Test("links of one actor, made, taken back and ended")
     func links() async throws {
-        try await expectLinear { count in
-            let world = SteppedWorld()
+        try await expectLinear { world, count in
             let journal = Journal<String>()
             let hub = try world.system.spawn {
                 Puppet(journal, starting: { $0.trapExits { .note("\($0.reason)") } })
@@ -110,14 +147,12 @@ import Testing
             for other in others { other.stop() }
             world.settle()
             #expect(journal.count == count - count / 2)
-            await world.shutdown()
         }
     }
 
     @Test("a group restart")
     func groupRestart() async throws {
-        try await expectLinear { count in
-            let world = SteppedWorld()
+        try await expectLinear { world, count in
             let starts = Counter()
             let parent = try world.system.spawn { Puppet(starting: { $0.supervise(.oneForAll) }) }
             parent.act { context in
@@ -133,14 +168,12 @@ import Testing
             world.settle()
             world.advance(by: .seconds(1))
             #expect(starts.value == 2 * count)
-            await world.shutdown()
         }
     }
 
     @Test("children of a group that all fail at once")
     func groupFailure() async throws {
-        try await expectLinear { count in
-            let world = SteppedWorld()
+        try await expectLinear { world, count in
             let starts = Counter()
             let parent = try world.system.spawn { Puppet(starting: { $0.supervise(.oneForAll) }) }
             parent.act { context in
@@ -151,16 +184,18 @@ import Testing
             }
             world.settle()
             #expect(starts.value == 2 * count)
-            await world.shutdown()
         }
     }
 
     @Test("significant children that end, where the last one ends the parent")
     func significantChildren() async throws {
-        try await expectLinear { count in
-            let world = SteppedWorld()
+        try await expectLinear { world, count in
+            let ends = Counter()
             let parent = try world.system.spawn {
-                Puppet(starting: { $0.supervise(.oneForOne, autoShutdown: .allSignificant) })
+                Puppet(
+                    starting: { $0.supervise(.oneForOne, autoShutdown: .allSignificant) },
+                    stopping: { _, _ in ends.up() }
+                )
             }
             parent.act { context in
                 for _ in 0..<count {
@@ -168,15 +203,13 @@ import Testing
                 }
             }
             world.settle()
-            #expect(try "\(await parent.terminated())" == "noProcess")
-            await world.shutdown()
+            #expect(ends.value == 1)
         }
     }
 
     @Test("joining, reading and leaving a group")
     func groups() async throws {
-        try await expectLinear(2_000) { count in
-            let world = SteppedWorld()
+        try await expectLinear { world, count in
             let actors = try (0..<count).map { _ in try world.system.spawn { Puppet() } }
             let group = Group<Puppet.Message>()
             for actor in actors { group.join(actor) }
@@ -184,26 +217,27 @@ import Testing
             for actor in actors { actor.stop() }
             world.settle()
             #expect(group.count == 0)
-            await world.shutdown()
         }
     }
 
     @Test("a change to a large list copies a small part of it, even while it is read")
-    func orderedEntries() async throws {
-        let objects = (0..<40_000).map { _ in Counter() }
+    func orderedEntries() {
+        let count = 8_000
+        let objects = (0..<count).map { _ in Counter() }
         var entries = OrderedEntries<Int>()
         for (index, object) in objects.enumerated() { _ = entries.set(index, for: ObjectIdentifier(object)) }
-        // 40,000 changes of a list of 40,000 that is being read. Copies of the whole list would take 1.6 billion steps.
-        for (index, object) in objects.enumerated() {
-            let before = entries.all
-            if index % 2 == 0 {
-                #expect(entries.remove(ObjectIdentifier(object)) == index)
-            } else {
-                #expect(entries.set(-index, for: ObjectIdentifier(object)) == index)
+        var replaced: [Int?] = []
+        let steps = Steps.count {
+            for (index, object) in objects.enumerated() {
+                let (before, id) = (entries.all, ObjectIdentifier(object))
+                replaced.append(index % 2 == 0 ? entries.remove(id) : entries.set(-index, for: id))
+                withExtendedLifetime(before) {}
             }
-            withExtendedLifetime(before) {}
         }
-        #expect(entries.count == 20_000)
+        // A copy of the whole list takes one step for each entry, and at least half of the entries remain.
+        #expect(steps / count < count / 8)
+        #expect(replaced == Array(0..<count))
+        #expect(entries.count == count / 2)
         #expect(Array(entries.all.prefix(3)) == [-1, -3, -5])
         #expect(entries[ObjectIdentifier(objects[3])] == -3)
         #expect(entries[ObjectIdentifier(objects[2])] == nil)
@@ -211,8 +245,7 @@ import Testing
 
     @Test("one actor on many lists")
     func lists() async throws {
-        try await expectLinear { count in
-            let world = SteppedWorld()
+        try await expectLinear { world, count in
             let actor = try world.system.spawn { Puppet() }
             let topics = (0..<count).map { _ in Topic<Int>() }
             for topic in topics { topic.subscribe(actor) { _ in nil } }
@@ -226,19 +259,56 @@ import Testing
             world.settle()
             #expect(topics.allSatisfy { $0.subscriberCount == 0 })
             #expect(world.system.registry.names.isEmpty)
-            await world.shutdown()
         }
     }
 
     @Test("children of one parent that fail again and again")
     func restarts() async throws {
-        try await expectLinear { count in
-            let world = SteppedWorld(restartIntensity: RestartIntensity(20_000, per: .seconds(5)))
+        try await expectLinear { world, count in
             let actor = try world.system.spawn(options: .permanent) { Puppet() }
             for _ in 0..<count { actor.act { _ in throw Planned() } }
             world.settle()
             #expect(world.system.counts.restarts == count)
-            await world.shutdown()
+        }
+    }
+
+    // The next two tests notice if waiting messages are received, copied or collected again for each answer. They do
+    // not notice a bare walk along their nodes.
+
+    @Test(
+        "an actor that holds its mailbox for each answer while many messages wait",
+        arguments: [Mailbox.unbounded, .bounded(10_000, overflow: .rejectNewest)]
+    )
+    func heldMailbox(mailbox: Mailbox) async throws {
+        try await expectLinear { world, count in
+            let journal = Journal<String>()
+            let target = try world.system.spawn { Puppet() }
+            let actor = try world.system.spawn(options: SpawnOptions(mailbox: mailbox)) { Puppet(journal) }
+            for _ in 0..<count {
+                actor.act { $0.ask(target, holdingMailbox: true, { .count($0) }, { .note(describe($0)) }) }
+            }
+            world.settle()
+            #expect(journal.entries == (1...count).map { "\($0)" })
+        }
+    }
+
+    @Test("an actor that takes one of many stashed messages after each answer")
+    func unstashFirst() async throws {
+        try await expectLinear { world, count in
+            let journal = Journal<String>()
+            let target = try world.system.spawn { Puppet() }
+            let request: Puppet.Act = { context in
+                context.ask(target, { .count($0) }) { answer in
+                    journal.note(describe(answer))
+                    return .act { $0.unstashFirst() }
+                }
+            }
+            try world.system.spawn { Puppet() }.act { context in
+                for _ in 0..<count { try context.stash(.act(request), limit: count) }
+                context.unstashFirst()
+            }
+            world.settle()
+            #expect(journal.entries == (1...count).map { "\($0)" })
         }
     }
 }

@@ -1,0 +1,6 @@
+// Counts the work of each thread. Tests use it through `Steps`.
+
+#pragma once
+
+// The steps of the calling thread so far, or -1 if this build cannot count them.
+long step_counter_read(void);
