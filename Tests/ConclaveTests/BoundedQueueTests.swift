@@ -17,20 +17,24 @@ import Testing
         }
     }
 
-    @Test("dropping the oldest messages passes each signal only once")
-    func dropBehindSignals() {
+    @Test("dropping the oldest messages passes each signal only once", arguments: [true, false])
+    func dropBehindSignals(areSignalsFirst: Bool) {
         var queue = BoundedQueue(capacity: 1, overflow: .dropOldest)
-        for _ in 0..<50_000 { _ = queue.addSignal(numbered(.signal, 0)) }
-        _ = queue.add(numbered(.message, 0))
-        // Quadratic work would take minutes here.
-        for number in 1...50_000 {
+        let signals = (0..<5).map { _ in numbered(.signal, -1) }
+        if !areSignalsFirst { _ = queue.add(numbered(.message, 0)) }
+        for signal in signals { _ = queue.addSignal(signal) }
+        if areSignalsFirst { _ = queue.add(numbered(.message, 0)) }
+        for number in 1...10 {
+            // The queue has passed all signals by now. If it reads one again, it drops that one as the oldest message.
+            if number == 3 { for signal in signals { signal.pointee.kind = .message } }
             guard case .displaced(let oldest) = queue.add(numbered(.message, number)) else {
                 Issue.record("message \(number) displaced nothing")
                 break
             }
             #expect(content(of: oldest) == number - 1)
-            NodePool.free(oldest, ThreadState.current)
+            if !signals.contains(oldest) { NodePool.free(oldest, ThreadState.current) }
         }
+        for signal in signals { signal.pointee.kind = .signal }
         while let node = queue.take().node { NodePool.free(node, ThreadState.current) }
     }
 }

@@ -1,4 +1,5 @@
 import ConclaveKeyValue
+import ConclaveTestSupport
 import Testing
 
 @Suite("Commands from bytes")
@@ -119,8 +120,13 @@ struct RESPLimitsTests {
         #expect(Conversation("*2\r\n$3\r\nSET\r\n$1073741824\r\n").failure == .invalidBulkLength)
         #expect(Conversation("*1073741824\r\n").failure == .invalidMultibulkLength)
         var parser = RESPParser()
-        parser.append(Array("*1000000\r\n$16777216\r\n".utf8))
-        #expect(try parser.next()?.arguments == nil)
+        var arguments: [[UInt8]]?
+        let steps = try Steps.count {
+            parser.append(Array("*1000000\r\n$16777216\r\n".utf8))
+            arguments = try parser.next()?.arguments
+        }
+        // Room for either of the announced lengths would take at least 500,000 steps.
+        #expect(arguments == nil && steps < 10_000)
         #expect(parser.unusedCount == 21)
     }
 
