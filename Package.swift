@@ -14,6 +14,7 @@ let package = Package(
         .library(name: "ConclaveActorSimulation", targets: ["ConclaveActorSimulation"]),
         .library(name: "ConclaveSimulation", targets: ["ConclaveSimulation"]),
         .executable(name: "conclave", targets: ["ConclaveMain"]),
+        .executable(name: "conclave-store", targets: ["ConclaveStoreMain"]),
         .executable(name: "actor-bench", targets: ["ConclaveActorBench"]),
         .executable(name: "savina", targets: ["ConclaveSavina"]),
         .executable(name: "demo-bank", targets: ["ConclaveBankDemo"]),
@@ -153,13 +154,14 @@ let package = Package(
         .target(
             name: "ConclaveCommand",
             dependencies: [
-                "ConclaveAdmin", "ConclaveCluster", "ConclaveHTTP", "ConclaveInspector", "ConclaveKeyValue",
-                "ConclaveLauncher", "ConclaveNet", "ConclaveProgram", "ConclaveRaft", "ConclaveRaftLog",
-                "ConclaveSimulation", "ConclaveSimulator", "ConclaveStoreNode", "ConclaveText", "ConclaveTorture",
-                "RaftCore",
+                "ConclaveAdmin", "ConclaveCluster", "ConclaveHTTP", "ConclaveInspector", "ConclaveLauncher",
+                "ConclaveNet", "ConclaveProgram", "ConclaveRaft", "ConclaveSimulation", "ConclaveSimulator",
+                "ConclaveStoreNode", "ConclaveText", "ConclaveTorture",
             ]
         ),
         .executableTarget(name: "ConclaveMain", dependencies: ["ConclaveCommand"]),
+        // Only the verbs of the store. The README's first command waits for all that this target depends on.
+        .executableTarget(name: "ConclaveStoreMain", dependencies: ["ConclaveLauncher"]),
 
         .executableTarget(name: "ConclaveActorBench", dependencies: ["Conclave"], path: "Demos/ActorBench"),
         .executableTarget(name: "ConclaveSavina", dependencies: ["Conclave"], path: "Demos/Savina"),

@@ -32,10 +32,13 @@ package func runCluster(_ options: ClusterOptions) async throws -> ExitCode {
         for id in directory.serversWithoutData {
             let server = plan.servers[id - 1]
             plan.servers[id - 1].joins = present?.clientPort
+            let target = plan.adminOptions(port: present?.clientPort ?? server.clientPort)
             StandardStreams.writeError(
                 """
-                server \(id) has no data in \(server.directory) and waits to be added again: 'conclave remove \(id)' if it is \
-                still a member, then 'conclave add \(id) \(plan.peerAddress(of: server))'
+                server \(id) has no data in \(server.directory) and waits to be added again. Skip the first command if \
+                it is no longer a member:
+                  \(ProgramFile.typed) remove \(id)\(target)
+                  \(ProgramFile.typed) add \(id) \(plan.peerAddress(of: server))\(target)
 
                 """
             )

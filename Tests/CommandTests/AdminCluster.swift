@@ -10,6 +10,7 @@ import Synchronization
 
 @testable import ConclaveAdmin
 @testable import ConclaveCommand
+@testable import ConclaveLauncher
 @testable import ConclaveProgram
 
 /// Servers as `conclave node` runs them, but in this process, with logs in memory and on free ports.

@@ -45,20 +45,23 @@ struct CommandLineTests {
                     ClientOptions(host: "::1", port: 7002, resp3: true, command: ["SET", "a", "--port", "-1"])
                 )
             ),
-            (
-                ["sim", "--planted", "--scenarios", "there"],
-                .simulate(SimulateOptions(plantsBugs: true, scenarioDirectory: "there"))
-            ),
-            (["sim", "--workload", "actors"], .simulate(SimulateOptions(workload: .actors))),
-            (
-                ["sim", "--workload", "durable", "--plan", "p"],
-                .simulate(SimulateOptions(workload: .durable, plan: "p"))
-            ),
             (["client", "--", "-x"], .client(ClientOptions(command: ["-x"]))),
         ] as [([String], CommandLineRequest)]
     )
     func readsVerbs(arguments: [String], expected: CommandLineRequest) throws {
         #expect(try CommandLineRequest(arguments: arguments) == expected)
+    }
+
+    @Test(
+        "the options of sim are parsed",
+        arguments: [
+            (["--planted", "--scenarios", "there"], SimulateOptions(plantsBugs: true, scenarioDirectory: "there")),
+            (["--workload", "actors"], SimulateOptions(workload: .actors)),
+            (["--workload", "durable", "--plan", "p"], SimulateOptions(workload: .durable, plan: "p")),
+        ]
+    )
+    func readsSimulation(arguments: [String], expected: SimulateOptions) throws {
+        #expect(try ParsedArguments(["sim"] + arguments) == .tool(.simulate(expected)))
     }
 
     @Test("a server's options are parsed and its peers sorted")
@@ -134,7 +137,7 @@ struct CommandLineTests {
     )
     func refuses(line: String, expected: String) {
         let error = #expect(throws: UsageError.self) {
-            try CommandLineRequest(arguments: line.split(separator: " ").map(String.init))
+            try ParsedArguments(line.split(separator: " ").map(String.init))
         }
         let text = error?.description ?? ""
         #expect(text.contains(expected))
@@ -205,7 +208,7 @@ struct CommandLineTests {
                 return Int.random(in: 0..<10, using: &generator) == 0 ? scrambled(word, using: &generator) : word
             }
             do throws(UsageError) {
-                _ = try CommandLineRequest(arguments: arguments)
+                _ = try ParsedArguments(arguments)
                 understood += 1
             } catch {
                 #expect(!error.message.isEmpty, "\(arguments)")

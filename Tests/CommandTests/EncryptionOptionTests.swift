@@ -92,7 +92,7 @@ import Testing
 
     @Test("the command that repeats a torture run keeps its encryption")
     func torture() throws {
-        guard case .torture(let options) = try parse("torture --encryption required") else {
+        guard case .tool(.torture(let options)) = try ParsedArguments(["torture", "--encryption", "required"]) else {
             Issue.record("not a torture run")
             return
         }

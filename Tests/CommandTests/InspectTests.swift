@@ -6,6 +6,7 @@ import SocketTestSupport
 import Testing
 
 @testable import ConclaveCommand
+@testable import ConclaveLauncher
 
 @Suite("conclave inspect")
 struct InspectTests {

@@ -4,6 +4,7 @@ import RaftCore
 import Testing
 
 @testable import ConclaveCommand
+@testable import ConclaveLauncher
 @testable import ConclaveProgram
 @testable import ConclaveStoreNode
 

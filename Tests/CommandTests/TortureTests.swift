@@ -7,6 +7,7 @@ import RaftCore
 import Testing
 
 @testable import ConclaveCommand
+@testable import ConclaveLauncher
 @testable import ConclaveProgram
 @testable import ConclaveStoreNode
 @testable import ConclaveTorture
@@ -35,7 +36,7 @@ struct TortureTests {
     func command(faults: [TortureKind]) throws {
         let options = TortureOptions(seconds: 9, nodes: 4, clients: 2, seed: 8, faults: faults)
         let words = options.command(seed: 8).split(separator: " ").dropFirst().map(String.init)
-        #expect(try CommandLineRequest(arguments: words) == .torture(options))
+        #expect(try ParsedArguments(words) == .tool(.torture(options)))
     }
 
     @Test("a fault excuses a gap only while it is active")

@@ -14,8 +14,10 @@ struct TypedOptionsTests {
     private static let node = "node --id 1 --client-port 9 --data d --peers"
 
     /// Splits at spaces, as a shell does. `~` is a space within quotes.
+    private func words(_ line: String) -> [String] { line.words.map { $0.replacing("~", with: " ") } }
+
     private func parse(_ line: String) throws(UsageError) -> CommandLineRequest {
-        try CommandLineRequest(arguments: line.words.map { $0.replacing("~", with: " ") })
+        try CommandLineRequest(arguments: words(line))
     }
 
     @Test(
@@ -37,7 +39,9 @@ struct TypedOptionsTests {
             ("torture --seconds 1.5m --faults Kill,~disk,", "torture --seconds 90 --faults kill,disk"),
         ]
     )
-    func same(typed: String, plain: String) throws { #expect(try parse(typed) == parse(plain)) }
+    func same(typed: String, plain: String) throws {
+        #expect(try ParsedArguments(words(typed)) == ParsedArguments(words(plain)))
+    }
 
     @Test(
         "an ambiguous value is refused",
@@ -48,7 +52,7 @@ struct TypedOptionsTests {
             "\(node) 1=[::1]:1 --password-file - --cluster-secret-file -",
         ]
     )
-    func refused(line: String) { #expect(throws: UsageError.self) { try parse(line) } }
+    func refused(line: String) { #expect(throws: UsageError.self) { try ParsedArguments(words(line)) } }
 
     @Test("a secret keeps its bytes, and a warning names what its author cannot see")
     func secrets() throws {
@@ -93,9 +97,16 @@ struct TypedOptionsTests {
         #expect(AdminTable(["errors"], [["a\r\nb"]]).text == "ERRORS\n" + #"a\r\nb"# + "\n")
     }
 
+    @Test("a suggested command quotes a path only if a shell needs that")
+    func suggestedPaths() {
+        #expect(shellWord("/src/my-copy/conclave") == "/src/my-copy/conclave")
+        #expect(shellWord("/Ann's files/conclave") == #"'/Ann'\''s files/conclave'"#)
+    }
+
     @Test("lost output changes the exit code of a verdict, but not of an unknown outcome")
     func lostOutput() throws {
         #expect(try parse("check h").codeWithoutOutput(insteadOf: .violation) == .ioError)
+        #expect(try parse("inspect retry 1").codeWithoutOutput(insteadOf: .unknownOutcome) == .unknownOutcome)
         #expect(try parse("client SET a b").codeWithoutOutput(insteadOf: .unknownOutcome) == .unknownOutcome)
     }
 }

@@ -1,4 +1,5 @@
 import ConclaveHTTP
+import ConclaveLauncher
 import ConclaveNet
 import ConclaveStoreNode
 
@@ -28,38 +29,6 @@ struct InspectOptions: Equatable {
     let isJob: Bool
     let after: String?
     let limit: Int?
-
-    static let specifications = [
-        OptionSpec(name: "--port", short: "-p", placeholder: "PORT", help: "the inspector's port (default 7080)"),
-        OptionSpec(name: "--host", placeholder: "HOST", help: "name or address to ask (default 127.0.0.1)"),
-        OptionSpec(name: "--password-file", placeholder: "FILE", help: "file with the inspector's password"),
-        OptionSpec(name: "--limit", placeholder: "N", help: "rows of a page, 1 to 1000 (default 100)"),
-        OptionSpec(name: "--after", placeholder: "NEXT", help: "continue a list; the previous page names NEXT"),
-        OptionSpec(name: "--job", help: "for keys and show: KIND is the kind of a job"),
-        OptionSpec(name: "--json", help: "print the inspector's JSON"),
-    ]
-
-    static let notes = """
-        Asks a program that has called Inspector.start. WHAT is one of:
-
-          (nothing)             a summary, and what needs you
-          actors [ID]           the supervision tree, or the part below one actor
-          cluster               servers, the leader and singletons
-          kinds                 the kinds of durable actors and jobs, and each server's share of the keys
-          keys KIND [PREFIX]    the keys of a kind
-          show KIND KEY         the state, timers and inbox of one key
-          set-aside             messages that failed too often
-          jobs                  jobs with three or more failed attempts
-          retry ID              put a message back into its inbox
-          discard ID            remove a message for good
-          retry KIND KEY        end a job's pause
-          cancel KIND KEY       cancel a job
-
-        The last four need 'allowsChanges: true'. Put -- before a key that begins with a dash.
-
-        Exit codes: 0 done, 1 refused, with the reason, 4 a change may or may not have been made, 69 no inspector
-        answers, or its server has no majority.
-        """
 
     init(_ arguments: ScannedArguments) throws(UsageError) {
         action = try Self.action(arguments.words)

@@ -25,7 +25,7 @@ struct ClusterDisplay {
     init(_ plan: ClusterPlan, options: ClusterOptions, output: LauncherOutput) {
         self.output = output
         style = options.json ? .json : (isatty(STDOUT_FILENO) == 1 ? .table : .lines)
-        introduction = Self.introduction(plan, options, program: CommandLine.arguments.first ?? "conclave")
+        introduction = Self.introduction(plan, options, program: ProgramFile.typed)
     }
 
     static func introduction(_ plan: ClusterPlan, _ options: ClusterOptions, program: String) -> String {

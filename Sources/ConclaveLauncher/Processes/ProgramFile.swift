@@ -30,6 +30,9 @@ package struct ProgramFile {
         path = candidates.first { Self.identity(of: $0) == original } ?? own
     }
 
+    /// The word that starts this program in a shell, for commands that the launcher suggests.
+    static var typed: String { shellWord(CommandLine.arguments.first ?? "conclave") }
+
     /// Whether the path now refers to a file other than the running one.
     var isReplaced: Bool { current != original }
 

@@ -1,7 +1,7 @@
-import ConclaveNet
+package import ConclaveNet
 import ConclaveText
 
-let portRange = 1...65535
+package let portRange = 1...65535
 
 func parseAddress(_ text: some StringProtocol, what: String, verb: Verb) throws(UsageError) -> HostAddress {
     let address: HostAddress
@@ -19,7 +19,7 @@ func parseAddress(_ text: some StringProtocol, what: String, verb: Verb) throws(
 
 extension ScannedArguments {
     /// A numeric host or a name, as an address with port 0. Nil if the option is not given.
-    func host(_ option: String) throws(UsageError) -> HostAddress? {
+    package func host(_ option: String) throws(UsageError) -> HostAddress? {
         guard let text = values[option] else { return nil }
         guard let host = HostAddress(host: text.trimmed, port: 0) else {
             throw UsageError(

@@ -1,8 +1,6 @@
-import ConclaveLauncher
 import ConclaveStoreNode
-import ConclaveTorture
 
-enum Verb: String, CaseIterable {
+package enum Verb: String, CaseIterable {
     case cluster
     case node
     case client
@@ -47,7 +45,7 @@ enum Verb: String, CaseIterable {
         }
     }
 
-    var usage: String {
+    package var usage: String {
         switch self {
         case .cluster: "conclave cluster [--nodes N] [--port PORT] [--data DIR] [options]"
         case .node:
@@ -76,11 +74,11 @@ enum Verb: String, CaseIterable {
         case .cluster: Self.clusterOptions + AccessOptions.specifications + ResourceOptions.specifications + [help]
         case .node: Self.nodeOptions + AccessOptions.specifications + ResourceOptions.specifications + [help]
         case .client: Self.clientOptions + [help]
-        case .sim: Self.simulateOptions + [help]
-        case .torture: TortureOptions.specifications + [help]
-        case .check: CheckOptions.specifications + [help]
+        case .sim: ToolVerbs.simulateOptions + [help]
+        case .torture: ToolVerbs.tortureOptions + [help]
+        case .check: ToolVerbs.checkOptions + [help]
         case .recover: Self.recoverOptions + [help]
-        case .inspect: InspectOptions.specifications + [help]
+        case .inspect: ToolVerbs.inspectOptions + [help]
         case .add: [OptionSpec(name: "--learner", help: "no vote until it is promoted")] + Self.adminOptions + [help]
         case .status:
             [OptionSpec(name: "--watch", help: "refresh every second, until Ctrl-C")] + Self.adminOptions + [help]
@@ -190,28 +188,6 @@ enum Verb: String, CaseIterable {
         ),
         OptionSpec(name: "--json", help: "print each event as a JSON object on one line"),
         OptionSpec(name: "--until-stdin-closes", help: "stop when standard input ends (for launchers)"),
-    ]
-
-    private static let simulateOptions = [
-        OptionSpec(name: "--seed", placeholder: "S", help: "the first seed (default 0)"),
-        OptionSpec(name: "--runs", placeholder: "N", help: "number of seeds (default 100); 0: until Ctrl-C"),
-        OptionSpec(name: "--minutes", placeholder: "M", help: "simulated minutes under faults in each run (default 1)"),
-        OptionSpec(name: "--nodes", short: "-n", placeholder: "N", help: "number of servers, 1 to 9 (default 3)"),
-        OptionSpec(name: "--profile", placeholder: "NAME", help: "which faults: calm, net, disk or all (default all)"),
-        OptionSpec(
-            name: "--workload",
-            placeholder: "NAME",
-            help: "store (default), register (Raft alone), actors or durable"
-        ),
-        OptionSpec(name: "--twice", help: "run each seed twice; fail if the steps differ"),
-        OptionSpec(name: "--plan", placeholder: "FILE", help: "use the faults in FILE instead of those of the seed"),
-        OptionSpec(name: "--scenario", placeholder: "FILE", help: "run the scenario of an earlier failure"),
-        OptionSpec(name: "--planted", help: "plant known bugs, and print how many seeds it takes to catch each"),
-        OptionSpec(
-            name: "--scenarios",
-            placeholder: "DIR",
-            help: "directory for the scenarios of planted bugs (default ./conclave-planted)"
-        ),
     ]
 
     private static let recoverOptions = [

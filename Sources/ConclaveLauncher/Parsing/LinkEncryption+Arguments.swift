@@ -1,4 +1,4 @@
-import ConclaveNet
+package import ConclaveNet
 import ConclaveText
 
 extension LinkEncryption {
@@ -8,7 +8,7 @@ extension LinkEncryption {
         help: "TLS between servers: off (default), preferred or required"
     )
 
-    init(_ arguments: ScannedArguments) throws(UsageError) {
+    package init(_ arguments: ScannedArguments) throws(UsageError) {
         let text = arguments.values[Self.specification.name] ?? "off"
         guard let mode = LinkEncryption(rawValue: text.trimmed.folded) else {
             throw UsageError(

@@ -1,7 +1,6 @@
 import ConclaveProgram
 import ConclaveStoreNode
 import ConclaveText
-import ConclaveTorture
 
 enum HelpText {
     static var overview: String {
@@ -36,9 +35,9 @@ enum HelpText {
         case .cluster: clusterNotes
         case .node: nodeNotes
         case .client: clientNotes
-        case .sim: simulateNotes
-        case .torture: TortureOptions.notes
-        case .check: CheckOptions.notes
+        case .sim: ToolVerbs.simulateNotes
+        case .torture: ToolVerbs.tortureNotes
+        case .check: ToolVerbs.checkNotes
         case .status, .health, .hash: questionNotes
         case .members: memberNotes
         case .add: addNotes
@@ -46,7 +45,7 @@ enum HelpText {
         case .remove, .promote, .demote, .transfer: orderNotes
         case .snapshot: snapshotNotes
         case .recover: recoverNotes
-        case .inspect: InspectOptions.notes
+        case .inspect: ToolVerbs.inspectNotes
         }
     }
 
@@ -157,34 +156,6 @@ enum HelpText {
 
         A connection that sends HTTP to the client port is closed, because a web page could otherwise run commands. This
         is logged at most once a minute.
-        """
-
-    private static let simulateNotes = """
-        Each seed simulates a cluster of real servers under virtual time. Clients read and write while the network and
-        the disks fail as the profile says. Then all faults are repaired, and a write must succeed. The clients'
-        histories must be linearizable. The same seed always takes the same steps, on any machine.
-
-        profiles: calm   no faults
-                  net    messages that are lost, duplicated, late or out of order; links that are slow, closed or cut in
-                         one or both directions; network partitions; paused machines; wrong clocks
-                  disk   killed processes; power failures that lose unsynced data; failing syncs and writes; disks that
-                         are slow, hang, are full, flip a bit, write to the wrong place or lose synced data
-                  all    both, and servers that are wiped, replaced, demoted for a while or asked to lead
-
-        The run ends at the first seed that fails. Its faults are reduced to those that are needed, and written to a
-        scenario file, with a trace and, if the history is not linearizable, an HTML timeline. --scenario runs this file
-        again and writes a new trace and timeline next to it. Its exit code is that of the failure.
-
-        A plan has lines such as '1000 ms kill 1' or '2 s isolate leader'. All workloads have plans and scenarios. Such
-        a file has at most 32 MB and 1 million lines. Pass - to read it from standard input.
-
-        With --planted, known bugs of real implementations are planted in the servers, one at a time. The table shows
-        how many seeds it took to catch each bug, which checker caught it, and how many lines its scenario has. The exit
-        code is 2 if a bug is not caught within its bound, or if its scenario fails to reproduce it or has more than 60
-        lines. Each scenario is written to a file, even if you stop the run with Ctrl-C.
-
-        Exit codes: 0 all seeds passed, 2 a guarantee was violated, 3 no progress after the faults were repaired, 70 the
-        simulation itself failed, 65 a file is not a scenario or plan, 74 a file cannot be read or written.
         """
 
     private static let questionNotes = """

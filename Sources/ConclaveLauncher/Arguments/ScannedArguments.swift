@@ -1,12 +1,12 @@
 import ConclaveText
 
 /// Arguments split into options and words. The values are not interpreted yet.
-struct ScannedArguments: Equatable {
+package struct ScannedArguments: Equatable {
     /// Values by option name. Empty for an option without a value.
-    private(set) var values: [String: String] = [:]
+    package private(set) var values: [String: String] = [:]
     /// The arguments that are not options, in order.
-    private(set) var words: [String] = []
-    let verb: Verb
+    package private(set) var words: [String] = []
+    package let verb: Verb
 
     /// Splits arguments into options and words.
     ///
@@ -84,7 +84,7 @@ struct ScannedArguments: Equatable {
         return UsageError(message: "'\(verb.rawValue)' has no option \(name)\(hint)", verb: verb)
     }
 
-    func has(_ option: String) -> Bool { values[option] != nil }
+    package func has(_ option: String) -> Bool { values[option] != nil }
 
     func required(_ option: String) throws(UsageError) -> String {
         guard let value = values[option] else {
@@ -94,13 +94,13 @@ struct ScannedArguments: Equatable {
         return value
     }
 
-    func integer(_ option: String, in range: ClosedRange<Int>) throws(UsageError) -> Int? {
+    package func integer(_ option: String, in range: ClosedRange<Int>) throws(UsageError) -> Int? {
         guard let text = values[option] else { return nil }
         return try parseInteger(text, in: range, what: option, verb: verb)
     }
 
     /// A time such as `150ms` or `1.5s`, as a whole number of `unit`, which is also the unit of a bare number.
-    func time(_ option: String, unit: TimeUnit, in range: ClosedRange<Int>) throws(UsageError) -> Int? {
+    package func time(_ option: String, unit: TimeUnit, in range: ClosedRange<Int>) throws(UsageError) -> Int? {
         guard let text = values[option] else { return nil }
         let milliseconds = Quantity(text)?.milliseconds(defaultUnit: unit.rawValue)
         let factor = unit == .seconds ? 1000 : 1
@@ -113,7 +113,7 @@ struct ScannedArguments: Equatable {
         throw UsageError(message: "\(option): '\(text)' \(fault); use one \(bounds)", verb: verb)
     }
 
-    enum TimeUnit: String { case milliseconds, seconds }
+    package enum TimeUnit: String { case milliseconds, seconds }
 
     /// A whole number, with or without a percent sign.
     func percent(_ option: String, in range: ClosedRange<Int>) throws(UsageError) -> Int? {
@@ -122,7 +122,7 @@ struct ScannedArguments: Equatable {
     }
 
     /// The items between commas or spaces, of which there is at least one. Spaces around `=` do not separate items.
-    func list(_ option: String) throws(UsageError) -> [String]? {
+    package func list(_ option: String) throws(UsageError) -> [String]? {
         guard let text = values[option] else { return nil }
         let joined = text.split(separator: "=", omittingEmptySubsequences: false).map { String($0).trimmed }
         let items = joined.joined(separator: "=").replacing(",", with: " ").words
@@ -143,7 +143,7 @@ struct ScannedArguments: Equatable {
 }
 
 /// Parses a decimal number within a range. Error messages begin with `what`.
-func parseInteger(
+package func parseInteger(
     _ text: some StringProtocol,
     in range: ClosedRange<Int>,
     what: String,
@@ -164,7 +164,7 @@ func parseInteger(
 }
 
 /// The nearest candidate by Levenshtein distance: at most two edits, and fewer than half the word's length.
-func closestSpelling(to word: String, among candidates: [String]) -> String? {
+package func closestSpelling(to word: String, among candidates: [String]) -> String? {
     let longest = 40
     guard word.count <= longest else { return nil }
     let ranked = candidates.map { (candidate: $0, distance: editDistance(word, $0)) }

@@ -1,9 +1,6 @@
 import ConclaveAdmin
-import ConclaveLauncher
 import ConclaveProgram
-import ConclaveSimulator
 import ConclaveStoreNode
-import ConclaveTorture
 
 /// The parsed and checked arguments. Parsing reads the files with secrets, and changes nothing.
 enum CommandLineRequest: Equatable {
@@ -13,12 +10,10 @@ enum CommandLineRequest: Equatable {
     case cluster(ClusterOptions)
     case node(NodeOptions)
     case client(ClientOptions)
-    case simulate(SimulateOptions)
-    case torture(TortureOptions)
-    case check(CheckOptions)
     case admin(AdminOptions)
     case recover(RecoverOptions)
-    case inspect(InspectOptions)
+    /// `sim`, `torture`, `check` or `inspect`. The types of their options are in modules that the store does not need.
+    case tool(ScannedArguments)
 
     /// Parses the arguments after the program name.
     init(arguments: [String]) throws(UsageError) {
@@ -42,11 +37,6 @@ enum CommandLineRequest: Equatable {
         switch self {
         case .client(let options): options.warning
         case .admin(let options): options.warning
-        case .inspect(let options): options.warning
-        case .simulate(let options) where options.plantsBugs && (options.plan ?? options.scenario) != nil:
-            "--planted reads neither --plan nor --scenario"
-        case .simulate(let options) where options.scenario != nil && options.plan != nil:
-            "--plan is not read, because a scenario has its own faults"
         default: nil
         }
     }
@@ -56,7 +46,8 @@ enum CommandLineRequest: Equatable {
         switch self {
         case .cluster, .node: code
         // A script must still learn that a change was refused, or may have been made.
-        case .client, .admin, .inspect: code == .success ? .ioError : code
+        case .client, .admin: code == .success ? .ioError : code
+        case .tool(let arguments) where arguments.verb == .inspect: code == .success ? .ioError : code
         default: .ioError
         }
     }
@@ -80,10 +71,7 @@ enum CommandLineRequest: Equatable {
         case .cluster: .cluster(try ClusterOptions(scanned))
         case .node: .node(try NodeOptions(scanned))
         case .client: .client(try ClientOptions(scanned))
-        case .sim: .simulate(try SimulateOptions(scanned))
-        case .torture: .torture(try TortureOptions(scanned))
-        case .check: .check(try CheckOptions(scanned))
-        case .inspect: .inspect(try InspectOptions(scanned))
+        case .sim, .torture, .check, .inspect: .tool(scanned)
         case .recover:
             .recover(
                 RecoverOptions(dataDirectory: try scanned.required("--data"), isConfirmed: scanned.has("--yes"))

@@ -23,10 +23,15 @@ struct OptionSpec: Equatable {
 }
 
 /// Invalid arguments. The message says what to do instead.
-struct UsageError: Error, Equatable {
+package struct UsageError: Error, Equatable {
     var message: String
     /// The verb whose help the message refers to. Nil means the overview.
     var verb: Verb?
+
+    package init(message: String, verb: Verb? = nil) {
+        self.message = message
+        self.verb = verb
+    }
 
     var description: String {
         let help = verb.map { "conclave \($0.rawValue) --help" } ?? "conclave --help"

@@ -1,10 +1,10 @@
 import ConclaveNet
 import ConclaveProgram
-import ConclaveStoreNode
+package import ConclaveStoreNode
 
 extension SecretFile {
     /// Reads the file that `option` names. Nil if the option is not given.
-    init?(_ option: String, in arguments: ScannedArguments) throws(UsageError) {
+    package init?(_ option: String, in arguments: ScannedArguments) throws(UsageError) {
         guard let path = arguments.values[option] else { return nil }
         func refusal(_ text: String) -> UsageError { UsageError(message: "\(option): \(text)", verb: arguments.verb) }
         let file = InputFile(path)

@@ -1,4 +1,3 @@
-import ConclaveLauncher
 import ConclaveNet
 import ConclaveStoreNode
 
