@@ -257,11 +257,16 @@ extension RaftCore {
 
 extension RaftCore {
     package var hasOutput: Bool {
-        replicationDue || hardStateChanged || handedToDisk < releasedIndex || mayApply
-            || !output.messages.isEmpty || !output.messagesAfterPersist.isEmpty
-            || !output.readsReady.isEmpty || !output.readsFailed.isEmpty || !output.events.isEmpty
-            || !output.chunksToSend.isEmpty || !output.chunksToStore.isEmpty || output.snapshotToInstall != nil
-            || readsWaitToStart
+        // Without optimization, each `||` would copy the whole core. Simulations in tests call this after every step.
+        if replicationDue { return true }
+        if hardStateChanged { return true }
+        if handedToDisk < releasedIndex { return true }
+        if mayApply { return true }
+        guard output.messages.isEmpty, output.messagesAfterPersist.isEmpty, output.events.isEmpty,
+            output.readsReady.isEmpty, output.readsFailed.isEmpty,
+            output.chunksToSend.isEmpty, output.chunksToStore.isEmpty, output.snapshotToInstall == nil
+        else { return true }
+        return readsWaitToStart
     }
 
     package mutating func takeOutput() -> RaftOutput {
