@@ -4,7 +4,7 @@ import Testing
 @testable import ConclaveCluster
 @testable import ConclaveRemote
 
-/// For the thread sanitizer: `Scripts/thread-sanitizer --cluster`.
+/// For the thread sanitizer. `Scripts/thread-sanitizer` runs them briefly, and with `--cluster` for a minute each.
 @Suite struct ClusterStressTests {
     private typealias Message = RemoteDesk.Message
     private static let patience = Duration.seconds(120)
@@ -71,12 +71,14 @@ import Testing
         async throws
     {
         let (sums, ballast) = (try cluster.host(DurableSum.self), [UInt8](repeating: 0, count: 1_000_000))
+        // Under the sanitizer, filling the routers takes longer than a brief run may.
+        let fillsRouter = key.hasSuffix("0") && stressDuration(0) >= .seconds(30)
         var total = 0
         repeat {
             total += 1
             // A new actor, which is soon passivated.
             _ = try? await sums.ask("\(key)/\(total)", timeout: patience) { .add(1, $0) }
-            if total % 100 == 16, key.hasSuffix("0") { for _ in 0..<50 { sums.send(.ignore(ballast), to: key) } }
+            if total % 100 == 16, fillsRouter { for _ in 0..<50 { sums.send(.ignore(ballast), to: key) } }
             if total % 16 == 0 { cluster.remote.directory.peer(NodeID(1))?.tell(.end(.linkLost("cut"))) }
             var answer: Int?
             while answer == nil {
