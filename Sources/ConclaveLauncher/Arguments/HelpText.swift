@@ -76,9 +76,9 @@ enum HelpText {
 
     private static let timeNotes = """
         A follower that gets no message from the leader starts an election after one to two times --election-timeout. A
-        leader that gets no reply from a majority for --election-timeout steps down. The timeout must be longer than a
-        round trip, and longer than any server pause. With 250 ms in each direction, use --heartbeat
-        500. Start all servers with the same values: they log a warning if the values contradict each other.
+        leader that gets no reply from a majority for --election-timeout steps down. The timeout must be at least 1.5
+        round trips, and longer than any server pause. With 250 ms in each direction, use --heartbeat 500.
+        Start all servers with the same values: they log a warning if the values contradict each other.
         """
 
     private static let leaseNotes = """
