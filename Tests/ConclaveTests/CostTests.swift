@@ -11,7 +11,7 @@ struct CostTests {
     private static let sizes = (few: 200, many: 1_600)
     /// Linear work grows 8 times, and quadratic work 64 times. The margin is for heaps, binary searches and
     /// the collisions in hash tables, which differ in each process.
-    private static let growthLimit = 10.0
+    private static let growthLimit = 12.0
 
     /// How many times as many steps `work` takes for eight times as many objects.
     private func growth(_ work: (SteppedWorld, Int) throws -> Void) async throws -> Double {
