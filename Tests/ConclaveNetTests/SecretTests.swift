@@ -63,8 +63,7 @@ import Testing
 
 @Suite("The exchange of proofs") struct SecretExchangeTests {
     private func side(_ side: SecretExchange.Side, secret: String = "s", to name: String = "1") -> SecretExchange {
-        var generator = SystemRandomNumberGenerator()
-        return SecretExchange(side, .init(Secret(secret.utf8), acceptingSide: name), using: &generator)
+        SecretExchange(side, .init(Secret(secret.utf8), acceptingSide: name)) { .random(in: .min ... .max) }
     }
 
     /// Delivers one byte at a time, and returns the answer.

@@ -202,8 +202,7 @@ package struct PeerConnection: Behavior {
     }
 
     private mutating func awaitProof(_ terms: SecretExchange.Terms, _ deadline: ActorTimer) {
-        var generator = SystemRandomNumberGenerator()
-        state = .proving(SecretExchange(.accepting, terms, using: &generator), deadline: deadline)
+        state = .proving(SecretExchange(.accepting, terms) { .random(in: .min ... .max) }, deadline: deadline)
     }
 
     /// Refuses a peer that has not authenticated. A program that speaks another protocol gets no answer.

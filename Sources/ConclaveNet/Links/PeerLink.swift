@@ -211,8 +211,7 @@ package struct PeerLink: Behavior {
             if let proxy = configuration.proxy {
                 _ = io.outgoing.append(ProxyRoute(from: proxy.from, to: proxy.to, address: peer).line)
             }
-            var generator = SystemRandomNumberGenerator()
-            exchange = configuration.terms.map { SecretExchange(.connecting, $0, using: &generator) }
+            exchange = configuration.terms.map { SecretExchange(.connecting, $0) { .random(in: .min ... .max) } }
             _ = io.outgoing.append(handshake?.takeOutput() ?? exchange?.challenge ?? configuration.greeting.encode())
             state = .connecting(io, deadline: context.after(configuration.patience / 2, send: .timeout))
         } catch {

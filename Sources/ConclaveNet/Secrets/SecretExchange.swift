@@ -63,11 +63,11 @@ package struct SecretExchange: Sendable {
     private let nonce: [UInt8]
     private var state = State.awaitingNonce
 
-    /// - Parameter generator: must be unpredictable.
-    package init(_ side: Side, _ terms: Terms, using generator: inout some RandomNumberGenerator) {
+    /// - Parameter random: must be unpredictable.
+    package init(_ side: Side, _ terms: Terms, random: () -> UInt64) {
         self.side = side
         self.terms = terms
-        nonce = (0..<Self.fieldSizeBytes / 8).flatMap { _ in withUnsafeBytes(of: generator.next()) { Array($0) } }
+        nonce = (0..<Self.fieldSizeBytes / 8).flatMap { _ in withUnsafeBytes(of: random()) { Array($0) } }
     }
 
     /// This side's first message. The connecting side sends it to begin the exchange.
