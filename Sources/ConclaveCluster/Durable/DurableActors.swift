@@ -71,20 +71,13 @@ struct DurableActors: Sendable {
         buffer.mailbox = .bounded(10_000, overflow: .rejectNewest)
         buffer.standby = .none
         let noticeSender = try context.spawn("durable-notices", options: buffer) { NoticeSender(parts: parts) }
-        let (pacer, room) = (
-            try context.spawn("durable-pacer", options: options) { Pacer() }, RouterRoom(parts.durable)
-        )
-        let owner = try context.spawn("durable", options: options) {
-            DurableOwner(parts, noticeSender: noticeSender, Pace(pacer))
-        }
-        let router = try context.spawn("durable-router", options: options) {
-            DurableRouter(parts, owner: owner, room, Pace(pacer))
-        }
+        let room = RouterRoom(parts.durable)
+        let owner = try context.spawn("durable", options: options) { DurableOwner(parts, noticeSender: noticeSender) }
+        let router = try context.spawn("durable-router", options: options) { DurableRouter(parts, owner: owner, room) }
         ActorHandle(router).watch { _ in room.close() }
         let packetService = try context.spawn("durable-post", options: options) {
             PacketService(parts: parts, owner: owner, router: router)
         }
-        context.link(pacer)
         context.link(owner)
         context.link(router)
         parts.remote.serve(packetService, as: Packet.service)

@@ -181,18 +181,6 @@ extension Context {
             cell.relations?.standby?.slot.runsLast.store(true, ordering: .relaxed)
         }
     }
-
-    /// If other actors are ready on this worker, lets them run before the next message, and returns true.
-    ///
-    /// Always false in a simulation.
-    package func yieldToReadyActors() -> Bool {
-        // Relaxed: a hint.
-        guard let worker = ThreadState.current.pointee.worker,
-            !worker.pointee.runQueue.isEmpty || worker.pointee.nextSlot.load(ordering: .relaxed) != 0
-        else { return false }
-        // The runtime finds nothing to attend to, and queues the actor again.
-        return call { $0.incarnation.pointee.needsAttention = true } != nil
-    }
 }
 
 extension RunnableCell {

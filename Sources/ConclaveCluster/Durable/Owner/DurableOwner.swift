@@ -24,7 +24,7 @@ struct DurableOwner: Behavior {
         case check
         case tick
         case alarm
-        /// From the pacer.
+        /// From this actor. The messages that wait before it then share its commits and frames.
         case flush
         /// Replies when the other servers' routers have nothing in flight to this one.
         case announceShutdown(Reply<Void>)
@@ -37,7 +37,7 @@ struct DurableOwner: Behavior {
 
     let parts: ClusterParts
     let noticeSender: ActorRef<Notice>
-    private var pace: Pace
+    private var isFlushRequested = false
     var kinds: [ClusterName: HostedKind] = [:]
     var owned: OwnedShards
     var pendingCommits: PendingCommits
@@ -60,11 +60,11 @@ struct DurableOwner: Behavior {
     var alarmAt: Microseconds?
     private var shutdownWait: (reply: Reply<Void>, routers: [ServerProcess])?
 
-    init(_ parts: ClusterParts, noticeSender: ActorRef<Notice>, _ pace: Pace) {
+    init(_ parts: ClusterParts, noticeSender: ActorRef<Notice>) {
         (self.parts, self.noticeSender, owned, pendingCommits) = (
             parts, noticeSender, OwnedShards(parts), PendingCommits(parts)
         )
-        (self.pace, runners, outboxes) = (pace, TurnRunners(parts), Outboxes(parts))
+        (runners, outboxes) = (TurnRunners(parts), Outboxes(parts))
     }
 
     func started(_ context: borrowing Context<Message>) { context.runAfterReadyActors() }
@@ -112,7 +112,7 @@ struct DurableOwner: Behavior {
         case .tick: tick(context.myself)
         case .alarm: alarmAt = nil
         case .flush:
-            pace.noteSignal()
+            isFlushRequested = false
             startCommits(context.myself)
             outboxes.pack()
         case .announceShutdown(let reply):
@@ -135,7 +135,7 @@ struct DurableOwner: Behavior {
         if outboxes.hasOutcomes || !toCommit.isEmpty && pendingCommits.canCommit
             || !toCheck.isEmpty && pendingCommits.canCheck
         {
-            pace.request({ [myself = context.myself] in myself.send(.flush) })
+            if !exchange(&isFlushRequested, with: true) { context.myself.send(.flush) }
         }
         if shutdownWait?.routers.contains(where: { parts.reaches($0.server, process: $0.process) }) == false {
             shutdownWait.take()?.reply()

@@ -15,7 +15,7 @@ struct DurableRouter: Behavior {
         /// The placement or a connection may have changed.
         case check
         case tick
-        /// From the pacer.
+        /// From this actor. The calls that wait before it then share one frame to each server.
         case flush
         /// Stops the fronts, and replies when all calls have their outcomes.
         case drain(Reply<Void>)
@@ -33,7 +33,7 @@ struct DurableRouter: Behavior {
     private let parts: ClusterParts
     private let owner: ActorRef<DurableOwner.Message>
     private let room: RouterRoom
-    private var pace: Pace
+    private var isFlushRequested = false
     private var fronts: [ActorHandle] = []
     private var keys: KeyQueues
     /// The calls that have passed `keys`.
@@ -53,8 +53,8 @@ struct DurableRouter: Behavior {
     private var drainLimit: DrainLimit?
     private var isFollowing = false
 
-    init(_ parts: ClusterParts, owner: ActorRef<DurableOwner.Message>, _ room: RouterRoom, _ pace: Pace) {
-        (self.parts, self.owner, self.room, self.pace) = (parts, owner, room, pace)
+    init(_ parts: ClusterParts, owner: ActorRef<DurableOwner.Message>, _ room: RouterRoom) {
+        (self.parts, self.owner, self.room) = (parts, owner, room)
         keys = KeyQueues(parts.durable)
     }
 
@@ -88,7 +88,7 @@ struct DurableRouter: Behavior {
             checkDrain(at: now)
             follow(context)
         case .flush:
-            pace.noteSignal()
+            isFlushRequested = false
             let time = content.shards.isUpgraded ? parts.packetTime(isWriting: true) : nil
             for index in links.indices where !links[index].calls.isEmpty && links[index].queue.receiver != parts.own {
                 links[index].queue.add(.calls(exchange(&links[index].calls, with: [])), parts, at: time)
@@ -215,8 +215,8 @@ struct DurableRouter: Behavior {
         if !links[index].calls.isEmpty {
             if server == parts.own {
                 owner.send(.calls(exchange(&links[index].calls, with: [])))
-            } else {
-                pace.request({ [myself = context.myself] in myself.send(.flush) })
+            } else if !exchange(&isFlushRequested, with: true) {
+                context.myself.send(.flush)
             }
         }
         if links[index].owesSettled,
