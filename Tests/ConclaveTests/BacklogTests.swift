@@ -30,7 +30,7 @@ import Testing
         return zip(nodes, nodes.dropFirst()).count { $1.address &- $0.address != 32 }
     }
 
-    @Test("the messages of a backlog lie together, although their sender alternates between actors")
+    @Test("a backlog lies together, although its sender alternates between actors")
     func adjacent() async throws {
         let world = SteppedWorld()
         let actors = try (0..<3).map { _ in try world.system.spawn { Recorder<Void>(journal: Journal()) } }
@@ -87,7 +87,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("the blocks of a backlog are freed, whether it is received, stashed, discarded or left behind")
+    @Test("blocks are freed after they are received, stashed, discarded or left behind")
     func freed() async {
         #if os(Linux)
             // In a separate process, because other tests use nodes too.
@@ -112,7 +112,7 @@ import Testing
         #endif
     }
 
-    @Test("an actor with a backlog runs while the handler that has woken it continues, and again after that")
+    @Test("an actor with a backlog runs while the handler that has woken it continues")
     func runsBesideSender() async throws {
         let system = ActorSystem("flood", workers: 2, watchdog: nil)
         let (caughtUp, results) = (DispatchSemaphore(value: 0), Journal<Bool>())

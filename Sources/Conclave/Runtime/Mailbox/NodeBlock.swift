@@ -38,7 +38,7 @@ enum NodeBlock {
 }
 
 extension ActorCell {
-    /// So many nodes precede each block that one that ends early at most doubles the mailbox's memory.
+    /// Blocks begin after 16 single nodes, so one that ends early at most doubles the mailbox's memory.
     @inlinable var hasBacklog: Bool { backlog.load(ordering: .relaxed) >= 16 }
 }
 
