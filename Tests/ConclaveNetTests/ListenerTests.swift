@@ -1,8 +1,19 @@
 import Conclave
-import ConclaveNet
 import ConclaveTestSupport
 import SocketTestSupport
 import Testing
+
+@testable import ConclaveNet
+
+#if canImport(Glibc)
+    import Glibc
+
+    private let streamSocketType = Int32(SOCK_STREAM.rawValue)
+#else
+    import Darwin
+
+    private let streamSocketType = SOCK_STREAM
+#endif
 
 /// Sends back what it receives, with the package interface.
 struct Echo: Behavior {
@@ -157,19 +168,26 @@ extension Loopback {
                     let server = try EchoServer(watcher)
                     let first = try RawClient(to: server.address)
                     #expect(Self.echo([1], first) == [1])
-                    let waiting = try await withDescriptorsLeft(1) {
-                        let waiting = try Socket.connect(to: server.address)
-                        let error: SocketError = await server.events.first {
-                            if case .acceptFailed(let error) = $0 { error } else { nil }
-                        }
-                        #expect(error.isExhaustion)
-                        return waiting
+                    // Opened first. Even an `accept` that finds no connection takes a descriptor for a moment, so the
+                    // listener could take the last one from this thread.
+                    let waiting = socket(AF_INET, streamSocketType, 0)
+                    defer { close(waiting) }
+                    let limit = exchange(&descriptorLimit.soft, with: 0)
+                    let result = server.address.withSockaddr { connect(waiting, $0, $1) }
+                    try #require(result == 0)
+                    let error: SocketError = await server.events.first {
+                        if case .acceptFailed(let error) = $0 { error } else { nil }
                     }
+                    #expect(error.isExhaustion)
+                    descriptorLimit.soft = limit
+                    var byte: UInt8 = 0
                     #if os(Linux)
-                        #expect(Self.echo([3], RawClient(connecting: waiting)) == [3])
+                        let counts = (write(waiting, [3] as [UInt8], 1), read(waiting, &byte, 1))
+                        #expect(counts == (1, 1) && byte == 3)
                     #else
                         // macOS closes a connection for which `accept` finds no descriptor.
-                        #expect(RawClient(connecting: waiting).untilClosed() == [])
+                        let count = read(waiting, &byte, 1)
+                        #expect(count == 0)
                     #endif
                     let later = try RawClient(to: server.address)
                     #expect(Self.echo([2], later) == [2])
