@@ -87,6 +87,11 @@ package enum Verb: String, CaseIterable {
         }
     }
 
+    private static let leaseReads = OptionSpec(
+        name: "--lease-reads",
+        placeholder: "PERCENT",
+        help: "faster reads, safe if clocks drift by less than PERCENT (default: off; see below)"
+    )
     private static let heartbeat = OptionSpec(
         name: "--heartbeat",
         placeholder: "MS",
@@ -125,11 +130,7 @@ package enum Verb: String, CaseIterable {
             placeholder: "FILE",
             help: "start a new cluster from a backup; DIR must be empty"
         ),
-        OptionSpec(
-            name: "--lease-reads",
-            placeholder: "PERCENT",
-            help: "faster reads, safe if clocks drift by less than PERCENT (default: off; see below)"
-        ),
+        leaseReads,
         heartbeat,
         electionTimeout,
         OptionSpec(name: "--json", help: "print each event as a JSON object on one line"),
@@ -160,11 +161,7 @@ package enum Verb: String, CaseIterable {
             placeholder: "HEX",
             help: "32 hexadecimal digits, the same on all servers (default: as in the data, or zero)"
         ),
-        OptionSpec(
-            name: "--lease-reads",
-            placeholder: "PERCENT",
-            help: "faster reads, safe if clocks drift by less than PERCENT (default: off; see below)"
-        ),
+        leaseReads,
         heartbeat,
         electionTimeout,
         OptionSpec(
