@@ -36,104 +36,142 @@ let package = Package(
     // begin with "Conclave". `RaftCore` is the exception, because releases offer it.
     targets: [
         // C helpers for features that Swift cannot import: thread-local storage, a CPU hint, signal masks.
-        .target(name: "ConclavePlatform"),
+        .target(name: "ConclavePlatform", path: "Sources/Actors/ConclavePlatform"),
 
         // The shared random number generator. The same seed gives the same numbers everywhere.
-        .target(name: "ConclaveSeededRandom", path: "Sources/SeededRandom"),
+        .target(name: "ConclaveSeededRandom", path: "Sources/Support/SeededRandom"),
         // Escaping and formatting of text, and the format of scenario files.
-        .target(name: "ConclaveText"),
+        .target(name: "ConclaveText", path: "Sources/Support/ConclaveText"),
         // The byte reader, varints and the hash that all binary formats share.
-        .target(name: "ConclaveBytes"),
+        .target(name: "ConclaveBytes", path: "Sources/Support/ConclaveBytes"),
         // The binary format of `Codable` messages.
-        .target(name: "ConclaveCoding", dependencies: ["ConclaveBytes", "ConclaveText"]),
+        .target(
+            name: "ConclaveCoding",
+            dependencies: ["ConclaveBytes", "ConclaveText"],
+            path: "Sources/Cluster/ConclaveCoding"
+        ),
 
-        .target(name: "Conclave", dependencies: ["ConclavePlatform", "ConclaveSeededRandom"]),
-        .target(name: "ConclaveNet", dependencies: ["Conclave", "ConclavePlatform"]),
-        .target(name: "RaftCore", dependencies: ["ConclaveSeededRandom"]),
-        .target(name: "ConclaveRaftLog", dependencies: ["ConclavePlatform", "RaftCore"], path: "Sources/RaftLog"),
+        .target(
+            name: "Conclave",
+            dependencies: ["ConclavePlatform", "ConclaveSeededRandom"],
+            path: "Sources/Actors/Conclave"
+        ),
+        .target(
+            name: "ConclaveNet",
+            dependencies: ["Conclave", "ConclavePlatform"],
+            path: "Sources/Actors/ConclaveNet"
+        ),
+        .target(name: "RaftCore", dependencies: ["ConclaveSeededRandom"], path: "Sources/Raft/RaftCore"),
+        .target(name: "ConclaveRaftLog", dependencies: ["ConclavePlatform", "RaftCore"], path: "Sources/Raft/RaftLog"),
         .target(
             name: "ConclaveRaft",
-            dependencies: ["Conclave", "ConclaveBytes", "ConclaveNet", "ConclaveRaftLog", "RaftCore"]
+            dependencies: ["Conclave", "ConclaveBytes", "ConclaveNet", "ConclaveRaftLog", "RaftCore"],
+            path: "Sources/Raft/ConclaveRaft"
         ),
         .target(
             name: "ConclaveRemote",
-            dependencies: ["Conclave", "ConclaveBytes", "ConclaveCoding", "ConclaveNet", "RaftCore"]
+            dependencies: ["Conclave", "ConclaveBytes", "ConclaveCoding", "ConclaveNet", "RaftCore"],
+            path: "Sources/Cluster/ConclaveRemote"
         ),
         .target(
             name: "ConclaveCluster",
             dependencies: [
                 "Conclave", "ConclaveBytes", "ConclaveCoding", "ConclaveNet", "ConclaveRaft", "ConclaveRaftLog",
                 "ConclaveRemote", "ConclaveText", "RaftCore",
-            ]
+            ],
+            path: "Sources/Cluster/ConclaveCluster"
         ),
         .target(
             name: "ConclaveDistributed",
-            dependencies: ["Conclave", "ConclaveCluster", "ConclaveRemote", "ConclaveText", "RaftCore"]
+            dependencies: ["Conclave", "ConclaveCluster", "ConclaveRemote", "ConclaveText", "RaftCore"],
+            path: "Sources/Cluster/ConclaveDistributed"
         ),
         // C helpers that print a notice if the process crashes, and detect tasks that escape a simulation.
         .target(
             name: "ConclaveSimulationPlatform",
             dependencies: ["ConclavePlatform"],
-            path: "Sources/SimulationPlatform"
+            path: "Sources/Faults/SimulationPlatform"
         ),
         .target(
             name: "ConclaveActorSimulation",
             dependencies: [
                 "Conclave", "ConclaveBytes", "ConclaveSeededRandom", "ConclaveSimulationPlatform", "ConclaveText",
-            ]
+            ],
+            path: "Sources/Faults/ConclaveActorSimulation"
         ),
         // It does not import ConclaveNet. Without the dependency it would start first and delay the longest chain of
         // the build: Conclave, ConclaveNet, ConclaveRaft, ConclaveCluster.
-        .target(name: "ConclaveLinearizability", dependencies: ["ConclaveNet", "ConclaveText"]),
+        .target(
+            name: "ConclaveLinearizability",
+            dependencies: ["ConclaveNet", "ConclaveText"],
+            path: "Sources/Faults/ConclaveLinearizability"
+        ),
         .target(
             name: "ConclaveSimulation",
             dependencies: [
                 "Conclave", "ConclaveActorSimulation", "ConclaveBytes", "ConclaveCluster", "ConclaveLinearizability",
                 "ConclaveNet", "ConclavePlantedBugs", "ConclaveRaft", "ConclaveRaftLog", "ConclaveRemote",
                 "ConclaveText", "RaftCore",
-            ]
+            ],
+            path: "Sources/Faults/ConclaveSimulation"
         ),
         // Known bugs that `conclave sim --planted` and the tests inject.
-        .target(name: "ConclavePlantedBugs", dependencies: ["RaftCore"], path: "Sources/PlantedBugs"),
+        .target(name: "ConclavePlantedBugs", dependencies: ["RaftCore"], path: "Sources/Faults/PlantedBugs"),
         .target(
             name: "ConclaveKeyValue",
             dependencies: ["Conclave", "ConclaveBytes", "ConclaveNet", "ConclaveRaft", "RaftCore"],
-            path: "Sources/KeyValue"
+            path: "Sources/Store/KeyValue"
         ),
         // The HTML, CSS and JavaScript of the live page and the inspector, embedded by the C compiler.
-        .target(name: "ConclavePageAssets", path: "Sources/PageAssets", exclude: ["Web", "Inspector"]),
+        .target(name: "ConclavePageAssets", path: "Sources/Commands/PageAssets", exclude: ["Web", "Inspector"]),
         // The HTTP server of both pages.
-        .target(name: "ConclaveHTTP", dependencies: ["Conclave", "ConclaveNet"]),
+        .target(
+            name: "ConclaveHTTP",
+            dependencies: ["Conclave", "ConclaveNet"],
+            path: "Sources/Commands/ConclaveHTTP"
+        ),
         .target(
             name: "ConclaveInspector",
             dependencies: [
                 "Conclave", "ConclaveCluster", "ConclaveHTTP", "ConclaveNet", "ConclavePageAssets", "ConclaveText",
-            ]
+            ],
+            path: "Sources/Commands/ConclaveInspector"
         ),
 
         // The parts of the `conclave` command.
-        .target(name: "ConclaveProgram", dependencies: ["ConclaveText", "RaftCore"]),
+        .target(
+            name: "ConclaveProgram",
+            dependencies: ["ConclaveText", "RaftCore"],
+            path: "Sources/Commands/ConclaveProgram"
+        ),
         .target(
             name: "ConclaveAdmin",
             dependencies: [
                 "ConclaveKeyValue", "ConclaveNet", "ConclaveProgram", "ConclaveRaft", "ConclaveRaftLog", "ConclaveText",
                 "RaftCore",
-            ]
+            ],
+            path: "Sources/Commands/ConclaveAdmin"
         ),
-        .target(name: "ConclaveFaultProxy", dependencies: ["Conclave", "ConclaveNet", "ConclaveProgram", "RaftCore"]),
+        .target(
+            name: "ConclaveFaultProxy",
+            dependencies: ["Conclave", "ConclaveNet", "ConclaveProgram", "RaftCore"],
+            path: "Sources/Commands/ConclaveFaultProxy"
+        ),
         .target(
             name: "ConclaveStoreNode",
             dependencies: [
                 "Conclave", "ConclaveAdmin", "ConclaveHTTP", "ConclaveKeyValue", "ConclaveNet", "ConclavePageAssets",
                 "ConclavePlatform", "ConclaveProgram", "ConclaveRaft", "ConclaveRaftLog", "ConclaveText", "RaftCore",
-            ]
+            ],
+            path: "Sources/Commands/ConclaveStoreNode"
         ),
         .target(
             name: "ConclaveLauncher",
             dependencies: [
                 "Conclave", "ConclaveAdmin", "ConclaveFaultProxy", "ConclaveKeyValue", "ConclaveNet", "ConclaveProgram",
                 "ConclaveRaft", "ConclaveRaftLog", "ConclaveStoreNode", "ConclaveText", "RaftCore",
-            ]
+            ],
+            path: "Sources/Commands/ConclaveLauncher"
         ),
         .target(
             name: "ConclaveSimulator",
@@ -141,7 +179,8 @@ let package = Package(
                 "Conclave", "ConclaveActorSimulation", "ConclaveCluster", "ConclaveKeyValue", "ConclaveNet",
                 "ConclavePlantedBugs", "ConclaveProgram", "ConclaveRaft", "ConclaveSimulation", "ConclaveText",
                 "RaftCore",
-            ]
+            ],
+            path: "Sources/Commands/ConclaveSimulator"
         ),
         .target(
             name: "ConclaveTorture",
@@ -149,7 +188,8 @@ let package = Package(
                 "Conclave", "ConclaveAdmin", "ConclaveFaultProxy", "ConclaveKeyValue", "ConclaveLauncher",
                 "ConclaveLinearizability", "ConclaveNet", "ConclaveProgram", "ConclaveRaftLog", "ConclaveSeededRandom",
                 "ConclaveStoreNode", "ConclaveText", "RaftCore",
-            ]
+            ],
+            path: "Sources/Commands/ConclaveTorture"
         ),
         .target(
             name: "ConclaveCommand",
@@ -157,11 +197,20 @@ let package = Package(
                 "ConclaveAdmin", "ConclaveCluster", "ConclaveHTTP", "ConclaveInspector", "ConclaveLauncher",
                 "ConclaveNet", "ConclaveProgram", "ConclaveRaft", "ConclaveSimulation", "ConclaveSimulator",
                 "ConclaveStoreNode", "ConclaveText", "ConclaveTorture",
-            ]
+            ],
+            path: "Sources/Commands/ConclaveCommand"
         ),
-        .executableTarget(name: "ConclaveMain", dependencies: ["ConclaveCommand"]),
+        .executableTarget(
+            name: "ConclaveMain",
+            dependencies: ["ConclaveCommand"],
+            path: "Sources/Commands/ConclaveMain"
+        ),
         // Only the verbs of the store. The README's first command waits for all that this target depends on.
-        .executableTarget(name: "ConclaveStoreMain", dependencies: ["ConclaveLauncher"]),
+        .executableTarget(
+            name: "ConclaveStoreMain",
+            dependencies: ["ConclaveLauncher"],
+            path: "Sources/Commands/ConclaveStoreMain"
+        ),
 
         .executableTarget(name: "ConclaveActorBench", dependencies: ["Conclave"], path: "Demos/ActorBench"),
         .executableTarget(name: "ConclaveSavina", dependencies: ["Conclave"], path: "Demos/Savina"),
@@ -247,44 +296,52 @@ let package = Package(
             dependencies: ["ConclaveCommand", "ConclavePlantedBugs", "ConclaveRaft", "RaftCore"],
             path: "Tests/Programs/PlantedConclave"
         ),
-        .target(name: "StepCounter", path: "Tests/StepCounter"),
+        .target(name: "StepCounter", path: "Tests/Support/StepCounter"),
         // Test size settings, counts of steps, and random numbers whose seed is printed.
         .target(
             name: "ConclaveTestSupport",
             dependencies: ["ConclaveSeededRandom", "StepCounter"],
-            path: "Tests/TestSupport"
+            path: "Tests/Support/TestSupport"
         ),
         // Scripted scenarios for the Raft core.
         .target(
             name: "RaftScenario",
             dependencies: ["ConclavePlantedBugs", "ConclaveText", "RaftCore"],
-            path: "Tests/RaftScenario"
+            path: "Tests/Raft/RaftScenario"
         ),
-        .target(name: "ClockTestSupport", dependencies: ["Conclave"], path: "Tests/ClockTestSupport"),
+        .target(name: "ClockTestSupport", dependencies: ["Conclave"], path: "Tests/Support/ClockTestSupport"),
         .target(
             name: "SocketTestSupport",
             dependencies: ["ClockTestSupport", "Conclave", "ConclaveNet"],
-            path: "Tests/SocketTestSupport"
+            path: "Tests/Support/SocketTestSupport"
         ),
         // It runs `Trapping`, which `swift test` builds anyway. A dependency would make the largest module start last.
-        .testTarget(name: "ConclaveTests", dependencies: ["ClockTestSupport", "Conclave", "ConclaveTestSupport"]),
+        .testTarget(
+            name: "ConclaveTests",
+            dependencies: ["ClockTestSupport", "Conclave", "ConclaveTestSupport"],
+            path: "Tests/Actors/ConclaveTests"
+        ),
         .testTarget(
             name: "ConclaveNetTests",
-            dependencies: ["Conclave", "ConclaveNet", "ConclaveTestSupport", "SocketTestSupport"]
+            dependencies: ["Conclave", "ConclaveNet", "ConclaveTestSupport", "SocketTestSupport"],
+            path: "Tests/Actors/ConclaveNetTests"
         ),
         .testTarget(
             name: "RaftCoreTests",
             dependencies: ["ConclavePlantedBugs", "ConclaveTestSupport", "ConclaveText", "RaftCore", "RaftScenario"],
+            path: "Tests/Raft/RaftCoreTests",
             exclude: ["Scenarios"]
         ),
         .testTarget(
             name: "RaftLogTests",
             dependencies: ["ConclaveRaftLog", "ConclaveTestSupport"],
+            path: "Tests/Raft/RaftLogTests",
             exclude: ["Formats"]
         ),
         .testTarget(
             name: "ConclaveRaftTests",
-            dependencies: ["ClockTestSupport", "ConclaveRaft", "ConclaveTestSupport", "SocketTestSupport"]
+            dependencies: ["ClockTestSupport", "ConclaveRaft", "ConclaveTestSupport", "SocketTestSupport"],
+            path: "Tests/Raft/ConclaveRaftTests"
         ),
         .testTarget(
             name: "ConclaveSimulationTests",
@@ -292,7 +349,8 @@ let package = Package(
                 "ClockTestSupport", "Conclave", "ConclaveActorSimulation", "ConclaveKeyValue",
                 "ConclaveLinearizability", "ConclaveNet", "ConclavePlantedBugs", "ConclaveRaft", "ConclaveRaftLog",
                 "ConclaveSimulation", "ConclaveSimulator", "ConclaveTestSupport", "ConclaveText", "RaftCore",
-            ]
+            ],
+            path: "Tests/Faults/ConclaveSimulationTests"
         ),
         .testTarget(
             name: "ConclaveClusterTests",
@@ -300,9 +358,14 @@ let package = Package(
                 "Conclave", "ConclaveActorSimulation", "ConclaveBytes", "ConclaveCluster", "ConclaveCoding",
                 "ConclaveDistributed", "ConclaveNet", "ConclaveRaft", "ConclaveRemote", "ConclaveSimulation",
                 "ConclaveSimulator", "ConclaveTestSupport", "RaftCore", "SocketTestSupport",
-            ]
+            ],
+            path: "Tests/Cluster/ConclaveClusterTests"
         ),
-        .testTarget(name: "KeyValueTests", dependencies: ["ConclaveKeyValue", "ConclaveTestSupport"]),
+        .testTarget(
+            name: "KeyValueTests",
+            dependencies: ["ConclaveKeyValue", "ConclaveTestSupport"],
+            path: "Tests/Store/KeyValueTests"
+        ),
         .testTarget(
             name: "CommandTests",
             dependencies: [
@@ -311,28 +374,36 @@ let package = Package(
                 "ConclavePlantedBugs", "ConclaveProgram", "ConclaveRaft", "ConclaveRaftLog", "ConclaveSimulation",
                 "ConclaveSimulator", "ConclaveStoreNode", "ConclaveTestSupport", "ConclaveText", "ConclaveTorture",
                 "RaftCore", "SocketTestSupport",
-            ]
+            ],
+            path: "Tests/Commands/CommandTests"
         ),
         .testTarget(
             name: "ClusterPageTests",
-            dependencies: ["ConclaveHTTP", "ConclaveStoreNode", "ConclaveTestSupport"]
+            dependencies: ["ConclaveHTTP", "ConclaveStoreNode", "ConclaveTestSupport"],
+            path: "Tests/Commands/ClusterPageTests"
         ),
         .testTarget(
             name: "ConclaveInspectorTests",
             dependencies: [
                 "ConclaveCluster", "ConclaveHTTP", "ConclaveInspector", "ConclaveSimulation", "ConclaveTestSupport",
                 "SocketTestSupport",
-            ]
+            ],
+            path: "Tests/Commands/ConclaveInspectorTests"
         ),
-        .testTarget(name: "ActorBenchTests", dependencies: ["ConclaveActorBench"]),
-        .testTarget(name: "ConcurrencyTourTests", dependencies: ["Conclave", "ConclaveConcurrencyTour"]),
+        .testTarget(name: "ActorBenchTests", dependencies: ["ConclaveActorBench"], path: "Tests/Demos/ActorBenchTests"),
+        .testTarget(
+            name: "ConcurrencyTourTests",
+            dependencies: ["Conclave", "ConclaveConcurrencyTour"],
+            path: "Tests/Demos/ConcurrencyTourTests"
+        ),
         .testTarget(
             name: "DemoTests",
             dependencies: [
                 "ConclaveAgentsDemo", "ConclaveBankDemo", "ConclaveChatServerDemo", "ConclaveClusterDemo",
                 "ConclaveDurableBankDemo", "ConclaveJobServiceDemo", "ConclaveParallelSumDemo",
                 "ConclaveReplicatedAgentDemo", "ConclaveShopDemo", "ConclaveSimulatedBankDemo", "ConclaveWorkQueueDemo",
-            ]
+            ],
+            path: "Tests/Demos/DemoTests"
         ),
     ],
     swiftLanguageModes: [.v6]
