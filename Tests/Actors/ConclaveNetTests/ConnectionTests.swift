@@ -1,3 +1,4 @@
+import ConclaveTestSupport
 // The public interface: a listener, and connections whose behaviour a user writes.
 
 import Conclave
@@ -213,13 +214,11 @@ extension Loopback {
 
         @Test("the examples of the documentation are compiled")
         func documentation() throws {
-            let root = URL(filePath: #filePath).deletingLastPathComponent().deletingLastPathComponent()
-                .deletingLastPathComponent()
             func lines(_ text: some StringProtocol) -> [String] {
                 text.split(separator: "\n").map { $0.trimmingCharacters(in: .whitespaces) }
             }
             let source = Set(lines(try String(contentsOf: URL(filePath: #filePath), encoding: .utf8)))
-            let article = root.appending(path: "Sources/ConclaveNet/ConclaveNet.docc/ConclaveNet.md")
+            let article = repositoryRoot.appending(path: "Sources/Actors/ConclaveNet/ConclaveNet.docc/ConclaveNet.md")
             let examples = try String(contentsOf: article, encoding: .utf8).components(separatedBy: "```swift\n")
                 .dropFirst()
             #expect(examples.count == 3)

@@ -1,3 +1,4 @@
+import ConclaveTestSupport
 import ClockTestSupport
 import Conclave
 import Foundation
@@ -30,8 +31,7 @@ private enum Readme {
     @Test("the example in README.md is the one compiled here, and runs")
     func readmeExample() async throws {
         let here = URL(filePath: #filePath)
-        let root = here.deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
-        let readme = try String(contentsOf: root.appending(path: "README.md"), encoding: .utf8)
+        let readme = try String(contentsOf: repositoryRoot.appending(path: "README.md"), encoding: .utf8)
         let blocks = readme.components(separatedBy: "```swift\n")
         let afterFence = try #require(blocks.first { $0.hasPrefix("import Conclave\n") })
         let example = try #require(afterFence.components(separatedBy: "```").first)
@@ -45,12 +45,13 @@ private enum Readme {
 
     @Test("the durable actor in README.md is the one that the tutorial's test compiles")
     func durableExample() throws {
-        let root = (0..<3).reduce(URL(filePath: #filePath)) { folder, _ in folder.deletingLastPathComponent() }
-        let readme = try String(contentsOf: root.appending(path: "README.md"), encoding: .utf8)
+        let readme = try String(contentsOf: repositoryRoot.appending(path: "README.md"), encoding: .utf8)
         let blocks = readme.components(separatedBy: "```swift\n")
         let afterFence = try #require(blocks.first { $0.hasPrefix("import ConclaveCluster\n") })
         let example = try #require(afterFence.components(separatedBy: "```").first)
-        let tutorial = root.appending(path: "Tests/ConclaveClusterTests/Durable/DurableTutorialTests.swift")
+        let tutorial = repositoryRoot.appending(
+            path: "Tests/Cluster/ConclaveClusterTests/Durable/DurableTutorialTests.swift"
+        )
         let source = try String(contentsOf: tutorial, encoding: .utf8)
         var compiled = source.replacingOccurrences(of: "private ", with: "").lines[...]
         for line in example.lines {

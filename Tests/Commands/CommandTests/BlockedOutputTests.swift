@@ -1,3 +1,4 @@
+import ConclaveTestSupport
 // A program that reads a server's output may be slow or may have exited.
 
 import ClockTestSupport
@@ -70,7 +71,7 @@ struct BlockedOutputTests {
 
     @Test("P41: no source file of the protocol can write to a stream")
     func noOutputInProtocol() throws {
-        let sources = URL(fileURLWithPath: #filePath).deletingLastPathComponent().appending(path: "../../Sources")
+        let sources = repositoryRoot.appending(path: "Sources/Raft")
         let forbidden = [
             "print(", "dump(", "fputs(", "fwrite(", "FileHandle", "StandardStreams", "import Foundation",
             "import Glibc",

@@ -1,3 +1,4 @@
+import ConclaveTestSupport
 import ConclaveInspector
 import Foundation
 import Testing
@@ -12,8 +13,9 @@ private func example(_ system: ActorSystem, _ cluster: ActorCluster) throws -> S
 struct ArticleTests {
     @Test("the example is compiled")
     func exampleIsCompiled() throws {
-        let root = (0..<3).reduce(URL(filePath: #filePath)) { folder, _ in folder.deletingLastPathComponent() }
-        let article = root.appending(path: "Sources/ConclaveInspector/ConclaveInspector.docc/ConclaveInspector.md")
+        let article = repositoryRoot.appending(
+            path: "Sources/Commands/ConclaveInspector/ConclaveInspector.docc/ConclaveInspector.md"
+        )
         let blocks = try String(contentsOf: article, encoding: .utf8).components(separatedBy: "```swift\n").dropFirst()
         let source = try String(contentsOfFile: #filePath, encoding: .utf8)
         #expect(blocks.map { source.contains($0.components(separatedBy: "```")[0]) } == [true])

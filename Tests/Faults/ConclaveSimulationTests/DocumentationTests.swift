@@ -1,15 +1,15 @@
+import ConclaveTestSupport
 import Foundation
 import Testing
 
 enum Documentation {
-    private static let root = URL(filePath: #filePath)
-        .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
     static let modules = ["ConclaveActorSimulation", "ConclaveLinearizability", "ConclaveSimulation"]
 
     /// The articles about simulations. Those about `conclave sim` are in the command's catalogue.
     private static func files() throws -> [URL] {
-        try ["ConclaveActorSimulation", "ConclaveSimulation", "ConclaveCommand"].flatMap { module in
-            let catalogue = root.appending(path: "Sources/\(module)/\(module).docc")
+        try ["Faults/ConclaveActorSimulation", "Faults/ConclaveSimulation", "Commands/ConclaveCommand"].flatMap {
+            let module = repositoryRoot.appending(path: "Sources/\($0)")
+            let catalogue = module.appending(path: "\(module.lastPathComponent).docc")
             return try FileManager.default.contentsOfDirectory(at: catalogue, includingPropertiesForKeys: nil)
         }
         .filter { $0.pathExtension == "md" }
@@ -25,7 +25,7 @@ enum Documentation {
     }
 
     static func moduleSource() throws -> String {
-        try modules.map { try source("Sources/\($0)") }.joined(separator: "\n")
+        try modules.map { try source("Sources/Faults/\($0)") }.joined(separator: "\n")
     }
 
     /// The Swift examples in the module's comments: blocks with four more spaces after an empty comment line.
@@ -48,7 +48,7 @@ enum Documentation {
     }
 
     static func source(_ folder: String) throws -> String {
-        let folder = root.appending(path: folder).resolvingSymlinksInPath()
+        let folder = repositoryRoot.appending(path: folder).resolvingSymlinksInPath()
         let files = FileManager.default.enumerator(at: folder, includingPropertiesForKeys: nil)
         return try (files?.allObjects as? [URL] ?? []).filter { $0.pathExtension == "swift" }
             .map { try String(contentsOf: $0, encoding: .utf8) }.joined(separator: "\n")
@@ -58,7 +58,7 @@ enum Documentation {
 @Suite struct DocumentationTests {
     @Test("each line of the articles' examples is compiled, in the same order")
     func examplesAreCompiled() throws {
-        let folders = ["Tests/ConclaveSimulationTests", "Tests/ConclaveTests/Documentation"]
+        let folders = ["Tests/Faults/ConclaveSimulationTests", "Tests/Actors/ConclaveTests/Documentation"]
         let snippets = lines(try folders.map(Documentation.source).joined(separator: "\n"))
         var count = 0
         for name in try Documentation.names() {
@@ -79,7 +79,7 @@ enum Documentation {
 
     @Test("each example in the module's comments is compiled")
     func commentExamplesAreCompiled() throws {
-        let folders = ["Tests/ConclaveSimulationTests", "Tests/ConclaveClusterTests"]
+        let folders = ["Tests/Faults/ConclaveSimulationTests", "Tests/Cluster/ConclaveClusterTests"]
         let snippets = lines(try folders.map(Documentation.source).joined(separator: "\n"))
         let examples = try Documentation.commentExamples()
         for example in examples {

@@ -1,12 +1,11 @@
+import ConclaveTestSupport
 // Compares ConclaveRaft.docc with the code.
 
 import Foundation
 import Testing
 
 @Suite struct DocumentationTests {
-    private static let root = URL(filePath: #filePath)
-        .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
-    private static let catalogue = root.appending(path: "Sources/ConclaveRaft/ConclaveRaft.docc")
+    private static let catalogue = repositoryRoot.appending(path: "Sources/Raft/ConclaveRaft/ConclaveRaft.docc")
 
     private static func articles() throws -> [(name: String, text: String)] {
         try FileManager.default.contentsOfDirectory(at: catalogue, includingPropertiesForKeys: nil)
@@ -15,7 +14,7 @@ import Testing
     }
 
     private static func source() throws -> String {
-        let folder = root.appending(path: "Sources/ConclaveRaft").resolvingSymlinksInPath()
+        let folder = repositoryRoot.appending(path: "Sources/Raft/ConclaveRaft").resolvingSymlinksInPath()
         let files = FileManager.default.enumerator(at: folder, includingPropertiesForKeys: nil)
         return try (files?.allObjects as? [URL] ?? []).filter { $0.pathExtension == "swift" }
             .map { try String(contentsOf: $0, encoding: .utf8) }.joined(separator: "\n")
@@ -23,8 +22,10 @@ import Testing
 
     @Test("all examples in the Raft articles are compiled, with the same lines in order")
     func examplesAreCompiled() throws {
-        let snippets = try ["ConclaveRaftTests/DocumentationSnippets", "ConclaveSimulationTests/LockServiceSnippets"]
-            .flatMap { lines(try String(contentsOf: Self.root.appending(path: "Tests/\($0).swift"), encoding: .utf8)) }
+        let snippets = try [
+            "Raft/ConclaveRaftTests/DocumentationSnippets", "Faults/ConclaveSimulationTests/LockServiceSnippets",
+        ]
+        .flatMap { lines(try String(contentsOf: repositoryRoot.appending(path: "Tests/\($0).swift"), encoding: .utf8)) }
         var count = 0
         for article in try Self.articles() {
             for fenced in article.text.components(separatedBy: "```swift\n").dropFirst() {

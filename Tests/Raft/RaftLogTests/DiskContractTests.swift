@@ -1,3 +1,4 @@
+import ConclaveTestSupport
 import ConclaveRaftLog
 import Foundation
 import Testing
@@ -160,9 +161,7 @@ struct DiskContractTests {
         #expect(throws: DiskError.self) { try disk.sync(file) }
         // Only the source shows which call is used on each platform. On Darwin, fsync leaves the data in the drive's
         // cache.
-        let source = URL(fileURLWithPath: #filePath).deletingLastPathComponent().appending(
-            path: "../../Sources/RaftLog/Disks/PosixDisk.swift"
-        )
+        let source = repositoryRoot.appending(path: "Sources/Raft/RaftLog/Disks/PosixDisk.swift")
         let text = try String(contentsOf: source, encoding: .utf8)
         let body = try #require(
             text.components(separatedBy: "func sync(_ file").last?.components(separatedBy: "#endif").first

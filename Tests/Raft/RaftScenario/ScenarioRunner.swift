@@ -1,4 +1,4 @@
-// Runs the commands of a scenario. Tests/RaftCoreTests/Scenarios/README.md lists them.
+// Runs the commands of a scenario. Tests/Raft/RaftCoreTests/Scenarios/README.md lists them.
 
 import ConclavePlantedBugs
 import RaftCore

@@ -6,9 +6,7 @@ import Testing
 
 /// Checks the articles against the code: examples and symbols.
 @Suite struct DocumentationTests {
-    private static let root = URL(filePath: #filePath)
-        .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
-    private static let catalogue = root.appending(path: "Sources/Conclave/Conclave.docc")
+    private static let catalogue = repositoryRoot.appending(path: "Sources/Actors/Conclave/Conclave.docc")
 
     private static func text(_ file: URL) throws -> String { try String(contentsOf: file, encoding: .utf8) }
 
@@ -19,7 +17,7 @@ import Testing
     }
 
     private static func swiftFiles(_ folder: String) throws -> [String] {
-        let folder = root.appending(path: folder).resolvingSymlinksInPath()
+        let folder = repositoryRoot.appending(path: folder).resolvingSymlinksInPath()
         let files = FileManager.default.enumerator(at: folder, includingPropertiesForKeys: nil)
         return try (files?.allObjects as? [URL] ?? []).filter { $0.pathExtension == "swift" }.map(text)
     }
@@ -27,9 +25,10 @@ import Testing
     @Test("each example in the articles is compiled, line by line and in order")
     func examplesAreCompiled() throws {
         let snippets = try [
-            "ConclaveTests/Documentation/DocumentationSnippets", "ConclaveTests/Documentation/HostingSnippets",
-            "ConclaveTests/Documentation/BridgeSnippets", "ConclaveSimulationTests/DocumentationSnippets",
-        ].map { try Self.text(Self.root.appending(path: "Tests/\($0).swift")).meaningfulLines }
+            "Actors/ConclaveTests/Documentation/DocumentationSnippets",
+            "Actors/ConclaveTests/Documentation/HostingSnippets",
+            "Actors/ConclaveTests/Documentation/BridgeSnippets", "Faults/ConclaveSimulationTests/DocumentationSnippets",
+        ].map { try Self.text(repositoryRoot.appending(path: "Tests/\($0).swift")).meaningfulLines }
         var count = 0
         for article in try Self.articles() {
             for fenced in article.text.components(separatedBy: "```swift\n").dropFirst() {
@@ -80,7 +79,7 @@ import Testing
 
     @Test("each name in double backticks exists in the library")
     func symbols() throws {
-        let source = try Self.swiftFiles("Sources/Conclave").joined(separator: "\n")
+        let source = try Self.swiftFiles("Sources/Actors/Conclave").joined(separator: "\n")
         let kinds: Set<Substring> = ["struct", "enum", "class", "protocol", "func", "var", "case", "let", "typealias"]
         let words = source.split { $0 == " " || $0 == "\n" }
         let declared = Set(

@@ -1,23 +1,21 @@
+import ConclaveTestSupport
 import Foundation
 import Testing
 
 /// Checks the links of all pages of the manual, and of the texts around it.
 @Suite struct RepositoryTextTests {
-    private static let root = URL(filePath: #filePath)
-        .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
-
     /// The paths of the articles in all catalogues, from the root.
     private static func articles() throws -> [String] {
-        try FileManager.default.contentsOfDirectory(atPath: root.appending(path: "Sources").path).flatMap { module in
-            let catalogue = "Sources/\(module)/\(module).docc"
-            let names = try? FileManager.default.contentsOfDirectory(atPath: root.appending(path: catalogue).path)
-            return (names ?? []).filter { $0.hasSuffix(".md") }.map { "\(catalogue)/\($0)" }
-        }
+        try FileManager.default.subpathsOfDirectory(atPath: repositoryRoot.appending(path: "Sources").path)
+            .filter { $0.contains(".docc/") && $0.hasSuffix(".md") }
+            .map { "Sources/\($0)" }
     }
 
     /// The paths of the pages outside the catalogues, from the root.
     private static func plainPages() throws -> [String] {
-        let names = try FileManager.default.contentsOfDirectory(atPath: root.appending(path: "Sources/Internals").path)
+        let names = try FileManager.default.contentsOfDirectory(
+            atPath: repositoryRoot.appending(path: "Sources/Internals").path
+        )
         let internals = names.filter { $0.hasSuffix(".md") }.map { "Sources/Internals/\($0)" }
         return internals + ["README.md", "CONTRIBUTING.md", "CHANGELOG.md", "Demos/README.md"]
     }
@@ -44,7 +42,7 @@ import Testing
     func links() throws {
         var count = 0
         for path in try Self.articles() + Self.plainPages() {
-            let page = Self.root.appending(path: path)
+            let page = repositoryRoot.appending(path: path)
             let folder = page.deletingLastPathComponent()
             for target in Self.targets(in: try Self.text(page)) {
                 count += 1
@@ -67,7 +65,7 @@ import Testing
 
     @Test("the README links to every page of the manual")
     func allPages() throws {
-        let linked = Self.targets(in: try Self.text(Self.root.appending(path: "README.md")))
+        let linked = Self.targets(in: try Self.text(repositoryRoot.appending(path: "README.md")))
         let articles = try Self.articles()
         #expect(articles.count > 30)
         #expect(articles.filter { !linked.contains($0) } == [])

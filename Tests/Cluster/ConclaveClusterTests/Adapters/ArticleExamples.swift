@@ -1,3 +1,4 @@
+import ConclaveTestSupport
 import Foundation
 import Testing
 
@@ -9,8 +10,7 @@ func expectExamples(of name: String, in path: String) throws {
             .filter { !$0.isEmpty && !$0.hasPrefix("//") && !$0.hasPrefix("@testable import ") }
     }
     let file = URL(filePath: path)
-    let root = (0..<4).reduce(file) { folder, _ in folder.deletingLastPathComponent() }
-    let article = root.appending(path: "Sources/ConclaveCluster/ConclaveCluster.docc/\(name).md")
+    let article = repositoryRoot.appending(path: "Sources/Cluster/ConclaveCluster/ConclaveCluster.docc/\(name).md")
     let source = lines(try String(contentsOf: file, encoding: .utf8))
     let examples = try String(contentsOf: article, encoding: .utf8).components(separatedBy: "```swift\n")
         .dropFirst()

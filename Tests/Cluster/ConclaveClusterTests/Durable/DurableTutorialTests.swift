@@ -1,3 +1,4 @@
+import ConclaveTestSupport
 // The code of the tutorial "A durable bank".
 
 import ConclaveCluster
@@ -90,8 +91,9 @@ private func serve() async throws {
     @Test("the tutorial has fewer than 100 lines of code, and this file compiles them")
     func codeIsCompiled() throws {
         try expectExamples(of: "DurableBank", in: #filePath)
-        let root = (0..<4).reduce(URL(filePath: #filePath)) { folder, _ in folder.deletingLastPathComponent() }
-        let article = root.appending(path: "Sources/ConclaveCluster/ConclaveCluster.docc/DurableBank.md")
+        let article = repositoryRoot.appending(
+            path: "Sources/Cluster/ConclaveCluster/ConclaveCluster.docc/DurableBank.md"
+        )
         let parts = try String(contentsOf: article, encoding: .utf8).components(separatedBy: "```")
         let lines = stride(from: 1, to: parts.count, by: 2).flatMap { parts[$0].split(separator: "\n") }
         let count = lines.count { $0 != "swift" }

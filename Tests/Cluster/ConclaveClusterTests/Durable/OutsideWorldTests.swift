@@ -1,3 +1,4 @@
+import ConclaveTestSupport
 // The code of the article "Durable actors and the outside world".
 
 import ConclaveCluster
@@ -228,11 +229,10 @@ private final class FakePartners: Partners {
     @Test("the article's shop is the demo's, in fewer than 100 lines, and is compiled")
     func codeIsCompiled() throws {
         try expectExamples(of: "OutsideWorld", in: #filePath)
-        let root = (0..<4).reduce(URL(filePath: #filePath)) { folder, _ in folder.deletingLastPathComponent() }
         func text(_ path: String) throws -> String {
-            try String(contentsOf: root.appending(path: path), encoding: .utf8)
+            try String(contentsOf: repositoryRoot.appending(path: path), encoding: .utf8)
         }
-        let blocks = try text("Sources/ConclaveCluster/ConclaveCluster.docc/OutsideWorld.md")
+        let blocks = try text("Sources/Cluster/ConclaveCluster/ConclaveCluster.docc/OutsideWorld.md")
             .components(separatedBy: "```swift\n")[1...3]
         let shown = blocks.flatMap { $0.components(separatedBy: "```")[0].split(separator: "\n") }
         let demo = try text("Demos/ConclaveShopDemo/Shop.swift").split(separator: "\n").dropFirst()
