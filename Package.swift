@@ -426,18 +426,23 @@ for target in package.targets where unoptimized.contains(target.name) {
     target.swiftSettings?.append(.unsafeFlags(["-Onone"], .when(configuration: .release)))
 }
 
-// `Scripts/test AREA` sets CONCLAVE_TEST_AREA to a folder of `Tests`, such as Raft or Raft/RaftLogTests.
-// The package then has only these tests and what they need, because `swift test` builds every target.
-if let area = Context.environment["CONCLAVE_TEST_AREA"] {
-    var waiting = package.targets.filter { $0.isTest && "\($0.path ?? "")/".hasPrefix("Tests/\(area)/") }.map(\.name)
-    if waiting.contains("ConclaveTests") { waiting.append("Trapping") }
-    var needed: Set<String> = []
-    while let name = waiting.popLast() {
-        guard needed.insert(name).inserted, let target = package.targets.first(where: { $0.name == name }) else {
-            continue
+extension Package {
+    /// Removes all targets but these and what they need, because `swift test` builds every target.
+    /// `Scripts/thread-sanitizer` calls it too.
+    func keepOnly(_ names: [String]) {
+        var waiting = names
+        var needed: Set<String> = []
+        while let name = waiting.popLast() {
+            guard needed.insert(name).inserted, let target = targets.first(where: { $0.name == name }) else { continue }
+            for case .byNameItem(let dependency, _) in target.dependencies { waiting.append(dependency) }
         }
-        for case .byNameItem(let dependency, _) in target.dependencies { waiting.append(dependency) }
+        targets.removeAll { !needed.contains($0.name) }
+        products.removeAll { ($0 as? Product.Executable)?.targets.allSatisfy(needed.contains) != true }
     }
-    package.targets.removeAll { !needed.contains($0.name) }
-    package.products = []
+}
+
+// `Scripts/test AREA` sets CONCLAVE_TEST_AREA to a folder of `Tests`, such as Raft or Raft/RaftLogTests.
+if let area = Context.environment["CONCLAVE_TEST_AREA"] {
+    let tests = package.targets.filter { $0.isTest && "\($0.path ?? "")/".hasPrefix("Tests/\(area)/") }.map(\.name)
+    package.keepOnly(tests.contains("ConclaveTests") ? tests + ["Trapping"] : tests)
 }

@@ -7,7 +7,8 @@ from pathlib import Path
 
 def exports(root: Path, module: str) -> list[str]:
     """The lines by which a module offers other modules, or some of their types."""
-    texts = (file.read_text() for file in (root / "Sources" / module).rglob("*.swift"))
+    [folder] = root.glob(f"Sources/*/{module}")
+    texts = (file.read_text() for file in folder.rglob("*.swift"))
     return [line for text in texts for line in text.splitlines() if line.startswith("@_exported ")]
 
 

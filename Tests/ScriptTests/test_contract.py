@@ -6,7 +6,7 @@ import unittest
 from pathlib import Path
 
 SCRIPT = Path(__file__).resolve().parents[2] / "Scripts" / "contract"
-ARTICLE = "Sources/Conclave/Conclave.docc/Contract.md"
+ARTICLE = "Sources/Actors/Conclave/Conclave.docc/Contract.md"
 MAP = "Tests/Contract.md"
 TESTS = "Tests/AskTests.swift"
 CLEAN = {

@@ -15,9 +15,9 @@ MAP = """
 | `Demos` | programs | `Net` | |
 """
 MANIFEST = """
-.target(name: "Conclave"),
-.target(name: "ConclaveNet", dependencies: ["Conclave"], path: "Sources/Net"),
-.target(name: "ConclaveCore", path: "Sources/Core"),
+.target(name: "Conclave", path: "Sources/Actors/Conclave"),
+.target(name: "ConclaveNet", dependencies: ["Conclave"], path: "Sources/Actors/Net"),
+.target(name: "ConclaveCore", path: "Sources/Actors/Core"),
 .executableTarget(
     name: "ConclaveEcho",
     path: "Demos/Echo"
@@ -27,12 +27,12 @@ MANIFEST = """
 CLEAN = {
     "Package.swift": MANIFEST,
     "CONTRIBUTING.md": MAP,
-    "Sources/Conclave/Support/Ring.swift": 'struct Ring {}  // Agent\nlet text = "Agent"',
-    "Sources/Conclave/Runtime/Cell/Cell.swift": "internal import Glibc\nclass Cell { var ring: Ring }",
-    "Sources/Conclave/Patterns/Agent.swift": "public struct Agent { let cell: Cell }",
+    "Sources/Actors/Conclave/Support/Ring.swift": 'struct Ring {}  // Agent\nlet text = "Agent"',
+    "Sources/Actors/Conclave/Runtime/Cell/Cell.swift": "internal import Glibc\nclass Cell { var ring: Ring }",
+    "Sources/Actors/Conclave/Patterns/Agent.swift": "public struct Agent { let cell: Cell }",
     "Sources/Internals/README.md": "# Internals",
-    "Sources/Net/Socket.swift": "import Conclave",
-    "Sources/Core/Core.swift": "// import Net",
+    "Sources/Actors/Net/Socket.swift": "import Conclave",
+    "Sources/Actors/Core/Core.swift": "// import Net",
     "Demos/Echo/Echo.swift": "import Conclave\nimport ConclaveNet\nimport Darwin",
 }
 
@@ -53,15 +53,15 @@ class ImportTests(unittest.TestCase):
 
     def test_each_broken_rule_is_named(self):
         for name, text, message in [
-            ("Sources/Core/Core.swift", "#if os(Linux)\n    internal import Glibc", "Core may not import Glibc"),
-            ("Sources/Conclave/A.swift", "@_exported public import struct Net.Socket", "Conclave may not import Net"),
+            ("Sources/Actors/Core/Core.swift", "#if os(Linux)\n    internal import Glibc", "Core may not import Glibc"),
+            ("Sources/Actors/Conclave/A.swift", "@_exported public import struct Net.Socket", "Conclave may not import Net"),
             ("Demos/Echo/Echo.swift", "import ConclaveCore", "Demos may not import ConclaveCore"),
             ("Package.swift", MANIFEST.replace("ConclaveEcho", "Echo"), "the target Echo must begin"),
             ("Package.swift", MANIFEST + '.target(name: "Bank"),', "the target Bank must begin"),
-            ("Sources/New/New.swift", "", "New is in the map or is a folder, but not both"),
-            ("Sources/Conclave/Support/Lock.swift", "struct Lock { let cell: Cell }", "uses Cell"),
-            ("Sources/Conclave/Runtime/Worker.swift", 'let text = "\\(Agent.self)"', "uses Agent"),
-            ("Sources/Conclave/Other/Other.swift", "", "Other is not a floor"),
+            ("Sources/Actors/New/New.swift", "", "New is in the map or is a folder, but not both"),
+            ("Sources/Actors/Conclave/Support/Lock.swift", "struct Lock { let cell: Cell }", "uses Cell"),
+            ("Sources/Actors/Conclave/Runtime/Worker.swift", 'let text = "\\(Agent.self)"', "uses Agent"),
+            ("Sources/Actors/Conclave/Other/Other.swift", "", "Other is not a floor"),
             ("CONTRIBUTING.md", MAP.replace("`libc`", "`libc`, `Net`"), "lets Net import itself"),
         ]:
             with self.subTest(message):
