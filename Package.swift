@@ -35,8 +35,7 @@ let package = Package(
     // No other package of a program may use the name of a target that one of the products above needs. So these names
     // begin with "Conclave". `RaftCore` is the exception, because releases offer it.
     targets: [
-        // C helpers for features that Swift cannot import: thread-local storage, a CPU hint, signal masks.
-        .target(name: "ConclavePlatform", path: "Sources/Actors/ConclavePlatform"),
+        // MARK: Support
 
         // The shared random number generator. The same seed gives the same numbers everywhere.
         .target(name: "ConclaveSeededRandom", path: "Sources/Support/SeededRandom"),
@@ -44,13 +43,11 @@ let package = Package(
         .target(name: "ConclaveText", path: "Sources/Support/ConclaveText"),
         // The byte reader, varints and the hash that all binary formats share.
         .target(name: "ConclaveBytes", path: "Sources/Support/ConclaveBytes"),
-        // The binary format of `Codable` messages.
-        .target(
-            name: "ConclaveCoding",
-            dependencies: ["ConclaveBytes", "ConclaveText"],
-            path: "Sources/Cluster/ConclaveCoding"
-        ),
 
+        // MARK: Actors
+
+        // C helpers for features that Swift cannot import: thread-local storage, a CPU hint, signal masks.
+        .target(name: "ConclavePlatform", path: "Sources/Actors/ConclavePlatform"),
         .target(
             name: "Conclave",
             dependencies: ["ConclavePlatform", "ConclaveSeededRandom"],
@@ -61,12 +58,32 @@ let package = Package(
             dependencies: ["Conclave", "ConclavePlatform"],
             path: "Sources/Actors/ConclaveNet"
         ),
+
+        // MARK: Raft
+
         .target(name: "RaftCore", dependencies: ["ConclaveSeededRandom"], path: "Sources/Raft/RaftCore"),
         .target(name: "ConclaveRaftLog", dependencies: ["ConclavePlatform", "RaftCore"], path: "Sources/Raft/RaftLog"),
         .target(
             name: "ConclaveRaft",
             dependencies: ["Conclave", "ConclaveBytes", "ConclaveNet", "ConclaveRaftLog", "RaftCore"],
             path: "Sources/Raft/ConclaveRaft"
+        ),
+
+        // MARK: Store
+
+        .target(
+            name: "ConclaveKeyValue",
+            dependencies: ["Conclave", "ConclaveBytes", "ConclaveNet", "ConclaveRaft", "RaftCore"],
+            path: "Sources/Store/KeyValue"
+        ),
+
+        // MARK: Cluster
+
+        // The binary format of `Codable` messages.
+        .target(
+            name: "ConclaveCoding",
+            dependencies: ["ConclaveBytes", "ConclaveText"],
+            path: "Sources/Cluster/ConclaveCoding"
         ),
         .target(
             name: "ConclaveRemote",
@@ -86,6 +103,9 @@ let package = Package(
             dependencies: ["Conclave", "ConclaveCluster", "ConclaveRemote", "ConclaveText", "RaftCore"],
             path: "Sources/Cluster/ConclaveDistributed"
         ),
+
+        // MARK: Faults
+
         // C helpers that print a notice if the process crashes, and detect tasks that escape a simulation.
         .target(
             name: "ConclaveSimulationPlatform",
@@ -117,11 +137,9 @@ let package = Package(
         ),
         // Known bugs that `conclave sim --planted` and the tests inject.
         .target(name: "ConclavePlantedBugs", dependencies: ["RaftCore"], path: "Sources/Faults/PlantedBugs"),
-        .target(
-            name: "ConclaveKeyValue",
-            dependencies: ["Conclave", "ConclaveBytes", "ConclaveNet", "ConclaveRaft", "RaftCore"],
-            path: "Sources/Store/KeyValue"
-        ),
+
+        // MARK: Commands
+
         // The HTML, CSS and JavaScript of the live page and the inspector, embedded by the C compiler.
         .target(name: "ConclavePageAssets", path: "Sources/Commands/PageAssets", exclude: ["Web", "Inspector"]),
         // The HTTP server of both pages.
@@ -212,6 +230,8 @@ let package = Package(
             path: "Sources/Commands/ConclaveStoreMain"
         ),
 
+        // MARK: Demos
+
         .executableTarget(name: "ConclaveActorBench", dependencies: ["Conclave"], path: "Demos/ActorBench"),
         .executableTarget(name: "ConclaveSavina", dependencies: ["Conclave"], path: "Demos/Savina"),
         .target(name: "ConclaveDemoSupport", path: "Demos/DemoSupport"),
@@ -281,6 +301,8 @@ let package = Package(
             dependencies: ["Conclave", "ConclaveNet", "ConclaveRaft", "ConclaveSeededRandom", "RaftCore"],
             path: "Demos/ConcurrencyTour"
         ),
+
+        // MARK: Tests
 
         .executableTarget(
             name: "ClusterLoad",

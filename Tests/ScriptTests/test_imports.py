@@ -7,17 +7,23 @@ from pathlib import Path
 
 SCRIPT = Path(__file__).resolve().parents[2] / "Scripts" / "imports"
 MAP = """
-| folder | what is there | may import | start reading at |
-|---|---|---|---|
-| `Conclave` | actors | `libc` | |
-| `Net` | sockets | `Conclave` | |
-| `Core` | values | | |
-| `Demos` | programs | `Net` | |
+```
++--------------+
+| Raft | Store |  two areas
++--------------+
+|    Actors    |  the library
++--------------+
+```
+
+- [Demos](Demos/README.md) may import `Net`, and all that it may import.
 """
+HEADING = "| folder | what is there | may import | start reading at |\n|---|---|---|---|\n"
+ACTORS = HEADING + "| `Conclave` | actors | `libc` | |\n| `Net` | sockets | `Conclave` | |\n"
+RAFT = HEADING + "| `Core` | values | | |\n"
 MANIFEST = """
 .target(name: "Conclave", path: "Sources/Actors/Conclave"),
 .target(name: "ConclaveNet", dependencies: ["Conclave"], path: "Sources/Actors/Net"),
-.target(name: "ConclaveCore", path: "Sources/Actors/Core"),
+.target(name: "ConclaveCore", path: "Sources/Raft/Core"),
 .executableTarget(
     name: "ConclaveEcho",
     path: "Demos/Echo"
@@ -27,12 +33,16 @@ MANIFEST = """
 CLEAN = {
     "Package.swift": MANIFEST,
     "CONTRIBUTING.md": MAP,
+    "Sources/Actors/README.md": ACTORS,
+    "Sources/Raft/README.md": RAFT,
+    "Sources/Store/README.md": HEADING + "| `Keys` | the store | `Net` | |\n",
+    "Sources/Store/Keys/Keys.swift": "import Conclave",
     "Sources/Actors/Conclave/Support/Ring.swift": 'struct Ring {}  // Agent\nlet text = "Agent"',
     "Sources/Actors/Conclave/Runtime/Cell/Cell.swift": "internal import Glibc\nclass Cell { var ring: Ring }",
     "Sources/Actors/Conclave/Patterns/Agent.swift": "public struct Agent { let cell: Cell }",
     "Sources/Internals/README.md": "# Internals",
     "Sources/Actors/Net/Socket.swift": "import Conclave",
-    "Sources/Actors/Core/Core.swift": "// import Net",
+    "Sources/Raft/Core/Core.swift": "// import Net",
     "Demos/Echo/Echo.swift": "import Conclave\nimport ConclaveNet\nimport Darwin",
 }
 
@@ -53,8 +63,9 @@ class ImportTests(unittest.TestCase):
 
     def test_each_broken_rule_is_named(self):
         for name, text, message in [
-            ("Sources/Actors/Core/Core.swift", "#if os(Linux)\n    internal import Glibc", "Core may not import Glibc"),
-            ("Sources/Actors/Conclave/A.swift", "@_exported public import struct Net.Socket", "Conclave may not import Net"),
+            ("Sources/Raft/Core/Core.swift", "#if os(Linux)\n    internal import Glibc", "Core may not import Glibc"),
+            ("Sources/Actors/Conclave/A.swift", "@_exported public import struct Net.Socket",
+             "Conclave may not import Net"),
             ("Demos/Echo/Echo.swift", "import ConclaveCore", "Demos may not import ConclaveCore"),
             ("Package.swift", MANIFEST.replace("ConclaveEcho", "Echo"), "the target Echo must begin"),
             ("Package.swift", MANIFEST + '.target(name: "Bank"),', "the target Bank must begin"),
@@ -62,7 +73,11 @@ class ImportTests(unittest.TestCase):
             ("Sources/Actors/Conclave/Support/Lock.swift", "struct Lock { let cell: Cell }", "uses Cell"),
             ("Sources/Actors/Conclave/Runtime/Worker.swift", 'let text = "\\(Agent.self)"', "uses Agent"),
             ("Sources/Actors/Conclave/Other/Other.swift", "", "Other is not a floor"),
-            ("CONTRIBUTING.md", MAP.replace("`libc`", "`libc`, `Net`"), "lets Net import itself"),
+            ("Sources/Actors/README.md", ACTORS.replace("`libc`", "`libc`, `Net`"), "lets Net import itself"),
+            ("Sources/Actors/README.md", ACTORS.replace("`libc`", "`libc`, `Core`"), "Raft is not below Actors"),
+            ("Sources/Raft/README.md", RAFT.replace("values |", "values | `Keys`"), "Store is not below Raft"),
+            ("Sources/Raft/README.md", RAFT + "| `Net` | sockets | | |", "Sources/Raft/Net is in the map or is"),
+            ("Sources/Other/README.md", "", "Other is in the picture or is an area, but not both"),
         ]:
             with self.subTest(message):
                 code, output = check({name: text})

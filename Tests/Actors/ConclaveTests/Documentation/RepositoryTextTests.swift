@@ -13,11 +13,11 @@ import Testing
 
     /// The paths of the pages outside the catalogues, from the root.
     private static func plainPages() throws -> [String] {
-        let names = try FileManager.default.contentsOfDirectory(
-            atPath: repositoryRoot.appending(path: "Sources/Internals").path
+        let inSources = try FileManager.default.subpathsOfDirectory(
+            atPath: repositoryRoot.appending(path: "Sources").path
         )
-        let internals = names.filter { $0.hasSuffix(".md") }.map { "Sources/Internals/\($0)" }
-        return internals + ["README.md", "CONTRIBUTING.md", "CHANGELOG.md", "Demos/README.md"]
+        let pages = inSources.filter { !$0.contains(".docc/") && $0.hasSuffix(".md") }.map { "Sources/\($0)" }
+        return pages + ["README.md", "CONTRIBUTING.md", "CHANGELOG.md", "Demos/README.md"]
     }
 
     private static func text(_ file: URL) throws -> String { try String(contentsOf: file, encoding: .utf8) }
