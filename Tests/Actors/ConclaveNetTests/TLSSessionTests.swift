@@ -134,7 +134,7 @@ final class TLSPair {
         #expect(!pair.accepting.session.hasPartialRecord && pair.accepting.plain.count == text.count)
     }
 
-    @Test("any changed byte of a record ends the connection, and both sides know why")
+    @Test("any changed byte of a record ends the connection, and both sides know why", .proves("cluster-8"))
     func changedRecord() throws {
         for position in 0..<text.count + 22 {
             let pair = try TLSPair(seed: UInt64(position))

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveTestSupport
 import Dispatch
 import Testing
 
@@ -14,7 +15,7 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("an actor that stops itself in started has ended when spawn returns")
+    @Test("an actor that stops itself in started has ended when spawn returns", .proves("start-3"))
     func stopsInStarted() async throws {
         let world = SteppedWorld()
         let journal = Journal<String>()

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveTestSupport
 import Testing
 
 /// Calls every public function that takes an actor or a system, after or during its end.
@@ -88,7 +89,7 @@ import Testing
         }
     }
 
-    @Test("every public call returns after the shutdown of its system")
+    @Test("every public call returns after the shutdown of its system", .proves("stop-16"))
     func afterShutdown() async throws {
         let system = ActorSystem("ended")
         let inhabitants = try Inhabitants(system)
@@ -101,7 +102,7 @@ import Testing
         #expect(system.threadCount == 0)
     }
 
-    @Test("every public call returns for an actor that has ended")
+    @Test("every public call returns for an actor that has ended", .proves("stop-16"))
     func afterActorsEnd() async throws {
         let system = ActorSystem("living")
         let inhabitants = try Inhabitants(system)
@@ -115,7 +116,7 @@ import Testing
         #expect(system.threadCount == 0)
     }
 
-    @Test("every public call returns while its system stops")
+    @Test("every public call returns while its system stops", .proves("stop-16"))
     func duringShutdown() async throws {
         for _ in 0..<20 {
             let system = ActorSystem("ending")
@@ -128,7 +129,7 @@ import Testing
         }
     }
 
-    @Test("every call of a context returns in the stopping hook", arguments: [false, true])
+    @Test("every call of a context returns in the stopping hook", .proves("stop-16"), arguments: [false, true])
     func inStoppingHook(byShutdown: Bool) async throws {
         let system = ActorSystem("hook")
         let journal = Journal<String>()

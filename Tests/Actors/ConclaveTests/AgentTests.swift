@@ -1,9 +1,10 @@
 import Conclave
+import ConclaveTestSupport
 import Dispatch
 import Testing
 
 @Suite(.timeLimit(.minutes(1))) struct AgentTests {
-    @Test("an agent runs one action at a time, in the order sent")
+    @Test("an agent runs one action at a time, in the order sent", .proves("agent-1"))
     func order() async throws {
         let system = ActorSystem("agents")
         let numbers = Agent([Int](), in: system)
@@ -39,7 +40,7 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("sendBlocking runs on a thread that may block and delays no other actor")
+    @Test("sendBlocking runs on a thread that may block and delays no other actor", .proves("worker-2", "agent-1"))
     func blocking() async throws {
         let system = ActorSystem("agents", workers: 1)
         let agent = Agent([String](), in: system)
@@ -74,7 +75,7 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("sends inside an action are held until it succeeds", arguments: [false, true])
+    @Test("sends inside an action are held until it succeeds", .proves("agent-2"), arguments: [false, true])
     func heldSends(isBlocking: Bool) async throws {
         let system = ActorSystem("agents")
         let other = Agent([String](), in: system)
@@ -99,7 +100,11 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("sends inside an action that throws are discarded, and the state is unchanged", arguments: [false, true])
+    @Test(
+        "sends inside an action that throws are discarded, and the state is unchanged",
+        .proves("agent-2"),
+        arguments: [false, true]
+    )
     func droppedSends(isBlocking: Bool) async throws {
         let system = ActorSystem("agents")
         let other = Agent(0, in: system)
@@ -139,6 +144,7 @@ import Testing
 
     @Test(
         "sends in the started hook of an actor that an action spawns are not held",
+        .proves("agent-2"),
         arguments: [false, true]
     )
     func startedInside(isBlocking: Bool) async throws {
@@ -192,7 +198,7 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("snapshot returns the state after a recent batch, without a message")
+    @Test("snapshot returns the state after a recent batch, without a message", .proves("agent-3"))
     func snapshot() async throws {
         let world = SteppedWorld()
         let counter = try Agent(1, in: world.system, name: "counter")
@@ -204,7 +210,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("after a failure, waiting actions run once the agent is restarted by hand")
+    @Test("after a failure, waiting actions run once the agent is restarted by hand", .proves("agent-4"))
     func fail() async throws {
         let system = ActorSystem("agents")
         let agent = Agent(["first"], in: system)
@@ -244,6 +250,7 @@ import Testing
 
     @Test(
         "a supervisor restarts a failed agent with its first state and its queue",
+        .proves("agent-4"),
         arguments: [false, true]
     )
     func supervised(isBlocking: Bool) async throws {
@@ -256,7 +263,7 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("with continue, the handler gets the error and the next action runs")
+    @Test("with continue, the handler gets the error and the next action runs", .proves("agent-5"))
     func continueWithHandler() async throws {
         let system = ActorSystem("agents")
         let agent = Agent([String](), in: system, onError: .continue { error, state in state.append("\(error)") })
@@ -268,7 +275,7 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("settled waits for everything sent so far")
+    @Test("settled waits for everything sent so far", .proves("agent-3"))
     func settled() async throws {
         let system = ActorSystem("agents")
         let agent = Agent(0, in: system)
@@ -364,7 +371,7 @@ import Testing
         func handlerEnded(in actor: ActorInfo, error: (any Error)?) { if actor.path == "/agent" { journal.note("") } }
     }
 
-    @Test("when an agent ends, held actions become dead letters and asks fail at once")
+    @Test("when an agent ends, held actions become dead letters and asks fail at once", .proves("mail-4"))
     func heldAtTheEnd() async throws {
         let received = Received()
         let system = ActorSystem("agents", instrument: received)

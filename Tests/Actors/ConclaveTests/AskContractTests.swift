@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveTestSupport
 import Testing
 
 /// Each kind of failure of an ask, once from a task and once from an actor.
@@ -53,7 +54,7 @@ import Testing
 
     private func both(_ result: String) -> [String] { ["inside: \(result)", "outside: \(result)"] }
 
-    @Test("an ask inside an actor never blocks: its reply comes back as a message")
+    @Test("an ask inside an actor never blocks: its reply comes back as a message", .proves("ask-5"))
     func pipes() async throws {
         let world = SteppedWorld()
         let journal = Journal<String>()
@@ -69,7 +70,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("the default timeout is 5 s")
+    @Test("the default timeout is 5 s", .proves("ask-1"))
     func defaultTimeout() async throws {
         let scene = try Scene()
         let task = await scene.ask { .keep($0) }
@@ -81,7 +82,7 @@ import Testing
         await scene.world.shutdown()
     }
 
-    @Test("an ask without a reply in time fails with timeout")
+    @Test("an ask without a reply in time fails with timeout", .proves("ask-8"))
     func timeout() async throws {
         let scene = try Scene()
         let task = await scene.ask(timeout: .seconds(1)) { .keep($0) }
@@ -92,7 +93,7 @@ import Testing
         await scene.world.shutdown()
     }
 
-    @Test("an ask of an actor that has ended fails with noProcess")
+    @Test("an ask of an actor that has ended fails with noProcess", .proves("ask-8"))
     func noProcess() async throws {
         let scene = try Scene()
         scene.server.stop()
@@ -103,7 +104,7 @@ import Testing
         await scene.world.shutdown()
     }
 
-    @Test("an ask of an actor that ends without a reply fails with stopped")
+    @Test("an ask of an actor that ends without a reply fails with stopped", .proves("ask-8"))
     func stopped() async throws {
         let scene = try Scene()
         let task = await scene.ask { .keep($0) }
@@ -114,7 +115,7 @@ import Testing
         await scene.world.shutdown()
     }
 
-    @Test("an ask of an actor that restarts fails with restarted")
+    @Test("an ask of an actor that restarts fails with restarted", .proves("ask-8"))
     func restarted() async throws {
         let scene = try Scene(restart: .permanent)
         let task = await scene.ask { .keep($0) }
@@ -131,7 +132,7 @@ import Testing
         await scene.world.shutdown()
     }
 
-    @Test("an ask whose token is dropped fails at once with unanswered")
+    @Test("an ask whose token is dropped fails at once with unanswered", .proves("ask-3", "ask-8"))
     func unanswered() async throws {
         let scene = try Scene()
         let task = await scene.ask { .drop($0) }
@@ -140,7 +141,7 @@ import Testing
         await scene.world.shutdown()
     }
 
-    @Test("an actor that asks itself fails with selfCall")
+    @Test("an actor that asks itself fails with selfCall", .proves("ask-8"))
     func selfCall() async throws {
         let scene = try Scene()
         let journal = scene.journal
@@ -152,7 +153,7 @@ import Testing
         await scene.world.shutdown()
     }
 
-    @Test("an ask fails with mailboxFull if there is no room for its request")
+    @Test("an ask fails with mailboxFull if there is no room for its request", .proves("ask-8"))
     func mailboxFull() async throws {
         let scene = try Scene(mailbox: .bounded(1, overflow: .dropNewest))
         scene.server.act { _ in }
@@ -169,7 +170,7 @@ import Testing
         await scene.world.shutdown()
     }
 
-    @Test("a reply token works once: later replies are discarded and counted")
+    @Test("a reply token works once: later replies are discarded and counted", .proves("ask-2"))
     func singleShot() async throws {
         let scene = try Scene()
         let task = await scene.ask { reply in
@@ -180,7 +181,7 @@ import Testing
         await scene.world.shutdown()
     }
 
-    @Test("a late reply is counted and does not reach the mailbox")
+    @Test("a late reply is counted and does not reach the mailbox", .proves("ask-2"))
     func lateReply() async throws {
         let world = SteppedWorld()
         let journal = Journal<String>()
@@ -206,7 +207,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("the first of reply, DOWN, timeout and cancellation ends the ask")
+    @Test("the first of reply, DOWN, timeout and cancellation ends the ask", .proves("ask-1"))
     func firstWins() async throws {
         enum Ending: CaseIterable { case reply, down, timeout, cancellation }
         for first in Ending.allCases {
@@ -293,7 +294,7 @@ import Testing
         await scene.world.shutdown()
     }
 
-    @Test("a reply arrives before the DOWN, even if the actor replies and ends at once")
+    @Test("a reply arrives before the DOWN, even if the actor replies and ends at once", .proves("mail-2"))
     func replyBeforeDown() async throws {
         let scene = try Scene()
         let journal = scene.journal

@@ -54,7 +54,7 @@ private func outcome(_ body: () async throws -> Int) async -> String {
         }
     }
 
-    @Test("a handler that holds a token and awaits its asker gets the cycle at its timeout")
+    @Test("a handler that holds a token and awaits its asker gets the cycle at its timeout", .proves("ask-9"))
     func nested() async {
         a.act { _ in
             let result = await b.call { reply in
@@ -78,7 +78,7 @@ private func outcome(_ body: () async throws -> Int) async -> String {
         await world.shutdown()
     }
 
-    @Test("a handler that has stored its token in shared memory can await its asker")
+    @Test("a handler that has stored its token in shared memory can await its asker", .proves("ask-11"))
     func stored() async {
         let tokens = Journal<Reply<Int>>()
         askBack { tokens.note($0) }
@@ -87,7 +87,7 @@ private func outcome(_ body: () async throws -> Int) async -> String {
         await expect(["7", "1"])
     }
 
-    @Test("an ask that times out in a cycle through a child task gets the cycle")
+    @Test("an ask that times out in a cycle through a child task gets the cycle", .proves("ask-9"))
     func throughChild() async {
         a.act { _ in
             async let result = b.call { reply in
@@ -101,7 +101,7 @@ private func outcome(_ body: () async throws -> Int) async -> String {
         await expect(["/b /a", "2"])
     }
 
-    @Test("an ask that only waits behind a cycle times out as usual")
+    @Test("an ask that only waits behind a cycle times out as usual", .proves("ask-9"))
     func behindCycle() async throws {
         askBack { _ in }
         world.settle()
@@ -129,7 +129,7 @@ private func outcome(_ body: () async throws -> Int) async -> String {
         await expect(["7", "1"])
     }
 
-    @Test("of two handlers that ask each other at the same time, the second fails")
+    @Test("of two handlers that ask each other at the same time, the second fails", .proves("ask-9"))
     func simultaneous() async {
         for (asker, asked) in [(a, b), (b, a)] {
             asker.act { context in
@@ -142,7 +142,7 @@ private func outcome(_ body: () async throws -> Int) async -> String {
         await expect(["/b /a", "1"])
     }
 
-    @Test("a longer cycle is named in order, also through another system")
+    @Test("a longer cycle is named in order, also through another system", .proves("ask-9"))
     func longer() async throws {
         let (other, errors) = (SteppedWorld(), Journal<String>())
         let c = try other.system.spawn("c") { AsyncPuppet() }
@@ -188,7 +188,7 @@ private func outcome(_ body: () async throws -> Int) async -> String {
         mutating func receive(_ message: consuming AsyncPuppet.Message, _ context: borrowing Context<Message>) {}
     }
 
-    @Test("a hook that awaits is part of a cycle")
+    @Test("a hook that awaits is part of a cycle", .proves("ask-9"))
     func hook() async throws {
         let greet: @Sendable (Awaiting) async -> Void = { myself in
             _ = await b.call { held in
@@ -206,7 +206,7 @@ private func outcome(_ body: () async throws -> Int) async -> String {
         try world.system.spawn("keyed") { KeyedActors(idleTime: .seconds(60)) { (_: Int) in AsyncPuppet() } }
     }
 
-    @Test("a keyed actor that awaits its own key fails at once, also in a child task")
+    @Test("a keyed actor that awaits its own key fails at once, also in a child task", .proves("ask-10"))
     func ownKey() async throws {
         let keyed = try spawnKeyed()
         let act: AsyncPuppet.Act = { _ in
@@ -225,7 +225,7 @@ private func outcome(_ body: () async throws -> Int) async -> String {
         await expect(["/keyed/1", "/keyed/1", "2"])
     }
 
-    @Test("a cycle of keyed actors is named at the timeout")
+    @Test("a cycle of keyed actors is named at the timeout", .proves("ask-10"))
     func keyedCycle() async throws {
         let keyed = try spawnKeyed()
         let askBack: @Sendable (Reply<Int>) async -> Void = { reply in
@@ -245,13 +245,13 @@ private func outcome(_ body: () async throws -> Int) async -> String {
         await expect(["/keyed/2 /keyed/1", "2"])
     }
 
-    @Test("a handler that has replied can await its asker")
+    @Test("a handler that has replied can await its asker", .proves("ask-11"))
     func answered() async {
         askBack { $0(7) }
         await expect(["7", "1"])
     }
 
-    @Test("a handler that has sent its token to another actor can await its asker")
+    @Test("a handler that has sent its token to another actor can await its asker", .proves("ask-11"))
     func sentOn() async throws {
         let third = try world.system.spawn { Puppet() }
         askBack { third.send(.count($0)) }
@@ -271,7 +271,7 @@ private func outcome(_ body: () async throws -> Int) async -> String {
         await expect(["7", "1"])
     }
 
-    @Test("a child task can answer while its handler awaits the asker")
+    @Test("a child task can answer while its handler awaits the asker", .proves("ask-11"))
     func childAnswers() async {
         a.act { _ in
             let result = await b.call { reply in
@@ -284,7 +284,7 @@ private func outcome(_ body: () async throws -> Int) async -> String {
         await expect(["7", "1"])
     }
 
-    @Test("an ask in a child task makes no cycle certain: its handler may cancel it")
+    @Test("an ask in a child task makes no cycle certain: its handler may cancel it", .proves("ask-12"))
     func childAsks() async {
         a.act { context in
             async let _ = b.call { reply in
@@ -346,7 +346,7 @@ private func outcome(_ body: () async throws -> Int) async -> String {
         await expect(["2", "1"])
     }
 
-    @Test("an ask can inherit the remaining time of the ask that it answers")
+    @Test("an ask can inherit the remaining time of the ask that it answers", .proves("ask-4"))
     func remainingTime() async throws {
         let silent = try world.system.spawn { Puppet() }
         a.act { [clock = world.system.clock] _ in
@@ -363,7 +363,7 @@ private func outcome(_ body: () async throws -> Int) async -> String {
         await expect(["598.0 seconds", "timeout", "0.0 seconds"])
     }
 
-    @Test("a handler that has passed its token on can await the actor that awaits it")
+    @Test("a handler that has passed its token on can await the actor that awaits it", .proves("ask-11"))
     func passedOn() async throws {
         let system = ActorSystem("cycle")
         let (first, second) = (try system.spawn { AsyncPuppet() }, try system.spawn { AsyncPuppet() })

@@ -17,7 +17,7 @@ import Testing
         }
     }
 
-    @Test("an ask times out while its handler hangs", arguments: [false, true])
+    @Test("an ask times out while its handler hangs", .proves("task-3"), arguments: [false, true])
     func timeout(isOnExecutor: Bool) async throws {
         let system = ActorSystem("timeout", failureOutput: .none)
         let actor = try system.spawn { Puppet() }
@@ -37,7 +37,11 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("a cancelled ask ends while its handler hangs, and the actor lives on", arguments: [false, true])
+    @Test(
+        "a cancelled ask ends while its handler hangs, and the actor lives on",
+        .proves("task-3"),
+        arguments: [false, true]
+    )
     func cancellation(isOnExecutor: Bool) async throws {
         let system = ActorSystem("cancellation", failureOutput: .none)
         let actor = try system.spawn { Puppet() }
@@ -63,7 +67,7 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("a handler sees nothing of the task that asks", arguments: [false, true])
+    @Test("a handler sees nothing of the task that asks", .proves("task-3"), arguments: [false, true])
     func taskLocals(isOnExecutor: Bool) async throws {
         let system = ActorSystem("locals")
         let actor = try system.spawn { Puppet() }

@@ -48,7 +48,7 @@ import Testing
         }
     }
 
-    @Test("each ask ends with its own reply, timeout or cancellation", arguments: [1, 4])
+    @Test("each ask ends with its own reply, timeout or cancellation", .proves("task-4"), arguments: [1, 4])
     func outcomes(askers: Int) async throws {
         var random = TestRandom.seeded()
         let end = ContinuousClock.now + stressDuration(testSize(quick: 0.2, full: 1)) / 2

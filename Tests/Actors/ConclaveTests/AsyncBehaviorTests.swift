@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveTestSupport
 import Dispatch
 import Synchronization
 import Testing
@@ -18,7 +19,7 @@ private func inSystem(
 }
 
 @Suite(.timeLimit(.minutes(2))) struct AsyncBehaviorTests {
-    @Test("while an asynchronous handler awaits, the actor's messages wait, in order")
+    @Test("while an asynchronous handler awaits, the actor's messages wait, in order", .proves("shape-5"))
     func notReentrant() async throws {
         try await inSystem { system in
             let journal = Journal<String>()
@@ -44,7 +45,7 @@ private func inSystem(
         }
     }
 
-    @Test("DOWNs and the ends of children are handled while a handler awaits")
+    @Test("DOWNs and the ends of children are handled while a handler awaits", .proves("shape-5"))
     func systemLane() async throws {
         try await inSystem(restartIntensity: RestartIntensity(100, per: .seconds(1))) { system in
             let journal = Journal<String>()
@@ -71,7 +72,7 @@ private func inSystem(
         }
     }
 
-    @Test("a token dropped by an asynchronous handler fails its ask at the next await")
+    @Test("a token dropped by an asynchronous handler fails its ask at the next await", .proves("ask-3"))
     func droppedBeforeTheEnd() async throws {
         try await inSystem { system in
             let gate = AsyncGate()
@@ -92,7 +93,7 @@ private func inSystem(
         }
     }
 
-    @Test("a stop cancels the handler's task, and that is not a failure")
+    @Test("a stop cancels the handler's task, and that is not a failure", .proves("shape-6"))
     func stopCancels() async throws {
         try await inSystem { system in
             let journal = Journal<String>()
@@ -115,7 +116,7 @@ private func inSystem(
         }
     }
 
-    @Test("a stop waits for a handler that ignores cancellation; a kill does not")
+    @Test("a stop waits for a handler that ignores cancellation; a kill does not", .proves("shape-5"))
     func kill() async throws {
         try await inSystem { system in
             let journal = Journal<String>()

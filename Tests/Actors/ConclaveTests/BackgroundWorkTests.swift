@@ -1,8 +1,9 @@
 import Conclave
+import ConclaveTestSupport
 import Testing
 
 @Suite(.timeLimit(.minutes(1))) struct BackgroundWorkTests {
-    @Test("the result of background work, or its error, comes back as a message")
+    @Test("the result of background work, or its error, comes back as a message", .proves("timer-9"))
     func results() async throws {
         let system = ActorSystem("work")
         let journal = Journal<String>()
@@ -32,7 +33,7 @@ import Testing
         try await waitUntil { system.liveCellCount == 0 }
     }
 
-    @Test("background work is cancelled by its actor or its end, and has no result then")
+    @Test("background work is cancelled by its actor or its end, and has no result then", .proves("timer-9"))
     func cancelled() async throws {
         let system = ActorSystem("cancelled", failureOutput: .none)
         let (journal, ends) = (Journal<String>(), Journal<String>())

@@ -1,10 +1,11 @@
 import Conclave
+import ConclaveTestSupport
 import Dispatch
 import Testing
 
 /// Without a watchdog: only announced blocking counts.
 @Suite(.timeLimit(.minutes(2))) struct BlockingTests {
-    @Test("context.blocking starts a replacement worker first")
+    @Test("context.blocking starts a replacement worker first", .proves("worker-2"))
     func replacement() async throws {
         let system = ActorSystem("blocking", workers: 1, watchdog: nil)
         let journal = Journal<String>()
@@ -29,7 +30,7 @@ import Testing
         #expect(system.threadCount == 0)
     }
 
-    @Test("actors that a handler woke do not wait for its context.blocking")
+    @Test("actors that a handler woke do not wait for its context.blocking", .proves("worker-2"))
     func wokenBefore() async throws {
         let system = ActorSystem("woken", workers: 1, watchdog: nil)
         let others = try (0..<5).map { _ in try system.spawn { Puppet() } }
@@ -97,6 +98,7 @@ import Testing
 
     @Test(
         "a token dropped before context.blocking fails its ask before the code runs",
+        .proves("ask-3"),
         arguments: [false, true]
     )
     func droppedBeforeBlocking(onOwnThread: Bool) async throws {
@@ -152,7 +154,7 @@ import Testing
     }
 
     // In a separate process, because other tests share the thread limit.
-    @Test("at the thread limit, blocking code runs and is replaced when a thread is free")
+    @Test("at the thread limit, blocking code runs and is replaced when a thread is free", .proves("worker-2"))
     func atTheLimit() async {
         await #expect(processExitsWith: .success) {
             let system = ActorSystem("limit", workers: 1, watchdog: nil)

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveTestSupport
 import Testing
 
 @Suite(.timeLimit(.minutes(1))) struct BoundedMailboxTests {
@@ -30,7 +31,7 @@ import Testing
         func send(_ numbers: ClosedRange<Int>) { for number in numbers { actor.send(.note("\(number)")) } }
     }
 
-    @Test("mailboxes are unbounded by default")
+    @Test("mailboxes are unbounded by default", .proves("mail-6"))
     func unbounded() async throws {
         let scene = try Scene(.unbounded)
         scene.send(1...10_000)
@@ -41,7 +42,7 @@ import Testing
         await scene.world.shutdown()
     }
 
-    @Test("with rejectNewest, offer returns the message to its sender")
+    @Test("with rejectNewest, offer returns the message to its sender", .proves("mail-7"))
     func rejectNewest() async throws {
         let scene = try Scene(.bounded(3, overflow: .rejectNewest))
         scene.send(1...3)
@@ -68,7 +69,7 @@ import Testing
         await scene.world.shutdown()
     }
 
-    @Test("dropOldest makes a dead letter of the oldest message and counts it")
+    @Test("dropOldest makes a dead letter of the oldest message and counts it", .proves("mail-8"))
     func dropOldest() async throws {
         let scene = try Scene(.bounded(3, overflow: .dropOldest))
         scene.send(1...4)
@@ -81,7 +82,7 @@ import Testing
         await scene.world.shutdown()
     }
 
-    @Test("dropNewest makes a dead letter of the newest message and counts it")
+    @Test("dropNewest makes a dead letter of the newest message and counts it", .proves("mail-7"))
     func dropNewest() async throws {
         let scene = try Scene(.bounded(3, overflow: .dropNewest))
         let sender = try scene.world.system.spawn("sender") { Puppet() }
@@ -100,7 +101,7 @@ import Testing
         await scene.world.shutdown()
     }
 
-    @Test("with fail, the receiver fails after the current message, and never the sender")
+    @Test("with fail, the receiver fails after the current message, and never the sender", .proves("mail-10"))
     func fail() async throws {
         let scene = try Scene(.bounded(2, overflow: .fail))
         let actor = scene.actor
@@ -123,7 +124,7 @@ import Testing
         await scene.world.shutdown()
     }
 
-    @Test("a full mailbox still accepts stops, monitors, exits, timers and replies")
+    @Test("a full mailbox still accepts stops, monitors, exits, timers and replies", .proves("mail-11"))
     func systemLane() async throws {
         let scene = try Scene(.bounded(1, overflow: .rejectNewest))
         let (world, actor) = (scene.world, scene.actor)
@@ -149,7 +150,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("a reply arrives before the DOWN of its sender, also in a bounded mailbox")
+    @Test("a reply arrives before the DOWN of its sender, also in a bounded mailbox", .proves("mail-2"))
     func replyBeforeDown() async throws {
         let scene = try Scene(.bounded(100, overflow: .dropNewest))
         let (world, actor) = (scene.world, scene.actor)

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveTestSupport
 import Testing
 
 /// Calls of a cancelled task that would not have to wait, and what a caller leaves behind when it gives up.
@@ -10,7 +11,7 @@ import Testing
         }.value
     }
 
-    @Test("a cancelled task neither sends nor receives, even if it need not wait")
+    @Test("a cancelled task neither sends nor receives, even if it need not wait", .proves("channel-3"))
     func channel() async throws {
         let channel = Channel<Int>(capacity: 8)
         for value in 0..<4 { try await channel.send(value) }
@@ -26,7 +27,11 @@ import Testing
         #expect(channel.count == 4)
     }
 
-    @Test("a job whose caller is cancelled or times out leaves the pool's queue", arguments: [false, true])
+    @Test(
+        "a job whose caller is cancelled or times out leaves the pool's queue",
+        .proves("pool-2"),
+        arguments: [false, true]
+    )
     func pool(timesOut: Bool) async throws {
         let (world, gate, results) = (SteppedWorld(), AsyncGate(), Journal<String>())
         let pool = try WorkerPool(workers: 1, in: world.system, options: PoolOptions(queueLimit: 1)) { (job: Int) in

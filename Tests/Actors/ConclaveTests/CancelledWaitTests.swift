@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveTestSupport
 import Dispatch
 import Testing
 
@@ -21,7 +22,7 @@ import Testing
         return await task.value
     }
 
-    @Test("a cancelled task stops waiting for an actor's end at once", arguments: [false, true])
+    @Test("a cancelled task stops waiting for an actor's end at once", .proves("stop-14"), arguments: [false, true])
     func terminated(cancelledBefore: Bool) async throws {
         let system = ActorSystem("waiting")
         let actor = try system.spawn { Puppet() }
@@ -66,7 +67,7 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("shutdown waits for the actors even if its task is cancelled")
+    @Test("shutdown waits for the actors even if its task is cancelled", .proves("stop-14"))
     func shutdown() async throws {
         let system = ActorSystem("ending")
         let gate = DispatchSemaphore(value: 0)
@@ -88,7 +89,7 @@ import Testing
         #expect(journal.entries == ["begun", "stopped", "shut down"])
     }
 
-    @Test("shutdown kills the actors that are left after its time limit")
+    @Test("shutdown kills the actors that are left after its time limit", .proves("stop-13"))
     func shutdownTime() async throws {
         let world = SteppedWorld()
         let journal = Journal<String>()
@@ -115,7 +116,11 @@ import Testing
         #expect(journal.entries == ["/parent/child killed", "/parent killed", "/ killed"])
     }
 
-    @Test("an actor that awaits the shutdown of its own system ends the process", arguments: [false, true])
+    @Test(
+        "an actor that awaits the shutdown of its own system ends the process",
+        .proves("stop-15"),
+        arguments: [false, true]
+    )
     func shutdownFromInside(runs: Bool) async {
         // `#expect(processExitsWith:)` captures nothing.
         if runs {

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveTestSupport
 import Testing
 
 private enum Trace {
@@ -46,7 +47,7 @@ private enum Trace {
         }
     }
 
-    @Test("a handler sees the carried values of its sender, and no others", arguments: mailboxes)
+    @Test("a handler sees the carried values of its sender, and no others", .proves("observe-7"), arguments: mailboxes)
     func sends(mailbox: Mailbox) async throws {
         let actor = try world.system.spawn(options: SpawnOptions(mailbox: mailbox)) { [seen] in Noting(seen: seen) }
         Trace.within("a") { actor.send("send") }
@@ -67,7 +68,11 @@ private enum Trace {
         await world.shutdown()
     }
 
-    @Test("an asynchronous handler keeps the values across awaits, for its message only", arguments: mailboxes)
+    @Test(
+        "an asynchronous handler keeps the values across awaits, for its message only",
+        .proves("observe-7"),
+        arguments: mailboxes
+    )
     func awaits(mailbox: Mailbox) async throws {
         let actor = try world.system.spawn(options: SpawnOptions(mailbox: mailbox)) { AsyncPuppet() }
         let next = try world.system.spawn { [seen] in Noting(seen: seen) }
@@ -84,7 +89,7 @@ private enum Trace {
         await world.shutdown()
     }
 
-    @Test("a request and its reply have the asker's values, and a timer has none")
+    @Test("a request and its reply have the asker's values, and a timer has none", .proves("observe-7"))
     func asks() async throws {
         let server = try world.system.spawn { Puppet() }
         let note: @Sendable (String) -> Void = { [seen] in seen.note("\($0) \(Trace.name)") }
@@ -114,7 +119,7 @@ private enum Trace {
         await world.shutdown()
     }
 
-    @Test("background work and its result have the values of the handler that began it")
+    @Test("background work and its result have the values of the handler that began it", .proves("observe-7"))
     func backgroundWork() async throws {
         let system = ActorSystem("carried", instrument: Trace.Carrier())
         let actor = try system.spawn { Puppet() }
@@ -132,7 +137,7 @@ private enum Trace {
         await world.shutdown()
     }
 
-    @Test("a stashed message keeps its values")
+    @Test("a stashed message keeps its values", .proves("observe-7"))
     func stash() async throws {
         let actor = try world.system.spawn { [seen] in Noting(seen: seen) }
         Trace.within("a") { actor.send("later") }
@@ -143,7 +148,7 @@ private enum Trace {
         await world.shutdown()
     }
 
-    @Test("a pool's job has the values of its submitter, also after a wait or a retry")
+    @Test("a pool's job has the values of its submitter, also after a wait or a retry", .proves("observe-7"))
     func pool() async throws {
         let pool = try WorkerPool(workers: 1, in: world.system, options: PoolOptions(retries: 1)) { [seen] (job: Int) in
             seen.note("\(job) \(Trace.name)")
@@ -171,7 +176,7 @@ private enum Trace {
         }
     }
 
-    @Test("a keyed actor starts with the values of its first message")
+    @Test("a keyed actor starts with the values of its first message", .proves("observe-7"))
     func keyed() async throws {
         let keyed = try world.system.spawn { [seen] in
             KeyedActors(idleTime: .seconds(60)) { (_: Int) in Loading(seen: seen) }
@@ -198,7 +203,7 @@ private enum Trace {
         await world.shutdown()
     }
 
-    @Test("the values of a message are released, however the message ends")
+    @Test("the values of a message are released, however the message ends", .proves("observe-8"))
     func released() async throws {
         let ends = Journal<String>()
         func spawn(_ options: SpawnOptions = SpawnOptions()) throws -> ActorRef<String> {
@@ -229,7 +234,7 @@ private enum Trace {
         await world.shutdown()
     }
 
-    @Test("an instrument gets the name of an actor's behaviour")
+    @Test("an instrument gets the name of an actor's behaviour", .proves("observe-6"))
     func behaviorName() async throws {
         struct Names: ActorInstrument {
             let seen: Journal<String>

@@ -1,9 +1,10 @@
+import ConclaveTestSupport
 import Testing
 
 @testable import Conclave
 
 @Suite(.timeLimit(.minutes(1))) struct ChannelTests {
-    @Test("each value is received once, and values of one sender in the order sent")
+    @Test("each value is received once, and values of one sender in the order sent", .proves("channel-1"))
     func manyToMany() async throws {
         let channel = Channel<(sender: Int, number: Int)>(capacity: 7)
         let received = try await withThrowingTaskGroup(of: [(sender: Int, number: Int)].self) { group in
@@ -33,7 +34,7 @@ import Testing
         #expect(channel.count == 0)
     }
 
-    @Test("a full channel makes its senders wait until there is room")
+    @Test("a full channel makes its senders wait until there is room", .proves("channel-1"))
     func backpressure() async throws {
         let channel = Channel<Int>(capacity: 1)
         #expect(channel.trySend(1))
@@ -77,7 +78,7 @@ import Testing
         #expect((0..<5).map { _ in channel.tryReceive() } == [2, 3, 4, 5, nil])
     }
 
-    @Test("a closed channel fails its senders; its receivers end after the last value")
+    @Test("a closed channel fails its senders; its receivers end after the last value", .proves("channel-2"))
     func close() async throws {
         let channel = Channel<Int>(capacity: 1)
         try await channel.send(1)
@@ -95,7 +96,7 @@ import Testing
         #expect(try await channel.receive() == nil)
     }
 
-    @Test("a cancelled receiver takes no value")
+    @Test("a cancelled receiver takes no value", .proves("channel-3"))
     func cancelReceivers() async throws {
         let channel = Channel<Int>(capacity: 4)
         for round in 0..<2000 {
@@ -114,7 +115,7 @@ import Testing
         #expect(channel.count == 0)
     }
 
-    @Test("a cancelled sender knows whether its value was sent")
+    @Test("a cancelled sender knows whether its value was sent", .proves("channel-3"))
     func cancelSenders() async throws {
         let channel = Channel<Int>(capacity: 0)
         for round in 0..<2000 {

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveTestSupport
 import Testing
 
 @Suite(.timeLimit(.minutes(1))) struct ClockTests {
@@ -15,7 +16,7 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("a sleep never returns early: it throws when cancelled and at the shutdown")
+    @Test("a sleep never returns early: it throws when cancelled and at the shutdown", .proves("timer-8"))
     func sleep() async throws {
         let system = ActorSystem("sleep")
         let clock = system.clock
@@ -31,7 +32,7 @@ import Testing
         await #expect(throws: CancellationError.self) { try await left.value }
     }
 
-    @Test("a stop ends the sleep of an asynchronous handler")
+    @Test("a stop ends the sleep of an asynchronous handler", .proves("timer-8"))
     func stopped() async throws {
         let system = ActorSystem("stopped")
         let journal = Journal<String>()

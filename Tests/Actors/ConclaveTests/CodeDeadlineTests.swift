@@ -1,3 +1,4 @@
+import ConclaveTestSupport
 import Testing
 
 @testable import Conclave
@@ -44,7 +45,7 @@ import Testing
         }
     }
 
-    @Test("in every interleaving, the earliest order that applies to an incarnation counts")
+    @Test("in every interleaving, the earliest order that applies to an incarnation counts", .proves("stop-3"))
     func interleavings() {
         let (_, ends) = explore(from: World()) { world in
             var seen = world.deadline

@@ -41,7 +41,7 @@ import Testing
         }
     }
 
-    @Test("the lowest CPU quota of nested groups applies, in cgroup version 2")
+    @Test("the lowest CPU quota of nested groups applies, in cgroup version 2", .proves("worker-1"))
     func nestedVersion2() {
         var files = [
             "/cg/a/cpu.max": "300000 100000\n", "/cg/a/b/cpu.max": "800000 100000\n",
@@ -53,7 +53,7 @@ import Testing
         #expect(processors("0::/\n", Self.version2, files) == nil)
     }
 
-    @Test("the lowest CPU quota of nested groups applies, in cgroup version 1")
+    @Test("the lowest CPU quota of nested groups applies, in cgroup version 1", .proves("worker-1"))
     func nestedVersion1() {
         var files: [String: String] = [:]
         for (group, quota) in [("", -1), ("/a", 250_000), ("/a/b", -1), ("/x", 100_000)] {
@@ -127,7 +127,7 @@ import Testing
         }
     }
 
-    @Test("the default number of workers is at most the CPU quota")
+    @Test("the default number of workers is at most the CPU quota", .proves("worker-1"))
     func workers() {
         let groups = ControlGroups(membership: "0::/\n", mounts: Self.version2)
         let counts = ["150000 100000", "max 100000", "12800000 100000"].map { quota in

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveTestSupport
 import Testing
 
 @Suite(.timeLimit(.minutes(1))) struct DeadLetterTests {
@@ -8,7 +9,7 @@ import Testing
         return journal
     }
 
-    @Test("a dead letter has the message's type, its recipient and sender, and the reason")
+    @Test("a dead letter has the message's type, its recipient and sender, and the reason", .proves("mail-4"))
     func contents() async throws {
         let world = SteppedWorld()
         let letters = letters(in: world)
@@ -51,7 +52,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("a dead letter from outside all actors has no sender")
+    @Test("a dead letter from outside all actors has no sender", .proves("mail-4"))
     func outsideSender() async throws {
         let world = SteppedWorld()
         let letters = letters(in: world)
@@ -83,7 +84,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("a message is destroyed exactly once, received or not")
+    @Test("a message is destroyed exactly once, received or not", .proves("mail-4"))
     func destroyed() async throws {
         final class Tracked: Sendable {
             let journal: Journal<Int>

@@ -1,8 +1,9 @@
 import Conclave
+import ConclaveTestSupport
 import Testing
 
 @Suite(.timeLimit(.minutes(1))) struct DeliveryTests {
-    @Test("messages of each of eight senders arrive in the order sent")
+    @Test("messages of each of eight senders arrive in the order sent", .proves("mail-1"))
     func orderOfEachSender() async throws {
         struct Numbered: Behavior {
             enum Message {
@@ -51,7 +52,7 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("a stop overtakes messages, which become dead letters")
+    @Test("a stop overtakes messages, which become dead letters", .proves("mail-3"))
     func stopOvertakes() async throws {
         let world = SteppedWorld()
         let journal = Journal<String>()
@@ -64,7 +65,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("a kill overtakes messages, which become dead letters")
+    @Test("a kill overtakes messages, which become dead letters", .proves("mail-3"))
     func killOvertakes() async throws {
         let world = SteppedWorld()
         let journal = Journal<String>()
@@ -77,7 +78,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("messages that wait when an actor fails are received after its restart, in order")
+    @Test("messages that wait when an actor fails are received after its restart, in order", .proves("mail-3"))
     func suspendOvertakes() async throws {
         let world = SteppedWorld()
         let journal = Journal<String>()
@@ -130,7 +131,7 @@ import Testing
 
     // MARK: Batches
 
-    @Test("batchEnded runs once when the mailbox is empty")
+    @Test("batchEnded runs once when the mailbox is empty", .proves("shape-9"))
     func batchEnd() async throws {
         let world = SteppedWorld()
         let journal = Journal<String>()
@@ -141,7 +142,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("batchEnded runs after a full batch even if more messages wait")
+    @Test("batchEnded runs after a full batch even if more messages wait", .proves("shape-9"))
     func fullBatch() async throws {
         let world = SteppedWorld()
         let journal = Journal<String>()

@@ -1,8 +1,9 @@
 import Conclave
+import ConclaveTestSupport
 import Testing
 
 @Suite struct EventTextTests {
-    @Test("events print as sentences")
+    @Test("events print as sentences", .proves("observe-3"))
     func sentences() async throws {
         let texts: [(SystemEvent, String)] = [
             (.actorFailed(path: "/a", error: Planned()), "/a failed: Planned()"),
@@ -29,7 +30,7 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("onLog receives the events from its level up")
+    @Test("onLog receives the events from its level up", .proves("observe-3"))
     func log() async throws {
         let world = SteppedWorld()
         let (usual, all) = (Journal<String>(), Journal<LogLine.Level>())
@@ -44,7 +45,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("a log line has its facts as fields")
+    @Test("a log line has its facts as fields", .proves("observe-3"))
     func fields() async throws {
         let world = SteppedWorld()
         let lines = Journal<[String: String]>()

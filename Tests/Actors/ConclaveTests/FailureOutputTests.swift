@@ -1,3 +1,4 @@
+import ConclaveTestSupport
 import Foundation
 import Testing
 
@@ -8,7 +9,7 @@ import Testing
     private static func waitForOutput() { while !FailureLog.shared.finish() {} }
 
     #if os(Linux) || os(macOS)
-        @Test("a failure is printed on standard error, unless that is turned off")
+        @Test("a failure is printed on standard error, unless that is turned off", .proves("observe-2"))
         func lines() async throws {
             let printed = await #expect(processExitsWith: .success, observing: [\.standardErrorContent]) {
                 let system = ActorSystem("bank")
@@ -35,7 +36,7 @@ import Testing
             #expect(!String(decoding: try #require(silent).standardErrorContent, as: UTF8.self).contains("conclave:"))
         }
 
-        @Test("mail that children lose because their parent stops is printed")
+        @Test("mail that children lose because their parent stops is printed", .proves("stop-10"))
         func mailOfChildren() async throws {
             let printed = await #expect(processExitsWith: .success, observing: [\.standardErrorContent]) {
                 let scheduler = SteppedScheduler()
@@ -76,7 +77,7 @@ import Testing
             #expect(lines.contains("bank: the system ends with all its actors: /alice was restarted too often\n"))
         }
 
-        @Test("actors continue while standard error is blocked")
+        @Test("actors continue while standard error is blocked", .proves("observe-2"))
         func blockedOutput() async {
             await #expect(processExitsWith: .success) {
                 let standardError = dup(2)
@@ -118,7 +119,7 @@ import Testing
         }
     #endif
 
-    @Test("at most ten lines are printed per second, and the rest are counted")
+    @Test("at most ten lines are printed per second, and the rest are counted", .proves("observe-2"))
     func limit() {
         var limit = LineLimit()
         let second: UInt64 = 1_000_000_000

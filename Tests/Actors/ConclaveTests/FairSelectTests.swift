@@ -12,7 +12,7 @@ import Testing
         #expect(SelectTurns(lastTurns: []).order.isEmpty)
     }
 
-    @Test("a busy channel overtakes a waiting value at most once")
+    @Test("a busy channel overtakes a waiting value at most once", .proves("channel-5"))
     func busyChannel() async throws {
         let (orders, cancellations) = (Channel<String>(capacity: 100), Channel<String>(capacity: 1))
         for _ in 0..<100 { try await orders.send("order") }
@@ -27,7 +27,7 @@ import Testing
         #expect(try await next() == "cancel")
     }
 
-    @Test("channels take turns, whichever of them have values")
+    @Test("channels take turns, whichever of them have values", .proves("channel-5"))
     func turns() async throws {
         var random = TestRandom.seeded()
         let channels = (0..<5).map { _ in Channel<Int>(capacity: 2) }

@@ -1,10 +1,15 @@
 import Conclave
+import ConclaveTestSupport
 import Dispatch
 import Testing
 
 /// An actor must not hold a worker longer than its batch while another is ready.
 @Suite(.timeLimit(.minutes(1))) struct FairnessTests {
-    @Test("an actor holds its worker for at most one batch while others are ready", arguments: [true, false])
+    @Test(
+        "an actor holds its worker for at most one batch while others are ready",
+        .proves("mail-5"),
+        arguments: [true, false]
+    )
     func count(bounded: Bool) async throws {
         let world = SteppedWorld()
         let received = Counter()
@@ -30,7 +35,7 @@ import Testing
         }
     }
 
-    @Test("an actor with slow messages holds its worker no longer than a batch")
+    @Test("an actor with slow messages holds its worker no longer than a batch", .proves("mail-5"))
     func time() async throws {
         let world = SteppedWorld()
         let received = Counter()
@@ -53,7 +58,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("asynchronous handlers that never await hold a worker no longer than a batch")
+    @Test("asynchronous handlers that never await hold a worker no longer than a batch", .proves("mail-5"))
     func asynchronous() async throws {
         struct Slow: AsyncBehavior {
             let count: Counter

@@ -1,10 +1,12 @@
 import Conclave
+import ConclaveTestSupport
 import Testing
 
 /// Messages that `started` sends to its own actor (OTP's `handle_continue`).
 @Suite(.timeLimit(.minutes(1))) struct FirstMessageTests {
     @Test(
         "messages that started sends to its own actor come before waiting messages",
+        .proves("start-2"),
         arguments: [Mailbox.unbounded, .bounded(10, overflow: .dropNewest)]
     )
     func afterRestart(mailbox: Mailbox) async throws {
@@ -27,7 +29,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("an actor that connects in its first message recovers while messages wait")
+    @Test("an actor that connects in its first message recovers while messages wait", .proves("start-2"))
     func connects() async throws {
         struct Link: Behavior {
             enum Message { case connect, use(Reply<Int>), fail }

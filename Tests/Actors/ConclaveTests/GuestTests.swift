@@ -1,10 +1,11 @@
 import Conclave
+import ConclaveTestSupport
 import Foundation
 import Testing
 
 /// What the library leaves to its host. In separate processes, because these resources belong to the whole process.
 @Suite(.timeLimit(.minutes(2))) struct GuestTests {
-    @Test("asks do not set the hook of Swift's global executor")
+    @Test("asks do not set the hook of Swift's global executor", .proves("task-9"))
     func hook() async {
         await #expect(processExitsWith: .success) {
             let system = ActorSystem("guest")
@@ -20,7 +21,7 @@ import Testing
         }
     }
 
-    @Test("the workers of any number of systems leave Dispatch's threads to the host")
+    @Test("the workers of any number of systems leave Dispatch's threads to the host", .proves("task-9"))
     func threads() async {
         await #expect(processExitsWith: .success) {
             let (arrived, gate) = (DispatchSemaphore(value: 0), DispatchSemaphore(value: 0))

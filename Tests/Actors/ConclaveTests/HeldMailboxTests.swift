@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveTestSupport
 import Testing
 
 /// Asks whose answer is the next message of the actor that asked.
@@ -27,6 +28,7 @@ import Testing
 
     @Test(
         "the answer is received before the messages that waited for it",
+        .proves("ask-13"),
         arguments: [Mailbox.unbounded, .bounded(3, overflow: .rejectNewest)]
     )
     func order(mailbox: Mailbox) async throws {
@@ -43,7 +45,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("a timeout ends the hold, also one that began in started")
+    @Test("a timeout ends the hold, also one that began in started", .proves("ask-13"))
     func timeout() async throws {
         let ask = try asking()
         let actor = try world.system.spawn { [journal] in Puppet(journal, starting: ask) }
@@ -55,7 +57,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("the answers of one handler wait for the last, and a cancelled ask holds nothing")
+    @Test("the answers of one handler wait for the last, and a cancelled ask holds nothing", .proves("ask-13"))
     func several() async throws {
         let (actor, ask, cancelled) = (try asker(), try asking(), try asking(cancels: true))
         actor.act { context in for act in [ask, ask, cancelled] { try act(context) } }
@@ -71,7 +73,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("a restart ends the hold, and the late answer does not end the next one")
+    @Test("a restart ends the hold, and the late answer does not end the next one", .proves("ask-13"))
     func restart() async throws {
         let (actor, ask) = (try asker(.permanent), try asking())
         for message in [Puppet.Message.act(ask), .note("first"), .act(ask), .note("second")] { actor.send(message) }
@@ -87,7 +89,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("a stop during the hold makes dead letters of the waiting messages alone")
+    @Test("a stop during the hold makes dead letters of the waiting messages alone", .proves("ask-13"))
     func stop() async throws {
         let actor = try asker()
         actor.act(try asking())

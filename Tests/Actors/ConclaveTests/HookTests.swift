@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveTestSupport
 import Dispatch
 import Testing
 
@@ -55,7 +56,7 @@ import Testing
         }
     }
 
-    @Test("messages wait for an asynchronous started, and the end for stopping")
+    @Test("messages wait for an asynchronous started, and the end for stopping", .proves("shape-10"))
     func loadsAndSaves() async throws {
         let cart = try world.system.spawn("cart") { Cart(journal: journal) }
         cart.send("add")
@@ -106,7 +107,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("a restart waits for stopping, and its messages for started")
+    @Test("a restart waits for stopping, and its messages for started", .proves("shape-10"))
     func restart() async throws {
         let cart = try world.system.spawn(options: .transient) { Cart(journal: journal) }
         cart.send("fail")
@@ -120,7 +121,11 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("an asynchronous started that throws fails its actor without stopping", arguments: [false, true])
+    @Test(
+        "an asynchronous started that throws fails its actor without stopping",
+        .proves("shape-11"),
+        arguments: [false, true]
+    )
     func failedStart(suspends: Bool) async throws {
         let load: Cart.Act = { context in
             try context.register("name")
@@ -135,7 +140,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("a stop cancels an asynchronous started, and stopping does not run")
+    @Test("a stop cancels an asynchronous started, and stopping does not run", .proves("shape-11"))
     func stopDuringStart() async throws {
         try world.system.spawn("cart") { Cart(journal: journal, save: { _ in }) }.stop()
         world.settle()
@@ -144,7 +149,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("after an await, started still sends ahead, hides its names and can stop")
+    @Test("after an await, started still sends ahead, hides its names and can stop", .proves("shape-10"))
     func afterAwait() async throws {
         let load: Cart.Act = { context in
             try await context.sleep(for: .seconds(1))
@@ -171,7 +176,11 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("a kill or the shutdown timeout cancels an asynchronous stopping", arguments: [false, true])
+    @Test(
+        "a kill or the shutdown timeout cancels an asynchronous stopping",
+        .proves("shape-12"),
+        arguments: [false, true]
+    )
     func overdue(kills: Bool) async throws {
         let save: Cart.Act = { [journal] context in
             do { try await context.sleep(for: .seconds(3_600)) } catch { journal.note("cancelled") }
@@ -188,7 +197,11 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("an error of stopping is reported, and replaces only a normal exit reason", arguments: [false, true])
+    @Test(
+        "an error of stopping is reported, and replaces only a normal exit reason",
+        .proves("shape-13"),
+        arguments: [false, true]
+    )
     func throwing(isAsync: Bool) async throws {
         func spawn(_ name: String) throws -> ActorRef<String> {
             if isAsync { return try world.system.spawn(name) { AsyncDiary() } }

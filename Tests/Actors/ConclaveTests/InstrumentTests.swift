@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveTestSupport
 import Synchronization
 import Testing
 
@@ -26,6 +27,7 @@ import Testing
 
     @Test(
         "an instrument is called when a message is sent, received and finished",
+        .proves("observe-6"),
         arguments: [true, false]
     )
     func follows(bounded: Bool) async throws {
@@ -62,7 +64,7 @@ import Testing
         mutating func receive(_ message: consuming Int, _ context: borrowing Context<Int>) {}
     }
 
-    @Test("an instrument is called for code that runs on an open behaviour")
+    @Test("an instrument is called for code that runs on an open behaviour", .proves("observe-6"))
     func code() async throws {
         let recorder = Recorder()
         let world = SteppedWorld(instrument: recorder)
@@ -79,7 +81,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("messages of every size carry the mark, however they were sent")
+    @Test("messages of every size carry the mark, however they were sent", .proves("observe-6"))
     func sizes() async throws {
         struct Sized<Payload: Sendable>: Behavior {
             struct Message: Sendable { var payload: Payload }

@@ -11,7 +11,7 @@ import Testing
 
 /// Actors together with Swift's own tasks and actors.
 @Suite(.timeLimit(.minutes(2))) struct InteropTests {
-    @Test("a task on the system's executor can ask actors and await the replies")
+    @Test("a task on the system's executor can ask actors and await the replies", .proves("task-1"))
     func task() async throws {
         let system = ActorSystem("interop")
         let actor = try system.spawn { Puppet() }
@@ -27,7 +27,7 @@ import Testing
         #expect(system.threadCount == 0)
     }
 
-    @Test("many tasks on the executor of a small system take turns with its actors")
+    @Test("many tasks on the executor of a small system take turns with its actors", .proves("task-1"))
     func manyTasks() async throws {
         let system = ActorSystem("turns", workers: 2)
         let actors = try (0..<4).map { _ in try system.spawn { Puppet() } }
@@ -50,7 +50,7 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("a task continues after the system it runs on is shut down")
+    @Test("a task continues after the system it runs on is shut down", .proves("task-1"))
     func taskAfterShutdown() async throws {
         let system = ActorSystem("late")
         await system.shutdown()
@@ -61,7 +61,7 @@ import Testing
         #expect(await task.value == 7)
     }
 
-    @Test("a Swift actor can send, ask and wait for an actor's end")
+    @Test("a Swift actor can send, ask and wait for an actor's end", .proves("task-2"))
     func nativeActor() async throws {
         let system = ActorSystem("native")
         let actor = try system.spawn { Puppet() }

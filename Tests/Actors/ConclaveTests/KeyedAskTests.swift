@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveTestSupport
 import Testing
 
 /// Keyed actors that hold replies or ask each other.
@@ -65,7 +66,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("a Reply inside an object keeps its own key running, and no other")
+    @Test("a Reply inside an object keeps its own key running, and no other", .proves("key-3"))
     func inObject() async throws {
         let keyed = try spawn()
         try world.system.spawn { [journal] in Puppet(journal) }.act { context in
@@ -75,7 +76,7 @@ import Testing
         await expect(["-1", "timeout", "-0"], after: 80)
     }
 
-    @Test("a Reply keeps its key running after it has passed through several actors")
+    @Test("a Reply keeps its key running after it has passed through several actors", .proves("key-3"))
     func twoHops() async throws {
         let keyed = try spawn()
         let (front, middle) = (try world.system.spawn { Puppet() }, try world.system.spawn { AsyncPuppet() })
@@ -88,7 +89,7 @@ import Testing
         await expect(["timeout", "-0"], after: 80)
     }
 
-    @Test("an ask is followed if an actor stores its Reply and forwards it later")
+    @Test("an ask is followed if an actor stores its Reply and forwards it later", .proves("key-3"))
     func forwardedLater() async throws {
         let (keyed, stored) = (try spawn(), Journal<Reply<Int>>())
         let front = try world.system.spawn { Puppet() }
@@ -163,7 +164,7 @@ import Testing
         await expect(["0", "1", "2", "3"], after: 3)
     }
 
-    @Test("at the limit, a stopping hook can save to another key")
+    @Test("at the limit, a stopping hook can save to another key", .proves("key-8"))
     func saveAtLimit() async throws {
         let keyed = try spawn(limit: 2) { [journal] key, keyed in
             if key < 2 { journal.note(await Self.ping(100, of: keyed)) }
@@ -207,7 +208,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("if all actors at the limit wait for another key, that key starts")
+    @Test("if all actors at the limit wait for another key, that key starts", .proves("key-8"))
     func handlerAtLimit() async throws {
         let keyed = try spawn(limit: 1)
         keyed.send(.run { [journal] in journal.note(await Self.ping(1, of: keyed)) }, to: 0)

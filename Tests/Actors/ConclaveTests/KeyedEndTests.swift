@@ -1,8 +1,13 @@
 import Conclave
+import ConclaveTestSupport
 import Testing
 
 @Suite(.timeLimit(.minutes(1))) struct KeyedEndTests {
-    @Test("messages behind the end of a keyed actor reach the next one, in order", arguments: [false, true])
+    @Test(
+        "messages behind the end of a keyed actor reach the next one, in order",
+        .proves("key-1"),
+        arguments: [false, true]
+    )
     func ownEnd(fails: Bool) async throws {
         let system = ActorSystem("keyed", failureOutput: .none)
         let journal = Journal<String>()
@@ -20,7 +25,7 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("a keyed actor that ends before its first message makes it a dead letter")
+    @Test("a keyed actor that ends before its first message makes it a dead letter", .proves("key-1"))
     func neverReceives() async throws {
         let world = SteppedWorld()
         let starts = Journal<Int>()
@@ -36,7 +41,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("a keyed actor is not stopped while it waits for a reply")
+    @Test("a keyed actor is not stopped while it waits for a reply", .proves("key-3"))
     func pendingAsk() async throws {
         let world = SteppedWorld()
         let journal = Journal<String>()
@@ -55,7 +60,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("a keyed actor is not stopped while it sends messages to itself")
+    @Test("a keyed actor is not stopped while it sends messages to itself", .proves("key-3"))
     func selfSent() async throws {
         let world = SteppedWorld()
         let journal = Journal<String>()

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveTestSupport
 import Testing
 
 /// Keyed actors that end by themselves while their parent lets them finish their mail.
@@ -12,7 +13,7 @@ import Testing
         return options
     }
 
-    @Test("shutdownAfterMail delivers the mail behind a key's own end", arguments: [false, true])
+    @Test("shutdownAfterMail delivers the mail behind a key's own end", .proves("key-2"), arguments: [false, true])
     func ownEnd(fails: Bool) async throws {
         let system = ActorSystem("keyed", failureOutput: .none)
         let gate = AsyncGate()
@@ -111,7 +112,7 @@ import Testing
         }
     }
 
-    @Test("an actor that misses its shutdown timeout gets no successor")
+    @Test("an actor that misses its shutdown timeout gets no successor", .proves("key-2"))
     func timedOut() async throws {
         let actors = try world.system.spawn { [journal] in
             KeyedActors(idleTime: .seconds(600), options: Self.afterMail) { (_: Int) in Sleeper(journal: journal) }

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveTestSupport
 import Dispatch
 import Testing
 
@@ -51,7 +52,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("a Reply that a task brings keeps its key running", arguments: [false, true])
+    @Test("a Reply that a task brings keeps its key running", .proves("key-3"), arguments: [false, true])
     func throughTask(isAskOlder: Bool) async throws {
         let older = isAskOlder ? try looseReply() : nil
         let keyed = try spawn()
@@ -96,7 +97,7 @@ import Testing
 
     enum Way: CaseIterable { case send, actor, task, taskAndActor, child }
 
-    @Test("a Reply that one key passes to another keeps that key running", arguments: Way.allCases)
+    @Test("a Reply that one key passes to another keeps that key running", .proves("key-3"), arguments: Way.allCases)
     func betweenKeys(way: Way) async throws {
         let (keyed, middle) = (try spawn(), try world.system.spawn { Puppet() })
         let (tasks, gate) = (Journal<Task<Void, Never>>(), AsyncGate())
@@ -184,7 +185,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("while one key has a long ask, other keys stop as usual and the limit holds")
+    @Test("while one key has a long ask, other keys stop as usual and the limit holds", .proves("key-4"))
     func longPoll() async throws {
         let keyed = try spawn(limit: 2)
         try ask(keyed) { .to(0, .keep($0)) }
@@ -205,7 +206,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("at the limit, all keys that share a Reply continue, and new keys start")
+    @Test("at the limit, all keys that share a Reply continue, and new keys start", .proves("key-8"))
     func sharedAtLimit() async throws {
         let (keyed, lines) = (try spawn(limit: 2), Journal<String>())
         world.system.onLog { lines.note($0.text) }

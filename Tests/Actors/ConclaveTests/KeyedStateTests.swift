@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveTestSupport
 import Dispatch
 import Testing
 
@@ -29,7 +30,7 @@ import Testing
         }
     }
 
-    @Test("running keys answer while more keys load than there are threads")
+    @Test("running keys answer while more keys load than there are threads", .proves("key-5"))
     func slowStarts() async {
         // In a separate process, because other tests share the thread limit.
         await #expect(processExitsWith: .success) {
@@ -68,7 +69,7 @@ import Testing
         }
     }
 
-    @Test("keyed actors stop in turns, and each has its whole timeout", arguments: [false, true])
+    @Test("keyed actors stop in turns, and each has its whole timeout", .proves("key-6"), arguments: [false, true])
     func pacedStops(isIdle: Bool) async throws {
         let saved = Counter()
         let actors = try world.system.spawn {
@@ -109,7 +110,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("with suspendSender, a keyed actor loses no message, even if it ends")
+    @Test("with suspendSender, a keyed actor loses no message, even if it ends", .proves("key-7"))
     func losesNothing() async throws {
         let actors = try puppets(mailbox: .bounded(2, overflow: .suspendSender))
         for number in 0..<50 {
@@ -122,7 +123,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("sendWhenRoom waits for the mailbox of its key, and other keys continue")
+    @Test("sendWhenRoom waits for the mailbox of its key, and other keys continue", .proves("key-7"))
     func backpressure() async throws {
         let system = ActorSystem("backpressure")
         let (overflows, sent, gate) = (Journal<String>(), Counter(), DispatchSemaphore(value: 0))
@@ -149,7 +150,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("a keyed actor is not stopped while it holds a Reply that is awaited")
+    @Test("a keyed actor is not stopped while it holds a Reply that is awaited", .proves("key-3"))
     func heldReply() async throws {
         let actors = try puppets()
         let asker = try world.system.spawn { [journal] in Puppet(journal) }
@@ -186,14 +187,14 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("at the limit, the least recently used actor stops before a new one starts")
+    @Test("at the limit, the least recently used actor stops before a new one starts", .proves("key-8"))
     func leastRecentlyUsed() async throws {
         use(1, 2, 3, 1, 4, 3, 2, of: try puppets(limit: 3))
         #expect(journal.entries == ["+1", "+2", "+3", "-2", "+4", "-1", "+2"])
         await world.shutdown()
     }
 
-    @Test("if all actors at the limit have work, a new key waits and a warning says so")
+    @Test("if all actors at the limit have work, a new key waits and a warning says so", .proves("key-8"))
     func allBusy() async throws {
         let lines = Journal<LogLine.Level>()
         world.system.onLog { lines.note($0.level) }
@@ -206,7 +207,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("under load, keyed actors keep their limit and lose no message")
+    @Test("under load, keyed actors keep their limit and lose no message", .proves("key-8"))
     func churn() async throws {
         let system = ActorSystem("churn")
         let (alive, excess, received) = (Counter(), Counter(), Journal<Int>())

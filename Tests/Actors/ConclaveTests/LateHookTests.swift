@@ -1,9 +1,10 @@
+import ConclaveTestSupport
 import Testing
 
 @testable import Conclave
 
 @Suite struct LateHookTests {
-    @Test("a stopping hook that begins after its deadline gets the whole timeout")
+    @Test("a stopping hook that begins after its deadline gets the whole timeout", .proves("stop-4"))
     func lateHook() async throws {
         let world = SteppedWorld()
         let secondsLeft = Journal<UInt64?>()

@@ -11,7 +11,12 @@ import Testing
         try await Task(executorPreference: system.taskExecutor) { try await body() }.value
     }
 
-    @Test("an actor's own option overrides the setting of its system", arguments: [false, true], [nil, false, true])
+    @Test(
+        "an actor's own option overrides the setting of its system",
+        .proves("task-5"),
+        arguments: [false, true],
+        [nil, false, true]
+    )
     func option(ofSystem: Bool, ofActor: Bool?) async throws {
         // The only worker runs the task, so the actor is idle.
         let system = ActorSystem("option", workers: 1, watchdog: nil, borrowsTaskThreads: ofSystem)
@@ -26,7 +31,7 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("a task on a worker runs only its own request")
+    @Test("a task on a worker runs only its own request", .proves("task-5"))
     func oneMessage() async throws {
         let system = ActorSystem("one", workers: 1, watchdog: nil, borrowsTaskThreads: true)
         let places = Journal<String>()
@@ -49,7 +54,7 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("every failure of an ask reaches a task that lends its thread")
+    @Test("every failure of an ask reaches a task that lends its thread", .proves("task-5"))
     func failures() async throws {
         let system = ActorSystem(
             "lent",
@@ -116,7 +121,7 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("a task that asks slow actors in a loop holds its worker no longer than a batch")
+    @Test("a task that asks slow actors in a loop holds its worker no longer than a batch", .proves("task-5"))
     func slowTurns() async throws {
         let system = ActorSystem("slow turns", workers: 1, borrowsTaskThreads: true)
         let server = try system.spawn { Puppet() }

@@ -1,10 +1,11 @@
 import Conclave
+import ConclaveTestSupport
 import Testing
 
 @Suite(.timeLimit(.minutes(1))) struct MappedReferenceTests {
     private let journal = Journal<String>()
 
-    @Test("messages through a reference and through its mappings arrive in the order sent")
+    @Test("messages through a reference and through its mappings arrive in the order sent", .proves("ask-14"))
     func order() async throws {
         let world = SteppedWorld()
         let actor = try world.system.spawn("notes") { [journal] in Puppet(journal) }
@@ -20,7 +21,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("offer returns the caller's own message if the mailbox is full")
+    @Test("offer returns the caller's own message if the mailbox is full", .proves("ask-14"))
     func offer() async throws {
         let world = SteppedWorld()
         let options = SpawnOptions(mailbox: .bounded(1, overflow: .rejectNewest))
@@ -33,7 +34,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("an ask through a mapping has the results of a direct one, also for a key")
+    @Test("an ask through a mapping has the results of a direct one, also for a key", .proves("ask-14"))
     func ask() async throws {
         let system = ActorSystem("mapped", failureOutput: .none)
         let keyed = try system.spawn { KeyedActors(idleTime: .seconds(60)) { (_: String) in Puppet() } }
@@ -47,7 +48,7 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("monitors, links, groups and stops apply to the actor behind a mapping")
+    @Test("monitors, links, groups and stops apply to the actor behind a mapping", .proves("ask-14"))
     func relations() async throws {
         let world = SteppedWorld()
         let words = try world.system.spawn { Puppet() }.mapping(String.self) { .note($0) }

@@ -83,7 +83,7 @@ import Testing
         #endif
     }
 
-    @Test("an idle keyed actor takes less than 700 bytes")
+    @Test("an idle keyed actor takes less than 700 bytes", .proves("key-9"))
     func idleKeys() async {
         #if os(Linux)
             await #expect(processExitsWith: .success) {
@@ -100,7 +100,7 @@ import Testing
         #endif
     }
 
-    @Test("a burst is over after a calm period, but a steady load never is")
+    @Test("a burst is over after a calm period, but a steady load never is", .proves("worker-5"))
     func burstEnd() {
         func verdicts(_ kilobytes: Int...) -> [Bool] {
             var detector = BurstDetector()
@@ -112,7 +112,11 @@ import Testing
         #expect(verdicts(600, 0, 600, 0) == [false, false, false, true])
     }
 
-    @Test("three quarters of the memory of a burst of messages or actors come back", arguments: [false, true])
+    @Test(
+        "three quarters of the memory of a burst of messages or actors come back",
+        .proves("worker-5"),
+        arguments: [false, true]
+    )
     func burst(ofActors: Bool) async {
         #if os(Linux)
             if ofActors {

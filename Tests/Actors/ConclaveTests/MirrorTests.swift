@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveTestSupport
 import Testing
 
 @Suite(.timeLimit(.minutes(1))) struct MirrorTests {
@@ -12,7 +13,7 @@ import Testing
         return mirror.children.contains { showsObjectState($0.value) }
     }
 
-    @Test("Mirror reads no runtime state through a public value")
+    @Test("Mirror reads no runtime state through a public value", .proves("task-10"))
     func publicValues() async throws {
         let (system, found) = (world.system, Journal<any Sendable>())
         let actor = try system.spawn("a") { Puppet() }

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveTestSupport
 import Testing
 
 @Suite(.timeLimit(.minutes(1))) struct MonitorTests {
@@ -17,7 +18,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("a monitor of an actor that has ended reports it at once")
+    @Test("a monitor of an actor that has ended reports it at once", .proves("link-2"))
     func downOfTheDead() async throws {
         let world = SteppedWorld()
         let journal = Journal<String>()
@@ -31,7 +32,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("monitors are one-way: the watcher's end does not affect the target")
+    @Test("monitors are one-way: the watcher's end does not affect the target", .proves("link-1"))
     func oneWay() async throws {
         let world = SteppedWorld()
         let journal = Journal<String>()
@@ -47,7 +48,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("nothing refers to actors that watched or were watched and have ended")
+    @Test("nothing refers to actors that watched or were watched and have ended", .proves("link-5"))
     func cleanUp() async throws {
         let world = SteppedWorld()
         let hub = try world.system.spawn { Puppet() }
@@ -68,7 +69,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("each call makes a separate monitor")
+    @Test("each call makes a separate monitor", .proves("link-1"))
     func eachCall() async throws {
         let world = SteppedWorld()
         let journal = Journal<String>()
@@ -132,7 +133,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("the report of an actor's end comes after everything that it sent")
+    @Test("the report of an actor's end comes after everything that it sent", .proves("mail-2"))
     func downComesLast() async throws {
         let system = ActorSystem("monitors")
         for _ in 0..<200 {

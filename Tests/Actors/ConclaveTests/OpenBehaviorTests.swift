@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveTestSupport
 import Testing
 
 @Suite(.timeLimit(.minutes(1))) struct OpenBehaviorTests {
@@ -14,7 +15,7 @@ import Testing
         }
     }
 
-    @Test("closures sent to an open actor run in order with its messages")
+    @Test("closures sent to an open actor run in order with its messages", .proves("agent-6"))
     func order() async throws {
         let system = ActorSystem("open")
         let account = try system.spawn { Account() }

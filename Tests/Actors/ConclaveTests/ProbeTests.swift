@@ -1,8 +1,9 @@
 import Conclave
+import ConclaveTestSupport
 import Testing
 
 @Suite(.timeLimit(.minutes(1))) struct ProbeTests {
-    @Test("a probe returns messages in order, waits for the next one, and takes each once")
+    @Test("a probe returns messages in order, waits for the next one, and takes each once", .proves("observe-9"))
     func messages() async throws {
         let system = ActorSystem("probe")
         let probe = try Probe<Int>("probe", in: system)
@@ -35,7 +36,7 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("a probe finds a message that was sent before the call, without waiting time")
+    @Test("a probe finds a message that was sent before the call, without waiting time", .proves("observe-9"))
     func sentBefore() async throws {
         let system = ActorSystem("before")
         let probe = try Probe<Int>(in: system)

@@ -28,7 +28,7 @@ private enum Readme {
 }
 
 @Suite struct ReadmeExampleTests {
-    @Test("the example in README.md is the one compiled here, and runs")
+    @Test("the example in README.md is the one compiled here, and runs", .proves("shape-2"))
     func readmeExample() async throws {
         let here = URL(filePath: #filePath)
         let readme = try String(contentsOf: repositoryRoot.appending(path: "README.md"), encoding: .utf8)

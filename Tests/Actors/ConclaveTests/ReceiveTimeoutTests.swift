@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveTestSupport
 import Testing
 
 @Suite(.timeLimit(.minutes(1))) struct ReceiveTimeoutTests {
@@ -14,7 +15,11 @@ import Testing
         return (world, journal, actor)
     }
 
-    @Test("receiveTimeout sends one message when an actor has received nothing in time", arguments: [true, false])
+    @Test(
+        "receiveTimeout sends one message when an actor has received nothing in time",
+        .proves("timer-4"),
+        arguments: [true, false]
+    )
     func once(bounded: Bool) async throws {
         let (world, journal, _) = try idler(
             SpawnOptions(mailbox: bounded ? .bounded(5, overflow: .dropNewest) : .unbounded)
@@ -28,7 +33,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("each message starts the wait again, to the nanosecond", arguments: [true, false])
+    @Test("each message starts the wait again, to the nanosecond", .proves("timer-4"), arguments: [true, false])
     func startsAgain(bounded: Bool) async throws {
         let (world, journal, actor) = try idler(
             SpawnOptions(mailbox: bounded ? .bounded(5, overflow: .dropNewest) : .unbounded)
@@ -62,7 +67,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("timers and replies do not count as messages")
+    @Test("timers and replies do not count as messages", .proves("timer-4"))
     func signals() async throws {
         let (world, journal, actor) = try idler()
         let server = try world.system.spawn { Puppet() }
@@ -89,7 +94,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("a receive timeout can be replaced and cancelled, even if its message waits")
+    @Test("a receive timeout can be replaced and cancelled, even if its message waits", .proves("timer-4"))
     func cancel() async throws {
         let (world, journal, actor) = try idler()
         actor.act { context in
@@ -111,7 +116,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("a receive timeout ends with its incarnation")
+    @Test("a receive timeout ends with its incarnation", .proves("timer-4"))
     func restart() async throws {
         let world = SteppedWorld()
         let journal = Journal<String>()

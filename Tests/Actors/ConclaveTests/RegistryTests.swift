@@ -1,9 +1,10 @@
 import Conclave
+import ConclaveTestSupport
 import Dispatch
 import Testing
 
 @Suite(.timeLimit(.minutes(1))) struct RegistryTests {
-    @Test("a name belongs to one actor, which is found by name and message type")
+    @Test("a name belongs to one actor, which is found by name and message type", .proves("name-1"))
     func lookup() async throws {
         let system = ActorSystem("registry")
         let first = try system.spawn { Puppet() }
@@ -23,7 +24,7 @@ import Testing
         #expect(system.registry.names == [])
     }
 
-    @Test("a name can be looked up only after a successful start")
+    @Test("a name can be looked up only after a successful start", .proves("name-1"))
     func afterStart() async throws {
         let system = ActorSystem("registry")
         let journal = Journal<Bool>()
@@ -41,7 +42,7 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("a name is free after a failed start")
+    @Test("a name is free after a failed start", .proves("start-1"))
     func failedStart() async throws {
         let system = ActorSystem("registry")
         #expect(throws: Planned.self) {
@@ -58,7 +59,7 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("a name is free after a failed start while its children are still stopping")
+    @Test("a name is free after a failed start while its children are still stopping", .proves("start-1"))
     func failedStartWithChildren() async throws {
         let system = ActorSystem("registry")
         let gate = DispatchSemaphore(value: 0)
@@ -77,7 +78,7 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("names are free before monitors report the end", arguments: [false, true])
+    @Test("names are free before monitors report the end", .proves("name-2"), arguments: [false, true])
     func releasedBeforeDown(isKilled: Bool) async throws {
         let system = ActorSystem("registry")
         let journal = Journal<String>()
@@ -105,7 +106,7 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("an actor keeps its name when it is restarted")
+    @Test("an actor keeps its name when it is restarted", .proves("name-2"))
     func restart() async throws {
         let system = ActorSystem("registry")
         let actor = try system.spawn(options: .permanent) { Puppet(starting: { try $0.register("name") }) }
@@ -115,7 +116,7 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("an actor that has ended cannot be registered")
+    @Test("an actor that has ended cannot be registered", .proves("name-3"))
     func ended() async throws {
         let system = ActorSystem("registry")
         let actor = try system.spawn { Puppet() }
@@ -125,7 +126,7 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("names registered while their actors end are free afterwards")
+    @Test("names registered while their actors end are free afterwards", .proves("name-2"))
     func race() async throws {
         let system = ActorSystem("registry")
         for round in 0..<2000 {
@@ -141,7 +142,7 @@ import Testing
 }
 
 @Suite(.timeLimit(.minutes(1))) struct GroupTests {
-    @Test("a broadcast reaches all members in the order they joined")
+    @Test("a broadcast reaches all members in the order they joined", .proves("name-4"))
     func broadcast() async throws {
         let world = SteppedWorld()
         let journal = Journal<String>()
@@ -162,7 +163,7 @@ import Testing
         #expect(group.members.isEmpty)
     }
 
-    @Test("an actor that ends leaves its groups before its monitors are notified")
+    @Test("an actor that ends leaves its groups before its monitors are notified", .proves("name-2"))
     func ends() async throws {
         let system = ActorSystem("groups")
         let group = system.registry.group("noters", of: String.self)
@@ -188,7 +189,7 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("members that join, leave and end at the same time leave nothing behind")
+    @Test("members that join, leave and end at the same time leave nothing behind", .proves("name-2"))
     func churn() async throws {
         let system = ActorSystem("groups", workers: 4)
         let group = Group<String>()

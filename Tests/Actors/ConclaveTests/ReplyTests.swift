@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveTestSupport
 import Dispatch
 import Foundation
 import Testing
@@ -22,7 +23,7 @@ import Testing
         }
     }
 
-    @Test("an actor can reply with an error, and lives on")
+    @Test("an actor can reply with an error, and lives on", .proves("ask-6"))
     func throwing() async throws {
         let system = ActorSystem("replies")
         let purse = try system.spawn { Purse() }
@@ -60,7 +61,7 @@ import Testing
         }
     }
 
-    @Test("a thread can ask and wait for the reply, an error or a timeout")
+    @Test("a thread can ask and wait for the reply, an error or a timeout", .proves("ask-7"))
     func blocking() async throws {
         let system = ActorSystem("blocking")
         let purse = try system.spawn { Purse() }
@@ -81,7 +82,7 @@ import Testing
         #expect(system.liveTimerCount == 0)
     }
 
-    @Test("an actor that blocks its thread with an ask is told what to use")
+    @Test("an actor that blocks its thread with an ask is told what to use", .proves("ask-7"))
     func blockingActor() async {
         await #expect(processExitsWith: .failure) {
             let system = ActorSystem("blocking")

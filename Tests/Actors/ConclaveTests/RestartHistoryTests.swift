@@ -1,3 +1,4 @@
+import ConclaveTestSupport
 import Testing
 
 @testable import Conclave
@@ -11,7 +12,7 @@ import Testing
         return instants.map { history.restartsLeft(at: $0, intensity) >= 0 }
     }
 
-    @Test("the maximum number of restarts is allowed within the period, and one more is not")
+    @Test("the maximum number of restarts is allowed within the period, and one more is not", .proves("restart-7"))
     func maximum() {
         let attempts = (0...3).map { $0 * second }
         #expect(allowed(RestartIntensity(3, per: .seconds(5)), at: attempts) == [true, true, true, false])
@@ -20,7 +21,7 @@ import Testing
     @Test("a maximum of zero allows none")
     func none() { #expect(allowed(RestartIntensity(0, per: .seconds(5)), at: [0]) == [false]) }
 
-    @Test("a restart counts for exactly one period")
+    @Test("a restart counts for exactly one period", .proves("restart-7"))
     func edge() {
         let intensity = RestartIntensity(1, per: .seconds(5))
         #expect(allowed(intensity, at: [second, 6 * second]) == [true, false])

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveTestSupport
 import Testing
 
 @Suite(.timeLimit(.minutes(1))) struct SelectTests {
@@ -7,7 +8,7 @@ import Testing
         case word(String)
     }
 
-    @Test("select takes one value, from the first channel that has one")
+    @Test("select takes one value, from the first channel that has one", .proves("channel-4"))
     func first() async throws {
         let (numbers, words) = (Channel<Int>(capacity: 2), Channel<String>(capacity: 2))
         let both: [SelectCase<Event>] = [.receive(from: numbers, Event.number), .receive(from: words, Event.word)]
@@ -20,7 +21,7 @@ import Testing
         #expect(try await select(both) == .word("b"))
     }
 
-    @Test("select ends when all channels are closed and empty")
+    @Test("select ends when all channels are closed and empty", .proves("channel-4"))
     func close() async throws {
         let (numbers, words) = (Channel<Int>(capacity: 2), Channel<String>(capacity: 2))
         #expect(numbers.trySend(1))
@@ -77,7 +78,7 @@ import Testing
         }
     }
 
-    @Test("a cancelled select takes no value")
+    @Test("a cancelled select takes no value", .proves("channel-6"))
     func cancel() async throws {
         let channels = [Channel<Int>(capacity: 4), Channel<Int>(capacity: 4)]
         let cases = channels.map { channel in SelectCase.receive(from: channel) { $0 } }

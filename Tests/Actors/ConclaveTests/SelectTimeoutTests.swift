@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveTestSupport
 import Testing
 
 @Suite(.timeLimit(.minutes(1))) struct SelectTimeoutTests {
@@ -15,7 +16,7 @@ import Testing
         return task
     }
 
-    @Test("select times out when its clock reaches the earliest deadline")
+    @Test("select times out when its clock reaches the earliest deadline", .proves("channel-7"))
     func deadline() async throws {
         let task = try await waitingSelect(seconds: 60, 10)
         world.advance(by: .seconds(10) - .nanoseconds(1))
@@ -32,7 +33,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("a select that is served or cancelled leaves no timer")
+    @Test("a select that is served or cancelled leaves no timer", .proves("channel-7"))
     func noTimer() async throws {
         let served = try await waitingSelect(seconds: 10)
         try await channel.send(1)
@@ -49,7 +50,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("a value that races with the timeout is returned or stays in its channel")
+    @Test("a value that races with the timeout is returned or stays in its channel", .proves("channel-6"))
     func race() async throws {
         for round in 0..<1000 {
             let task = try await waitingSelect(seconds: 1)
@@ -66,6 +67,7 @@ import Testing
 
     @Test(
         "a waiting value and the end of all channels win over a timeout",
+        .proves("channel-6"),
         arguments: [Duration.seconds(-1), .zero, .nanoseconds(1), .seconds(Int64.max)]
     )
     func precedence(duration: Duration) async throws {

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveTestSupport
 import Testing
 
 /// One sender's order, if it mixes the ways to send.
@@ -24,6 +25,7 @@ import Testing
 
     @Test(
         "what started offers, runs and sends to its own actor arrives in that order",
+        .proves("mail-1"),
         arguments: [
             Mailbox.unbounded, .bounded(2, overflow: .rejectNewest), .bounded(9, overflow: .rejectNewest),
             .bounded(9, overflow: .dropOldest), .bounded(9, overflow: .fail), .bounded(9, overflow: .suspendSender),
@@ -47,7 +49,11 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("code does not overtake its sender's request that waits for room", arguments: [false, true])
+    @Test(
+        "code does not overtake its sender's request that waits for room",
+        .proves("mail-1"),
+        arguments: [false, true]
+    )
     func behindWaitingRequest(withdraws: Bool) async throws {
         let world = SteppedWorld()
         let journal = Journal<String>()

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveTestSupport
 import Testing
 
 /// A mutable graph that two threads must not share.
@@ -47,7 +48,7 @@ private final class Node {
         return node
     }
 
-    @Test("a message that is not Sendable moves without a copy")
+    @Test("a message that is not Sendable moves without a copy", .proves("shape-3"))
     func moves() async throws {
         let system = ActorSystem("sending")
         let keeper = try system.spawn { Keeper() }
@@ -64,7 +65,7 @@ private final class Node {
         await system.shutdown()
     }
 
-    @Test("a rejected message is returned as the same object")
+    @Test("a rejected message is returned as the same object", .proves("mail-7"))
     func returned() async throws {
         struct Stuck: Behavior {
             mutating func receive(_ message: consuming Node, _ context: borrowing Context<Node>) {}
@@ -93,6 +94,7 @@ private final class Node {
 
     @Test(
         "a message cannot be used after it was sent",
+        .proves("shape-3"),
         .enabled(if: CompilerCheck.isPossible, "no built modules beside the tests, or no compiler to ask")
     )
     func useAfterSend() throws {
@@ -124,6 +126,7 @@ private final class Node {
 
     @Test(
         "sending anything but its Message to a closed actor does not compile",
+        .proves("shape-1"),
         .enabled(if: CompilerCheck.isPossible, "no built modules beside the tests, or no compiler to ask")
     )
     func closed() throws {

@@ -1,8 +1,9 @@
 import Conclave
+import ConclaveTestSupport
 import Testing
 
 @Suite(.timeLimit(.minutes(1))) struct ServiceTests {
-    @Test("run() shuts the system down when its task is cancelled, and then returns")
+    @Test("run() shuts the system down when its task is cancelled, and then returns", .proves("stop-17"))
     func cancellation() async throws {
         let system = ActorSystem("service")
         let journal = Journal<String>()
@@ -44,6 +45,7 @@ import Testing
 
     @Test(
         "run() throws when actors exceeded the system's restart intensity",
+        .proves("stop-17"),
         arguments: [false, true]
     )
     func failure(isBefore: Bool) async throws {

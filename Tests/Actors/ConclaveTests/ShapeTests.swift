@@ -1,9 +1,10 @@
 import Conclave
+import ConclaveTestSupport
 import Testing
 
 /// The hooks, handlers and references of an actor.
 @Suite(.timeLimit(.minutes(1))) struct ShapeTests {
-    @Test("hooks have defaults and run in order: started, batchEnded, stopping")
+    @Test("hooks have defaults and run in order: started, batchEnded, stopping", .proves("shape-8"))
     func hooks() async throws {
         let world = SteppedWorld()
         let journal = Journal<String>()
@@ -32,7 +33,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("started runs on the calling thread before spawn returns")
+    @Test("started runs on the calling thread before spawn returns", .proves("start-1"))
     func start() async throws {
         let system = ActorSystem("start")
         let wasStarted = Guarded(false)
@@ -41,7 +42,7 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("a message that an actor sends itself waits until its handler returns")
+    @Test("a message that an actor sends itself waits until its handler returns", .proves("shape-4"))
     func runsToCompletion() async throws {
         /// Notes if two handlers run at the same time.
         struct Guarded: Behavior {
@@ -68,7 +69,7 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("references are Sendable, Hashable and one word long")
+    @Test("references are Sendable, Hashable and one word long", .proves("shape-7"))
     func references() async throws {
         func isSendable(_ value: some Sendable & Hashable) {}
         let system = ActorSystem("references")
@@ -80,7 +81,7 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("references stay valid across restarts")
+    @Test("references stay valid across restarts", .proves("shape-7", "shape-8"))
     func acrossRestarts() async throws {
         let world = SteppedWorld()
         let journal = Journal<String>()
@@ -93,7 +94,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("an actor that throws ends with failed(error), and no other actor is affected")
+    @Test("an actor that throws ends with failed(error), and no other actor is affected", .proves("restart-1"))
     func failure() async throws {
         let world = SteppedWorld()
         let journal = Journal<String>()
@@ -109,6 +110,7 @@ import Testing
 
     @Test(
         "each way to end gives its exit reason",
+        .proves("restart-1"),
         arguments: ExitKind.allCases
     )
     func exitReasons(_ exit: ExitKind) async throws {

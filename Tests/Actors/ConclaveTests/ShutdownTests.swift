@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveTestSupport
 import Dispatch
 import Testing
 
@@ -16,7 +17,7 @@ import Testing
         }
     }
 
-    @Test("a system whose actors are all busy shuts down and leaves nothing behind")
+    @Test("a system whose actors are all busy shuts down and leaves nothing behind", .proves("stop-12"))
     func busySystem() async throws {
         let system = ActorSystem("busy", workers: 4)
         for number in 0..<60 {
@@ -95,7 +96,7 @@ import Testing
         #expect(system.threadCount == 0)
     }
 
-    @Test("shutdown stops actors in the reverse order of their start and waits for all")
+    @Test("shutdown stops actors in the reverse order of their start and waits for all", .proves("stop-1"))
     func order() async throws {
         let system = ActorSystem("order", workers: 4)
         let journal = Journal<String>()
@@ -115,7 +116,7 @@ import Testing
         #expect(journal.entries == ["c2", "c1", "c", "b2", "b1", "b", "a2", "a1", "a"])
     }
 
-    @Test("shutdown leaves no thread, timer, actor, mailbox node or system object behind")
+    @Test("shutdown leaves no thread, timer, actor, mailbox node or system object behind", .proves("stop-12"))
     func nothingIsLeft() async {
         #if os(Linux)
             // In a separate process, because other tests use nodes and systems too.
@@ -155,7 +156,7 @@ import Testing
         #expect(system.threadCount == 0)
     }
 
-    @Test("nothing refers to a system after its shutdown")
+    @Test("nothing refers to a system after its shutdown", .proves("stop-12"))
     func systemIsFreed() async throws {
         weak var system: ActorSystem?
         func run() async throws {

@@ -24,7 +24,7 @@ import Testing
         return result
     }
 
-    @Test("a snapshot has each actor's state, mailbox depth, restarts, monitors, children")
+    @Test("a snapshot has each actor's state, mailbox depth, restarts, monitors, children", .proves("observe-4"))
     func tree() async throws {
         let world = SteppedWorld()
         let parent = try world.system.spawn("parent") { Puppet() }
@@ -68,7 +68,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("the mailbox depth counts waiting messages", arguments: [true, false])
+    @Test("the mailbox depth counts waiting messages", .proves("observe-4"), arguments: [true, false])
     func depth(bounded: Bool) async throws {
         let world = SteppedWorld()
         let mailbox: Mailbox = bounded ? .bounded(10, overflow: .dropNewest) : .unbounded
@@ -88,7 +88,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("a busy actor is shown with the type and age of its message, and its children")
+    @Test("a busy actor is shown with the type and age of its message, and its children", .proves("observe-5"))
     func busy() async throws {
         let system = ActorSystem("busy", workers: 2, watchdog: nil)
         let parent = try system.spawn("parent") { Puppet() }
@@ -119,7 +119,7 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("an actor that waits for a worker is shown as waiting")
+    @Test("an actor that waits for a worker is shown as waiting", .proves("observe-5"))
     func waiting() async throws {
         let world = SteppedWorld()
         try world.system.spawn("waiting") { Puppet() }
@@ -129,7 +129,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("an actor whose start takes long is shown as starting, also after a failure")
+    @Test("an actor whose start takes long is shown as starting, also after a failure", .proves("observe-5"))
     func starting() async throws {
         let system = ActorSystem("starting", workers: 2, watchdog: nil)
         let inside = Journal<Int>()
@@ -160,7 +160,7 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("repeated snapshots of a busy actor leave only one inquiry in its mail")
+    @Test("repeated snapshots of a busy actor leave only one inquiry in its mail", .proves("observe-4"))
     func oneQuestion() async throws {
         let system = ActorSystem("busy", workers: 2, watchdog: nil)
         let actor = try system.spawn { Puppet() }
@@ -180,7 +180,7 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("snapshots find no actor twice while actors start, fail, restart and end")
+    @Test("snapshots find no actor twice while actors start, fail, restart and end", .proves("observe-4"))
     func concurrentEndings() async throws {
         let system = ActorSystem("stress", workers: 4, restartIntensity: RestartIntensity(.max, per: .nanoseconds(1)))
         let isOver = Counter()
@@ -218,7 +218,7 @@ import Testing
         #expect(system.liveTimerCount == 0)
     }
 
-    @Test("a snapshot is truncated at its maximum number of actors, and says so")
+    @Test("a snapshot is truncated at its maximum number of actors, and says so", .proves("observe-4"))
     func truncated() async throws {
         let system = ActorSystem("many")
         for _ in 0..<100 { try system.spawn { Puppet() } }
@@ -229,7 +229,7 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("a snapshot is printed as a tree with one line for each actor")
+    @Test("a snapshot is printed as a tree with one line for each actor", .proves("observe-4"))
     func text() async throws {
         let world = SteppedWorld()
         let parent = try world.system.spawn("parent") { Puppet() }

@@ -20,7 +20,7 @@ import Testing
         #expect(spins(in: 4, &backoff, hasPaid: false) == [0, 1, 3])
     }
 
-    @Test("a task that gets quick replies is suspended after the time of a batch")
+    @Test("a task that gets quick replies is suspended after the time of a batch", .proves("task-4"))
     func series() {
         var spin = AskSpin()
         let times = (1...12).map { UInt64($0) * BatchLimit.nanoseconds / 5 }

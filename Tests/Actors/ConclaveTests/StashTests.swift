@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveTestSupport
 import Testing
 
 @Suite(.timeLimit(.minutes(1))) struct StashTests {
@@ -40,7 +41,11 @@ import Testing
         return (world, journal, actor)
     }
 
-    @Test("stashed messages are received in order, before those in the mailbox", arguments: [true, false])
+    @Test(
+        "stashed messages are received in order, before those in the mailbox",
+        .proves("timer-5"),
+        arguments: [true, false]
+    )
     func order(bounded: Bool) async throws {
         let mailbox: Mailbox = bounded ? .bounded(100, overflow: .rejectNewest) : .unbounded
         let (world, journal, actor) = try gate(SpawnOptions(mailbox: mailbox))
@@ -56,7 +61,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("unstashFirst receives one message and keeps the order, also across a restart")
+    @Test("unstashFirst receives one message and keeps the order, also across a restart", .proves("timer-5"))
     func first() async throws {
         let world = SteppedWorld()
         let journal = Journal<String>()
@@ -79,7 +84,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("stashed messages are received once, even if no other message follows")
+    @Test("stashed messages are received once, even if no other message follows", .proves("timer-5"))
     func alone() async throws {
         let (world, journal, actor) = try gate()
         for word in ["1", "2"] { actor.send(.word(word)) }
@@ -91,7 +96,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("a message beyond the stash's limit fails the actor, and only it is lost")
+    @Test("a message beyond the stash's limit fails the actor, and only it is lost", .proves("timer-5"))
     func bounded() async throws {
         let (world, journal, actor) = try gate(.permanent, limit: 2)
         for word in ["1", "2", "3"] { actor.send(.word(word)) }
@@ -101,7 +106,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("stashed messages survive a restart, in order and before the mailbox")
+    @Test("stashed messages survive a restart, in order and before the mailbox", .proves("timer-6"))
     func restart() async throws {
         let (world, journal, actor) = try gate(.permanent)
         for word in ["1", "2"] { actor.send(.word(word)) }
@@ -113,7 +118,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("stashed messages become dead letters when the actor ends, and their asks fail")
+    @Test("stashed messages become dead letters when the actor ends, and their asks fail", .proves("timer-6"))
     func end() async throws {
         let (world, journal, actor) = try gate()
         for word in ["1", "2"] { actor.send(.word(word)) }
@@ -130,7 +135,7 @@ import Testing
 @Suite(.timeLimit(.minutes(1))) struct BecomingTests {
     private enum Door: Sendable { case open, close, ring(String), fail, remove }
 
-    @Test("Becoming can change its function with each message; a restart resets it")
+    @Test("Becoming can change its function with each message; a restart resets it", .proves("timer-7"))
     func becomes() async throws {
         let world = SteppedWorld()
         let journal = Journal<String>()

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveTestSupport
 import Testing
 
 /// Stops that finish the mail, and what the log says about those that do not.
@@ -49,6 +50,7 @@ import Testing
 
     @Test(
         "stopAfterMail lets earlier messages be received and flushed, but no later ones",
+        .proves("stop-8"),
         arguments: [Mailbox.unbounded, .bounded(9, overflow: .rejectNewest)]
     )
     func stop(mailbox: Mailbox) async throws {
@@ -63,7 +65,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("with stopsAfterMail, any stop lets an actor finish its mail", arguments: [false, true])
+    @Test("with stopsAfterMail, any stop lets an actor finish its mail", .proves("stop-8"), arguments: [false, true])
     func option(byParent: Bool) async throws {
         let store = try world.system.spawn(options: finishing()) { SlowStore(store: Store(written: written)) }
         for row in 1...3 { store.send(row) }
@@ -87,7 +89,11 @@ import Testing
         world.settle()
     }
 
-    @Test("sendWhenRoom succeeds only for messages that come before the end of the mail", arguments: [false, true])
+    @Test(
+        "sendWhenRoom succeeds only for messages that come before the end of the mail",
+        .proves("stop-9"),
+        arguments: [false, true]
+    )
     func waitingSenders(byParent: Bool) async throws {
         let options = finishing(SpawnOptions(mailbox: .bounded(1, overflow: .suspendSender)))
         let store = try world.system.spawn(options: options) { SlowStore(store: Store(written: written)) }
@@ -113,7 +119,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("a permanent actor keeps what sendWhenRoom sends after stopAfterMail")
+    @Test("a permanent actor keeps what sendWhenRoom sends after stopAfterMail", .proves("stop-9"))
     func permanent() async throws {
         let options = SpawnOptions(restart: .permanent, mailbox: .bounded(4, overflow: .suspendSender))
         let store = try world.system.spawn(options: options) { SlowStore(store: Store(written: written)) }
@@ -125,7 +131,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("a line counts what a parent sends in stopping to its ended children")
+    @Test("a line counts what a parent sends in stopping to its ended children", .proves("stop-10"))
     func sentInStopping() async throws {
         let children = Journal<ActorRef<Puppet.Message>>()
         let parent = try world.system.spawn("parent") {
@@ -140,7 +146,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("the shutdown timeout kills an actor that has not finished its mail")
+    @Test("the shutdown timeout kills an actor that has not finished its mail", .proves("stop-8"))
     func timeout() async throws {
         let options = finishing(SpawnOptions(shutdown: .timeout(.milliseconds(2_500))))
         let store = try world.system.spawn("store", options: options) { SlowStore(store: Store(written: written)) }
@@ -153,7 +159,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("an actor that fails while its parent waits for its mail is not restarted")
+    @Test("an actor that fails while its parent waits for its mail is not restarted", .proves("stop-8"))
     func failure() async throws {
         let store = try world.system.spawn(options: finishing(.permanent)) { Store(written: written) }
         for row in [-1, 2] { store.send(row) }
@@ -163,7 +169,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("shutdownAfterMail delivers what later actors send while they stop")
+    @Test("shutdownAfterMail delivers what later actors send while they stop", .proves("stop-8"))
     func shutdown() async throws {
         let store = try world.system.spawn { Store(written: written) }
         // More than one batch, so that a plain shutdown would drop some.
@@ -174,7 +180,7 @@ import Testing
         #expect(lines.entries == [])
     }
 
-    @Test("one line counts all messages that a shutdown drops")
+    @Test("one line counts all messages that a shutdown drops", .proves("stop-10"))
     func droppedByShutdown() async throws {
         for name in ["a", "b"] {
             try world.system.spawn(name) {
@@ -185,7 +191,7 @@ import Testing
         #expect(lines.entries == ["1000 messages were dropped during the shutdown, the first for /b"])
     }
 
-    @Test("one line counts all messages that an actor and its children drop at a stop")
+    @Test("one line counts all messages that an actor and its children drop at a stop", .proves("stop-10"))
     func droppedByStop() async throws {
         let parent = try world.system.spawn("parent") {
             Supervisor { context in
@@ -200,7 +206,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("two stops at the same time count their dropped messages separately")
+    @Test("two stops at the same time count their dropped messages separately", .proves("stop-10"))
     func droppedByTwoStops() async throws {
         func parent(_ name: String, dropping count: Int) throws -> ActorRef<Never> {
             try world.system.spawn(name) {
@@ -226,7 +232,7 @@ import Testing
         mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Int>) throws { throw Planned() }
     }
 
-    @Test("a shutdown logs ten events and the number of all")
+    @Test("a shutdown logs ten events and the number of all", .proves("stop-11"))
     func quiet() async throws {
         for _ in 0..<300 { try world.system.spawn { Unsaved() } }
         await world.shutdown()

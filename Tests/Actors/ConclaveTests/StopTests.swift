@@ -1,8 +1,13 @@
 import Conclave
+import ConclaveTestSupport
 import Testing
 
 @Suite(.timeLimit(.minutes(1))) struct StopTests {
-    @Test("an asynchronous handler may finish after a stop if its actor says so", arguments: [false, true])
+    @Test(
+        "an asynchronous handler may finish after a stop if its actor says so",
+        .proves("shape-6"),
+        arguments: [false, true]
+    )
     func finishes(_ mayFinish: Bool) async throws {
         let system = ActorSystem("finishes")
         let (journal, gate) = (Journal<String>(), AsyncGate())
@@ -44,7 +49,7 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("a handler that may finish is cancelled when the time to stop is over")
+    @Test("a handler that may finish is cancelled when the time to stop is over", .proves("shape-6"))
     func tooLong() async throws {
         let system = ActorSystem("too-long", failureOutput: .none)
         let journal = Journal<String>()

@@ -1,3 +1,4 @@
+import ConclaveTestSupport
 import Dispatch
 import Testing
 
@@ -110,7 +111,7 @@ import Testing
 
     // MARK: The time limit
 
-    @Test("a job fails and is cancelled at its time limit, and its worker continues")
+    @Test("a job fails and is cancelled at its time limit, and its worker continues", .proves("pool-5"))
     func limit() async throws {
         let pool = try makePool(limit: .seconds(10))
         try submit(.sleep(seconds: 3600), .sleep(seconds: 9), .count, to: pool)
@@ -136,7 +137,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("each retry has the full time limit")
+    @Test("each retry has the full time limit", .proves("pool-5"))
     func retry() async throws {
         let pool = try makePool(limit: .seconds(10), retries: 1)
         try submit(.sleep(seconds: 3600), to: pool)
@@ -149,7 +150,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("the time limit also applies while the pool stops")
+    @Test("the time limit also applies while the pool stops", .proves("pool-5"))
     func stopping() async throws {
         let pool = try makePool(limit: .seconds(10))
         try submit(.sleep(seconds: 3600), to: pool)
@@ -161,7 +162,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("a worker whose job ignores the cancellation is replaced after one second")
+    @Test("a worker whose job ignores the cancellation is replaced after one second", .proves("pool-5"))
     func ignored() async throws {
         let pool = try makePool(limit: .seconds(10))
         let gate = AsyncGate()
@@ -211,7 +212,11 @@ import Testing
         try await waitUntil { kept == nil }
     }
 
-    @Test("a worker whose synchronous job hangs is replaced", arguments: [ActorThreads.workers, .ownThread])
+    @Test(
+        "a worker whose synchronous job hangs is replaced",
+        .proves("pool-5"),
+        arguments: [ActorThreads.workers, .ownThread]
+    )
     func synchronous(threads: ActorThreads) async throws {
         // Only real threads can be abandoned. The test waits for events, however long they take.
         let system = ActorSystem("pool", failureOutput: .none)
@@ -235,7 +240,7 @@ import Testing
 
     // MARK: Callers that give up
 
-    @Test("a job is cancelled when its caller times out, and no other job is")
+    @Test("a job is cancelled when its caller times out, and no other job is", .proves("pool-6"))
     func callerTimesOut() async throws {
         let pool = try makePool(workers: 2, cancels: true, retries: 3)
         try submit(.sleep(seconds: 3600), to: pool, timeout: .seconds(5))
@@ -250,7 +255,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("a job is cancelled when its caller's task is cancelled")
+    @Test("a job is cancelled when its caller's task is cancelled", .proves("pool-6"))
     func callerIsCancelled() async throws {
         let system = ActorSystem("pool")
         var options = PoolOptions()
@@ -277,7 +282,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("the job of an actor that has ended is cancelled at its timeout")
+    @Test("the job of an actor that has ended is cancelled at its timeout", .proves("pool-6"))
     func callerEnds() async throws {
         let pool = try makePool(cancels: true)
         try submit(.sleep(seconds: 3600), to: pool, timeout: .seconds(5)).stop()
@@ -289,7 +294,7 @@ import Testing
 
     // MARK: The warning
 
-    @Test("a pool whose workers all run jobs without callers logs one warning")
+    @Test("a pool whose workers all run jobs without callers logs one warning", .proves("pool-7"))
     func warning() async throws {
         let pool = try makePool(workers: 4)
         for _ in 0..<4 {
@@ -335,7 +340,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("a pool warns if a caller times out while no worker finishes a job")
+    @Test("a pool warns if a caller times out while no worker finishes a job", .proves("pool-7"))
     func warningWithPatientCallers() async throws {
         let pool = try makePool()
         try submit(.sleep(seconds: 100), to: pool)

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveTestSupport
 import Testing
 
 @Suite(.timeLimit(.minutes(1))) struct SupervisionTests {
@@ -6,6 +7,7 @@ import Testing
 
     @Test(
         "an actor that ended by itself is restarted as its restart type says",
+        .proves("restart-2"),
         arguments: [
             (RestartType.permanent, false, true), (.permanent, true, true),
             (.transient, false, false), (.transient, true, true),
@@ -106,7 +108,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("a failed start during a restart counts and is tried again")
+    @Test("a failed start during a restart counts and is tried again", .proves("restart-7"))
     func failedRestart() async throws {
         let world = SteppedWorld(restartIntensity: RestartIntensity(3, per: .seconds(5)))
         let journal = Journal<String>()
@@ -147,7 +149,7 @@ import Testing
 
     // MARK: Starting
 
-    @Test("spawn throws the error of the start and leaves nothing behind")
+    @Test("spawn throws the error of the start and leaves nothing behind", .proves("start-1"))
     func failedStart() async throws {
         let world = SteppedWorld()
         #expect(throws: Planned.self) { try world.system.spawn("it") { Puppet(starting: { _ in throw Planned() }) } }
@@ -198,7 +200,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("a name is free before monitors report the end")
+    @Test("a name is free before monitors report the end", .proves("name-2"))
     func nameFreeBeforeDown() async throws {
         let system = ActorSystem("names")
         for _ in 0..<100 {
@@ -211,7 +213,7 @@ import Testing
 
     // MARK: Stopping
 
-    @Test("children stop before their parent, the youngest first")
+    @Test("children stop before their parent, the youngest first", .proves("stop-1"))
     func stopOrder() async throws {
         let world = SteppedWorld()
         let journal = Journal<String>()
@@ -276,7 +278,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("a child is killed, or gets limited or unlimited time, as its shutdown says")
+    @Test("a child is killed, or gets limited or unlimited time, as its shutdown says", .proves("stop-2"))
     func shutdownKinds() async throws {
         let world = SteppedWorld()
         let journal = Journal<String>()
@@ -312,7 +314,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("a shutdown timeout for a supervisor child is refused")
+    @Test("a shutdown timeout for a supervisor child is refused", .proves("stop-2"))
     func supervisorWithTimeout() async throws {
         let world = SteppedWorld()
         #expect(throws: SpawnError.supervisorWithTimeout) {

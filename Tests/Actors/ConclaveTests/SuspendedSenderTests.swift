@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveTestSupport
 import Testing
 
 @Suite(.timeLimit(.minutes(1))) struct SuspendedSenderTests {
@@ -26,7 +27,7 @@ import Testing
         return task
     }
 
-    @Test("with suspendSender a sender waits until there is room")
+    @Test("with suspendSender a sender waits until there is room", .proves("mail-9"))
     func waits() async throws {
         let (world, journal, actor) = try full()
         let task = await start(world) {
@@ -133,7 +134,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("a fast sender is slowed to the pace of the receiver, and the order is kept")
+    @Test("a fast sender is slowed to the pace of the receiver, and the order is kept", .proves("mail-9"))
     func backPressure() async throws {
         let system = ActorSystem("pressure")
         struct Slow: Behavior {

@@ -40,7 +40,7 @@ import Testing
         var counts = [Int](repeating: 0, count: TaskThreadStressTests.senders)
     }
 
-    @Test("an actor on changing threads runs one handler at a time, in each sender's order")
+    @Test("an actor on changing threads runs one handler at a time, in each sender's order", .proves("task-6"))
     func order() async throws {
         var random = TestRandom.seeded()
         let end = ContinuousClock.now + stressDuration(testSize(quick: 0.3, full: 1))

@@ -19,7 +19,7 @@ struct TaskThreadTests {
         return false
     }
 
-    @Test("an actor that declares short handlers runs on the thread of a task that asks it")
+    @Test("an actor that declares short handlers runs on the thread of a task that asks it", .proves("task-5"))
     func inline() async throws {
         let system = ActorSystem("inline")
         var options = SpawnOptions()
@@ -33,7 +33,7 @@ struct TaskThreadTests {
         #expect(system.liveTimerCount == 0)
     }
 
-    @Test("no actor runs on the main thread, a Swift actor's or that of an immediate task")
+    @Test("no actor runs on the main thread, a Swift actor's or that of an immediate task", .proves("task-7"))
     func elsewhere() async throws {
         let system = ActorSystem("elsewhere", borrowsTaskThreads: true)
         let actor = try system.spawn { Puppet() }
@@ -56,7 +56,7 @@ struct TaskThreadTests {
         }
     }
 
-    @Test("no actor runs on the thread of a background task")
+    @Test("no actor runs on the thread of a background task", .proves("task-7"))
     func background() async throws {
         let system = ActorSystem("background", borrowsTaskThreads: true)
         let actor = try system.spawn { Puppet() }
@@ -70,7 +70,7 @@ struct TaskThreadTests {
         await system.shutdown()
     }
 
-    @Test("a task that asks in a loop is suspended after the time of a batch")
+    @Test("a task that asks in a loop is suspended after the time of a batch", .proves("task-4"))
     func loop() async throws {
         let system = ActorSystem("loop", borrowsTaskThreads: true)
         let actor = try system.spawn { Puppet() }
@@ -99,7 +99,7 @@ struct TaskThreadTests {
         }
     }
 
-    @Test("an actor that declares that it blocks never runs on a task's thread again")
+    @Test("an actor that declares that it blocks never runs on a task's thread again", .proves("task-8"))
     func declared() async throws {
         let system = ActorSystem("declared", borrowsTaskThreads: true)
         let own = try system.spawn(options: SpawnOptions(runsOn: .ownThread)) { Puppet() }
@@ -111,7 +111,11 @@ struct TaskThreadTests {
         await system.shutdown()
     }
 
-    @Test("a child that a group restart starts again keeps its declaration", arguments: [false, true])
+    @Test(
+        "a child that a group restart starts again keeps its declaration",
+        .proves("task-8"),
+        arguments: [false, true]
+    )
     func groupRestart(blocks: Bool) async throws {
         let system = ActorSystem("group", borrowsTaskThreads: blocks)
         let (starts, siblings) = (Journal<ActorRef<Puppet.Message>>(), Journal<ActorRef<Puppet.Message>>())
@@ -151,7 +155,7 @@ struct TaskThreadTests {
         await system.shutdown()
     }
 
-    @Test("a handler that blocks a task's thread is reported, and others continue")
+    @Test("a handler that blocks a task's thread is reported, and others continue", .proves("task-8"))
     func blocked() async throws {
         let system = ActorSystem("blocked", watchdog: .milliseconds(20), borrowsTaskThreads: true)
         let events = Journal<BlockedWorker>()
@@ -185,7 +189,7 @@ struct TaskThreadTests {
         await system.shutdown()
     }
 
-    @Test("one message is handled for each loan, and the workers handle the rest")
+    @Test("one message is handled for each loan, and the workers handle the rest", .proves("task-5"))
     func oneMessage() async throws {
         let system = ActorSystem("one", borrowsTaskThreads: true)
         let actor = try system.spawn { Puppet() }
@@ -201,7 +205,7 @@ struct TaskThreadTests {
         await system.shutdown()
     }
 
-    @Test("every failure of an ask reaches a task that lends its thread")
+    @Test("every failure of an ask reaches a task that lends its thread", .proves("task-5"))
     func failures() async throws {
         let system = ActorSystem(
             "failures",
@@ -220,7 +224,7 @@ struct TaskThreadTests {
         await system.shutdown()
     }
 
-    @Test("a killed actor is taken away from a task's thread that its handler keeps")
+    @Test("a killed actor is taken away from a task's thread that its handler keeps", .proves("task-8"))
     func killed() async throws {
         let system = ActorSystem("killed", watchdog: nil, borrowsTaskThreads: true)
         let actor = try system.spawn(options: .permanent) { Puppet() }

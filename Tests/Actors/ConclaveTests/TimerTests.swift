@@ -1,8 +1,9 @@
 import Conclave
+import ConclaveTestSupport
 import Testing
 
 @Suite(.timeLimit(.minutes(1))) struct TimerTests {
-    @Test("a timer fires once and not before its time")
+    @Test("a timer fires once and not before its time", .proves("timer-1"))
     func once() async throws {
         let world = SteppedWorld()
         let journal = Journal<String>()
@@ -19,7 +20,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("timers fire in the order of their deadlines")
+    @Test("timers fire in the order of their deadlines", .proves("timer-1"))
     func order() async throws {
         let world = SteppedWorld()
         let journal = Journal<String>()
@@ -33,7 +34,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("a repeating timer fires every interval without drift")
+    @Test("a repeating timer fires every interval without drift", .proves("timer-2"))
     func repeating() async throws {
         let world = SteppedWorld()
         let journal = Journal<String>()
@@ -50,7 +51,7 @@ import Testing
         #expect(world.system.liveTimerCount == 0)
     }
 
-    @Test("a repeating timer skips intervals while its message still waits")
+    @Test("a repeating timer skips intervals while its message still waits", .proves("timer-2"))
     func skippedIntervals() async throws {
         let world = SteppedWorld()
         let journal = Journal<String>()
@@ -64,7 +65,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("a cancelled timer sends nothing, even if its message already waits")
+    @Test("a cancelled timer sends nothing, even if its message already waits", .proves("timer-1"))
     func cancel() async throws {
         let world = SteppedWorld()
         let journal = Journal<String>()
@@ -84,7 +85,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("timers end with their incarnation, even if their message already waits")
+    @Test("timers end with their incarnation, even if their message already waits", .proves("timer-3"))
     func endWithIncarnation() async throws {
         let world = SteppedWorld()
         let journal = Journal<String>()
@@ -102,7 +103,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("timers and monitors that a stopping actor starts end with it")
+    @Test("timers and monitors that a stopping actor starts end with it", .proves("timer-3"))
     func startedWhileStopping() async throws {
         let world = SteppedWorld()
         func run() throws {

@@ -1,8 +1,9 @@
 import Conclave
+import ConclaveTestSupport
 import Testing
 
 @Suite(.timeLimit(.minutes(1))) struct TopicTests {
-    @Test("each subscriber gets every event it wants, in the order published")
+    @Test("each subscriber gets every event it wants, in the order published", .proves("name-5"))
     func order() async throws {
         let system = ActorSystem("topics")
         let topic = Topic<Int>()
@@ -19,7 +20,7 @@ import Testing
         #expect(topic.subscriberCount == 0)
     }
 
-    @Test("a second subscription replaces the first, and unsubscribe ends it")
+    @Test("a second subscription replaces the first, and unsubscribe ends it", .proves("name-5"))
     func replace() async throws {
         let world = SteppedWorld()
         let journal = Journal<String>()
@@ -36,7 +37,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("a subscriber that ends is removed, and later events are not dead letters")
+    @Test("a subscriber that ends is removed, and later events are not dead letters", .proves("name-5"))
     func ended() async throws {
         let system = ActorSystem("topics")
         let topic = Topic<Int>()
@@ -76,7 +77,7 @@ import Testing
         for await _ in system.events.events() { Issue.record("an event after the end") }
     }
 
-    @Test("a sequence drops and counts events beyond its limit, and ends with finish")
+    @Test("a sequence drops and counts events beyond its limit, and ends with finish", .proves("name-6"))
     func sequence() async throws {
         let topic = Topic<Int>()
         topic.publish(0)
@@ -91,7 +92,7 @@ import Testing
         #expect(topic.subscriberCount == 0)
     }
 
-    @Test("a sequence is removed when it is released or its task is cancelled")
+    @Test("a sequence is removed when it is released or its task is cancelled", .proves("name-6"))
     func abandoned() async throws {
         let topic = Topic<Int>()
         do { _ = topic.events() }
@@ -109,7 +110,7 @@ import Testing
         #expect(topic.subscriberCount == 0)
     }
 
-    @Test("an actor that outlives a topic keeps nothing of it")
+    @Test("an actor that outlives a topic keeps nothing of it", .proves("name-5"))
     func topicGone() async throws {
         final class Captured: Sendable {}
         weak var captured: Captured?
@@ -129,7 +130,7 @@ import Testing
 }
 
 @Suite(.timeLimit(.minutes(1))) struct EventStreamTests {
-    @Test("restarts, failures, dead letters and overflows are published and counted")
+    @Test("restarts, failures, dead letters and overflows are published and counted", .proves("observe-1"))
     func counts() async throws {
         let system = ActorSystem("events")
         let journal = Journal<String>()
@@ -169,7 +170,7 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("a task can iterate over a system's events until the shutdown")
+    @Test("a task can iterate over a system's events until the shutdown", .proves("observe-1"))
     func sequence() async throws {
         let system = ActorSystem("events")
         let events = system.events.events()

@@ -1,5 +1,6 @@
 #if os(Linux)
     import Conclave
+    import ConclaveTestSupport
     import Dispatch
     import Foundation
     import Glibc
@@ -17,42 +18,42 @@
 
     /// Each test runs in a separate process, because some end it.
     @Suite(.timeLimit(.minutes(3))) struct TrapTests {
-        @Test("an index out of range fails its actor alone")
+        @Test("an index out of range fails its actor alone", .proves("worker-6"))
         func index() async {
             await #expect(processExitsWith: .success) { try await survive("index out of range") }
         }
 
-        @Test("a nil that is unwrapped fails its actor alone")
+        @Test("a nil that is unwrapped fails its actor alone", .proves("worker-6"))
         func unwrap() async {
             await #expect(processExitsWith: .success) { try await survive("nil") }
         }
 
-        @Test("an arithmetic overflow fails its actor alone")
+        @Test("an arithmetic overflow fails its actor alone", .proves("worker-6"))
         func overflow() async {
             await #expect(processExitsWith: .success) { try await survive("overflow") }
         }
 
-        @Test("a failed precondition fails its actor alone")
+        @Test("a failed precondition fails its actor alone", .proves("worker-6"))
         func precondition() async {
             await #expect(processExitsWith: .success) { try await survive("precondition") }
         }
 
-        @Test("fatalError fails its actor alone")
+        @Test("fatalError fails its actor alone", .proves("worker-6"))
         func fatal() async {
             await #expect(processExitsWith: .success) { try await survive("fatalError") }
         }
 
-        @Test("a stack overflow fails its actor alone")
+        @Test("a stack overflow fails its actor alone", .proves("worker-6"))
         func stack() async {
             await #expect(processExitsWith: .success) { try await survive("stack overflow") }
         }
 
-        @Test("a bad address fails its actor alone")
+        @Test("a bad address fails its actor alone", .proves("worker-6"))
         func address() async {
             await #expect(processExitsWith: .success) { try await survive("bad address") }
         }
 
-        @Test("traps up to the limit are survived, and the next one ends the process")
+        @Test("traps up to the limit are survived, and the next one ends the process", .proves("worker-7"))
         func limit() async {
             await #expect(processExitsWith: .success) { try await trap(times: 32, limit: 32) }
             await #expect(processExitsWith: .signal(trapSignal)) { try await trap(times: 4, limit: 3) }
@@ -94,7 +95,7 @@
             }
         }
 
-        @Test("a trap while the library holds one of its locks ends the process")
+        @Test("a trap while the library holds one of its locks ends the process", .proves("worker-7"))
         func locked() async {
             await #expect(processExitsWith: .signal(trapSignal)) { try await trapInSection("overflow") }
             await #expect(processExitsWith: .signal(SIGSEGV)) { try await trapInSection("stack overflow") }
@@ -109,7 +110,7 @@
             }
         }
 
-        @Test("a trap outside an actor ends the process")
+        @Test("a trap outside an actor ends the process", .proves("worker-7"))
         func outside() async {
             await #expect(processExitsWith: .signal(trapSignal)) {
                 let system = ActorSystem("outside", trapIsolation: .upTo(8))
@@ -130,7 +131,7 @@
             }
         }
 
-        @Test("traps in hooks, starts, blocking code and asynchronous handlers fail the actor")
+        @Test("traps in hooks, starts, blocking code and asynchronous handlers fail the actor", .proves("worker-6"))
         func places() async {
             await #expect(processExitsWith: .success) {
                 let system = ActorSystem(
@@ -247,7 +248,7 @@
         deinit { trap("overflow") }
     }
 
-    @Test("traps in an instrument or a destructor fail the actor whose handler runs there")
+    @Test("traps in an instrument or a destructor fail the actor whose handler runs there", .proves("worker-6"))
     func instrument() async {
         await #expect(processExitsWith: .success) {
             let system = ActorSystem("instrument", trapIsolation: .upTo(8), instrument: TrappingInstrument())
@@ -295,7 +296,7 @@
         }
     }
 
-    @Test("a trap in the destructor of a message that no actor received ends the process")
+    @Test("a trap in the destructor of a message that no actor received ends the process", .proves("worker-7"))
     func outsideOfHandlers() async {
         await #expect(processExitsWith: .signal(trapSignal)) {
             let system = ActorSystem("letters", trapIsolation: .upTo(8))

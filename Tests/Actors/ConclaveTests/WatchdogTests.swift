@@ -14,7 +14,7 @@ import Testing
         return journal
     }
 
-    @Test("a handler that blocks unannounced is replaced and reported")
+    @Test("a handler that blocks unannounced is replaced and reported", .proves("worker-3"))
     func noticed() async throws {
         let system = ActorSystem("noticed", workers: 1, watchdog: .milliseconds(20))
         let events = blockedWorkers(of: system)
@@ -58,7 +58,7 @@ import Testing
         #expect(system.threadCount == 0)
     }
 
-    @Test("without a watchdog only the actor woken last waits for a blocked handler")
+    @Test("without a watchdog only the actor woken last waits for a blocked handler", .proves("worker-4"))
     func unwatched() async throws {
         let system = ActorSystem("unwatched", workers: 2, watchdog: nil)
         let ran = Journal<String>()
@@ -89,7 +89,7 @@ import Testing
         #expect(system.threadCount == 0)
     }
 
-    @Test("by default, the five checks that find a stuck worker span 100 ms")
+    @Test("by default, the five checks that find a stuck worker span 100 ms", .proves("worker-3"))
     func defaultPeriod() async throws {
         let system = ActorSystem("default")
         let scheduler = try #require(system.scheduler as? DispatchScheduler)
@@ -99,6 +99,7 @@ import Testing
 
     @Test(
         "2 × cores blocked handlers do not delay other actors, and each is reported",
+        .proves("worker-3"),
         .enabled(if: TestSettings.measures, "CONCLAVE_MEASURE=1 runs it")
     )
     func wave() async throws {
@@ -228,7 +229,7 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("a worker is stuck after four periods, or after one while others are stuck")
+    @Test("a worker is stuck after four periods, or after one while others are stuck", .proves("worker-3"))
     func detector() {
         var detector = StallDetector()
         func look(_ batches: UInt32, _ othersAreStuck: Bool = false) -> Bool {

@@ -1,10 +1,11 @@
+import ConclaveTestSupport
 import Dispatch
 import Testing
 
 @testable import Conclave
 
 @Suite struct PoolQueueTests {
-    @Test("a job goes to a worker that has asked, and waits while all are busy")
+    @Test("a job goes to a worker that has asked, and waits while all are busy", .proves("pool-1"))
     func pull() {
         var queue = PoolQueue<String>(workers: 2, limit: 2)
         #expect(queue.submit("a") == .queued(ticket: 1))
@@ -94,7 +95,7 @@ private func text(_ result: Result<Int, any Error>) -> String {
         }
     }
 
-    @Test("each job gets its own result, whichever worker runs it")
+    @Test("each job gets its own result, whichever worker runs it", .proves("pool-2"))
     func answers() async throws {
         let system = ActorSystem("pool", workers: 4)
         let pool = try WorkerPool(workers: 4, in: system, perform: { (number: Int) in number * 2 })
@@ -112,7 +113,7 @@ private func text(_ result: Result<Int, any Error>) -> String {
         await system.shutdown()
     }
 
-    @Test("no job waits behind a busy worker while another is idle")
+    @Test("no job waits behind a busy worker while another is idle", .proves("pool-1"))
     func busyWorker() async throws {
         let system = ActorSystem("pool")
         let pool = try WorkerPool(workers: 2, in: system, options: PoolOptions(runsOn: .ownThread)) { Hand() }
@@ -125,7 +126,7 @@ private func text(_ result: Result<Int, any Error>) -> String {
         #expect(system.threadCount == 0)
     }
 
-    @Test("a job is refused at once if the queue is full")
+    @Test("a job is refused at once if the queue is full", .proves("pool-2"))
     func full() async throws {
         let world = SteppedWorld()
         let pool = try WorkerPool(workers: 1, in: world.system, options: PoolOptions(queueLimit: 2)) { Hand() }
@@ -139,7 +140,7 @@ private func text(_ result: Result<Int, any Error>) -> String {
         await world.shutdown()
     }
 
-    @Test("the caller gets the error of a job that throws, and the worker keeps running")
+    @Test("the caller gets the error of a job that throws, and the worker keeps running", .proves("pool-3"))
     func error() async throws {
         let system = ActorSystem("pool")
         let pool = try WorkerPool(workers: 1, in: system) { Hand() }
@@ -152,7 +153,7 @@ private func text(_ result: Result<Int, any Error>) -> String {
         await system.shutdown()
     }
 
-    @Test("a failed job is retried as often as the options say")
+    @Test("a failed job is retried as often as the options say", .proves("pool-3"))
     func retry() async throws {
         let system = ActorSystem("pool")
         let pool = try WorkerPool(workers: 2, in: system, options: PoolOptions(retries: 2)) { Hand() }
@@ -206,7 +207,7 @@ private func text(_ result: Result<Int, any Error>) -> String {
     }
 
     #if os(Linux)
-        @Test("if a worker ends, its job fails and a new worker takes over")
+        @Test("if a worker ends, its job fails and a new worker takes over", .proves("pool-4"))
         func trap() async {
             await #expect(processExitsWith: .success) {
                 let system = ActorSystem("pool", trapIsolation: .upTo(4), failureOutput: .none)
@@ -219,7 +220,7 @@ private func text(_ result: Result<Int, any Error>) -> String {
         }
     #endif
 
-    @Test("a pool whose workers end too often ends, and its asks fail")
+    @Test("a pool whose workers end too often ends, and its asks fail", .proves("pool-4"))
     func gaveUp() async throws {
         let system = ActorSystem("pool", failureOutput: .none)
         let options = PoolOptions(intensity: RestartIntensity(2, per: .seconds(60)))
@@ -260,7 +261,7 @@ private func text(_ result: Result<Int, any Error>) -> String {
         await system.shutdown()
     }
 
-    @Test("drain finishes the accepted jobs, refuses others and ends the pool")
+    @Test("drain finishes the accepted jobs, refuses others and ends the pool", .proves("pool-8"))
     func drain() async throws {
         let system = ActorSystem("pool")
         let pool = try WorkerPool(workers: 2, in: system, name: "pool") { Hand() }
@@ -296,6 +297,7 @@ private func text(_ result: Result<Int, any Error>) -> String {
 
     @Test(
         "jobs that await run side by side, and have their results even after a stop",
+        .proves("pool-9"),
         arguments: [false, true]
     )
     func asynchronous(stops: Bool) async throws {
@@ -318,7 +320,7 @@ private func text(_ result: Result<Int, any Error>) -> String {
         await system.shutdown()
     }
 
-    @Test("jobs are cancelled when the pool's time to stop is over")
+    @Test("jobs are cancelled when the pool's time to stop is over", .proves("pool-9"))
     func overdueJobs() async throws {
         let system = ActorSystem("pool", failureOutput: .none)
         let journal = Journal<String>()

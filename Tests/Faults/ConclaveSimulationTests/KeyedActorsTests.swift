@@ -57,7 +57,7 @@ import Testing
         return try machine.system.spawn("accounts") { KeyedActors(idleTime: idleTime) { Account($0, saved) } }
     }
 
-    @Test("no message is lost while idle actors are stopped and started again")
+    @Test("no message is lost while idle actors are stopped and started again", .proves("key-1"))
     func noLoss() throws {
         var starts = 0
         let seeds = testSeeds(count: testSize(quick: 20, full: 60))
@@ -84,7 +84,7 @@ import Testing
         #expect(starts > 3 * seeds.count)
     }
 
-    @Test("idle actors are stopped, and busy ones continue with all messages")
+    @Test("idle actors are stopped, and busy ones continue with all messages", .proves("key-3"))
     func idle() throws {
         let simulation = Simulation(seed: 1)
         let saved = Saved()
@@ -99,7 +99,7 @@ import Testing
         #expect(saved.starts.withLock { $0 } == 2)
     }
 
-    @Test("if an actor cannot start, the ask has the reason and the next one tries again")
+    @Test("if an actor cannot start, the ask has the reason and the next one tries again", .proves("key-1"))
     func failedStart() throws {
         struct NotFound: Error {}
         let simulation = Simulation(seed: 1)
@@ -123,7 +123,7 @@ import Testing
         #expect(try simulation.run { try await accounts.ask("ann") { .total($0) } } == 0)
     }
 
-    @Test("when keyed actors stop, each message is received or a dead letter, repeatably")
+    @Test("when keyed actors stop, each message is received or a dead letter, repeatably", .proves("key-1"))
     func stopped() throws {
         for seed in testSeeds(count: 10) {
             try Simulation.twice(seed: seed) { simulation in

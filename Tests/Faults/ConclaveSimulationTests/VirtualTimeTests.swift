@@ -1,5 +1,6 @@
 import Conclave
 import ConclaveSimulation
+import ConclaveTestSupport
 import Testing
 
 @Suite struct VirtualTimeTests {
@@ -37,7 +38,7 @@ import Testing
         }
     }
 
-    @Test("an asynchronous handler sleeps in virtual time")
+    @Test("an asynchronous handler sleeps in virtual time", .proves("timer-10"))
     func sleep() throws {
         let simulation = Simulation(seed: 1)
         let machine = try simulation.machine("one") { _ in }
@@ -48,7 +49,7 @@ import Testing
         #expect(slept == .seconds(3_600) && simulation.time >= .seconds(3_600))
     }
 
-    @Test("background work of a simulated actor uses virtual time, and repeats")
+    @Test("background work of a simulated actor uses virtual time, and repeats", .proves("timer-10"))
     func work() throws {
         func run(_ simulation: Simulation) throws -> Int {
             let machine = try simulation.machine("one") { _ in }
@@ -65,7 +66,7 @@ import Testing
         #expect(try Simulation.twice(seed: 3) { try run($0) } == 7)
     }
 
-    @Test("background work that waits for real time fails the run")
+    @Test("background work that waits for real time fails the run", .proves("timer-10"))
     func outside() throws {
         let simulation = Simulation(seed: 1)
         let machine = try simulation.machine("one") { _ in }
@@ -82,7 +83,7 @@ import Testing
         }
     }
 
-    @Test("a probe waits in virtual time, and loses no message that races with a timeout")
+    @Test("a probe waits in virtual time, and loses no message that races with a timeout", .proves("observe-9"))
     func probe() throws {
         for seed: UInt64 in 1...20 {
             let simulation = Simulation(seed: seed)

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveTestSupport
 import Testing
 
 @Suite(.timeLimit(.minutes(1))) struct AutoShutdownTests {
@@ -6,6 +7,7 @@ import Testing
 
     @Test(
         "a parent ends with its first or its last significant child, as autoShutdown says",
+        .proves("restart-12"),
         arguments: [AutoShutdown.anySignificant, .allSignificant]
     )
     func ends(_ kind: AutoShutdown) async throws {
@@ -93,7 +95,7 @@ import Testing
 }
 
 @Suite(.timeLimit(.minutes(1))) struct DynamicSupervisorTests {
-    @Test("a dynamic supervisor starts children from arguments, lists and stops them")
+    @Test("a dynamic supervisor starts children from arguments, lists and stops them", .proves("restart-4"))
     func life() async throws {
         let system = ActorSystem("dynamic")
         let journal = Journal<String>()

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveTestSupport
 import Testing
 
 /// How a child ends.
@@ -56,6 +57,7 @@ enum ExitKind: String, CaseIterable, Sendable {
 
     @Test(
         "restart type, exit reason and strategy decide which children restart, in order",
+        .proves("restart-2", "restart-3"),
         arguments: Case.all
     )
     func staticChildren(_ row: Case) async throws {
@@ -119,6 +121,7 @@ enum ExitKind: String, CaseIterable, Sendable {
 
     @Test(
         "a dynamic child is restarted from its argument, as its restart type says",
+        .proves("restart-4"),
         arguments: DynamicCase.all
     )
     func dynamicChildren(_ row: DynamicCase) async throws {
@@ -157,7 +160,10 @@ enum ExitKind: String, CaseIterable, Sendable {
         #expect(journal.entries.suffix(row.isRestarted ? 3 : 2).allSatisfy { $0.hasPrefix("-") })
     }
 
-    @Test("the table has every exit reason, restart type and strategy, static and dynamic")
+    @Test(
+        "the table has every exit reason, restart type and strategy, static and dynamic",
+        .proves("restart-2", "restart-3")
+    )
     func wholeTable() {
         let rows = Set(Case.all.map(\.testDescription) + DynamicCase.all.map(\.testDescription))
         #expect(rows.count == 4 * 3 * 3 + 4 * 3)

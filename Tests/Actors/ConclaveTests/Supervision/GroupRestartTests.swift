@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveTestSupport
 import Testing
 
 /// Group restarts with other events in between.
@@ -18,7 +19,7 @@ import Testing
         return (world, family, parent)
     }
 
-    @Test("restarted children keep their reference, mailbox and position")
+    @Test("restarted children keep their reference, mailbox and position", .proves("shape-7"))
     func keepsAll() async throws {
         let (world, family, _) = try start(
             .oneForAll,
@@ -44,7 +45,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("a start that fails in a group restart counts and is tried again with its group")
+    @Test("a start that fails in a group restart counts and is tried again with its group", .proves("restart-7"))
     func failedStart() async throws {
         let (world, family, _) = try start(
             .oneForAll,
@@ -62,7 +63,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("a supervisor that exceeds its intensity stops its children and ends")
+    @Test("a supervisor that exceeds its intensity stops its children and ends", .proves("restart-7"))
     func givesUp() async throws {
         let (world, family, parent) = try start(
             .restForOne,

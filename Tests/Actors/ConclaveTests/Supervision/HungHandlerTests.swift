@@ -1,3 +1,4 @@
+import ConclaveTestSupport
 import Dispatch
 import Synchronization
 import Testing
@@ -45,7 +46,7 @@ import Testing
         _ = await hang.begun.first(1)
     }
 
-    @Test("a group restart continues without a child that hangs", arguments: Place.allCases)
+    @Test("a group restart continues without a child that hangs", .proves("stop-5"), arguments: Place.allCases)
     func groupRestart(_ place: Place) async throws {
         for strategy in [SupervisionStrategy.oneForAll, .restForOne] {
             let system = ActorSystem("group", workers: 2, watchdog: place == .receive ? nil : .milliseconds(20))
@@ -75,7 +76,11 @@ import Testing
         }
     }
 
-    @Test("a kill ends an actor whose handler hangs", arguments: [RestartType.temporary, .permanent])
+    @Test(
+        "a kill ends an actor whose handler hangs",
+        .proves("stop-5"),
+        arguments: [RestartType.temporary, .permanent]
+    )
     func kill(restart: RestartType) async throws {
         let system = ActorSystem("kill")
         let hang = Hang()
@@ -95,7 +100,7 @@ import Testing
         try await expectNothingLeft(of: system)
     }
 
-    @Test("an abandoned handler has no effect")
+    @Test("an abandoned handler has no effect", .proves("stop-6"))
     func lateEffects() async throws {
         let system = ActorSystem("late", workers: 2, restartIntensity: RestartIntensity(100, per: .seconds(60)))
         let journal = Journal<String>()
@@ -223,7 +228,7 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("a handler that calls its context in a loop is abandoned as well")
+    @Test("a handler that calls its context in a loop is abandoned as well", .proves("stop-5"))
     func busyHandler() async throws {
         let system = ActorSystem("busy", workers: 2, restartIntensity: RestartIntensity(100, per: .seconds(60)))
         let other = try system.spawn("other") { Puppet() }
@@ -302,7 +307,11 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("a system shuts down although actors hang", arguments: [Shutdown.brutalKill, short, .infinite])
+    @Test(
+        "a system shuts down although actors hang",
+        .proves("stop-13"),
+        arguments: [Shutdown.brutalKill, short, .infinite]
+    )
     func shutdown(_ shutdown: Shutdown) async throws {
         let system = ActorSystem("stubborn", workers: 2)
         let hangs = (0..<4).map { _ in Hang() }
@@ -330,7 +339,7 @@ import Testing
         try await waitUntil { system.threadCount == 0 && system.liveCellCount == 0 }
     }
 
-    @Test("a start that hangs fails when the system is shut down", arguments: [false, true])
+    @Test("a start that hangs fails when the system is shut down", .proves("stop-13"), arguments: [false, true])
     func firstStart(byActor: Bool) async throws {
         let system = ActorSystem("start", workers: 2)
         let hang = Hang()
@@ -357,7 +366,11 @@ import Testing
         try await waitUntil { system.threadCount == 0 && system.liveCellCount == 0 }
     }
 
-    @Test("an asynchronous handler that ignores its cancellation is abandoned", arguments: [false, true])
+    @Test(
+        "an asynchronous handler that ignores its cancellation is abandoned",
+        .proves("stop-5"),
+        arguments: [false, true]
+    )
     func asynchronous(blocks: Bool) async throws {
         let system = ActorSystem("async", workers: 2)
         let overdue = overdueHandlers(of: system)
@@ -396,7 +409,7 @@ import Testing
         try await expectNothingLeft(of: system)
     }
 
-    @Test("an agent continues without an action that hangs", arguments: [false, true])
+    @Test("an agent continues without an action that hangs", .proves("stop-6"), arguments: [false, true])
     func agent(blocking: Bool) async throws {
         let system = ActorSystem("agent", workers: 2, restartIntensity: RestartIntensity(100, per: .seconds(60)))
         let options = SpawnOptions(restart: .permanent, shutdown: Self.short)
@@ -451,7 +464,7 @@ import Testing
         try await expectNothingLeft(of: system)
     }
 
-    @Test("abandoned handlers keep a limited number of threads; beyond it a parent waits")
+    @Test("abandoned handlers keep a limited number of threads; beyond it a parent waits", .proves("stop-7"))
     func limit() async {
         await #expect(processExitsWith: .success) {
             let system = ActorSystem("limit", workers: 2)

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveTestSupport
 import Testing
 
 /// Children that call `stop` in `started`, like an `init` that returns `ignore` in OTP.
@@ -50,6 +51,7 @@ import Testing
 
     @Test(
         "a child that stops itself in started is not restarted, and that is not a failure",
+        .proves("start-4"),
         arguments: ConformanceTests.restarts,
         ConformanceTests.strategies
     )
@@ -63,6 +65,7 @@ import Testing
 
     @Test(
         "a child that stopped itself in started restarts with its group in its place",
+        .proves("start-4"),
         arguments: ConformanceTests.restarts
     )
     func startedWithItsGroup(_ restart: RestartType) async throws {
@@ -73,7 +76,7 @@ import Testing
         await trio.world.shutdown()
     }
 
-    @Test("a child that stops itself in each start keeps its place among its siblings")
+    @Test("a child that stops itself in each start keeps its place among its siblings", .proves("start-4"))
     func keepsItsPlace() async throws {
         let trio = try Trio(.oneForAll, .permanent) { $0 < 3 }
         trio.fail("c")
@@ -84,7 +87,7 @@ import Testing
         await trio.world.shutdown()
     }
 
-    @Test("a permanent child that stops itself in a restart stays ended")
+    @Test("a permanent child that stops itself in a restart stays ended", .proves("start-4"))
     func inARestart() async throws {
         let trio = try Trio(.oneForOne, .permanent) { $0 > 1 }
         trio.fail("b")
@@ -94,6 +97,7 @@ import Testing
 
     @Test(
         "a significant child that stops itself in started does not end its parent",
+        .proves("start-4"),
         arguments: [AutoShutdown.anySignificant, .allSignificant]
     )
     func significant(_ autoShutdown: AutoShutdown) async throws {

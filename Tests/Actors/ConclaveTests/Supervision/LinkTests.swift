@@ -1,4 +1,5 @@
 @testable import Conclave
+import ConclaveTestSupport
 import Testing
 
 @Suite(.timeLimit(.minutes(1))) struct LinkTests {
@@ -30,7 +31,11 @@ import Testing
         }
     }
 
-    @Test("if one of two linked actors fails, the other ends with the same reason", arguments: [false, true])
+    @Test(
+        "if one of two linked actors fails, the other ends with the same reason",
+        .proves("link-3"),
+        arguments: [false, true]
+    )
     func twoWay(_ makerFails: Bool) async throws {
         let pair = try Pair()
         (makerFails ? pair.a : pair.b).act { _ in throw Planned() }
@@ -54,7 +59,11 @@ import Testing
         await shutdown.world.shutdown()
     }
 
-    @Test("an actor that traps exits receives them as messages, normal ones too", arguments: ExitKind.allCases)
+    @Test(
+        "an actor that traps exits receives them as messages, normal ones too",
+        .proves("link-4"),
+        arguments: ExitKind.allCases
+    )
     func trapping(_ exit: ExitKind) async throws {
         let pair = try Pair(traps: true)
         exit.end(pair.b)
@@ -65,7 +74,7 @@ import Testing
         await pair.world.shutdown()
     }
 
-    @Test("a kill cannot be trapped, and the linked actor gets the reason killed")
+    @Test("a kill cannot be trapped, and the linked actor gets the reason killed", .proves("link-4"))
     func kill() async throws {
         let pair = try Pair(traps: true)
         pair.a.kill()
@@ -89,7 +98,7 @@ import Testing
         await pair.world.shutdown()
     }
 
-    @Test("two actors have at most one link, whichever calls link and however often")
+    @Test("two actors have at most one link, whichever calls link and however often", .proves("link-3"))
     func onePerPair() async throws {
         let pair = try Pair(traps: true)
         let (a, b) = (pair.a, pair.b)
@@ -104,7 +113,7 @@ import Testing
         await pair.world.shutdown()
     }
 
-    @Test("two actors that link to each other at the same moment have one link")
+    @Test("two actors that link to each other at the same moment have one link", .proves("link-3"))
     func bothAtOnce() async throws {
         let pair = try Pair(traps: true, links: false)
         let (a, b) = (pair.a, pair.b)
@@ -136,7 +145,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("unlink removes the link on both sides")
+    @Test("unlink removes the link on both sides", .proves("link-5"))
     func unlinkIsTwoWay() async throws {
         let pair = try Pair()
         let a = pair.a
@@ -149,7 +158,7 @@ import Testing
         await pair.world.shutdown()
     }
 
-    @Test("an actor that links and fails in one handler ends a busy linked actor")
+    @Test("an actor that links and fails in one handler ends a busy linked actor", .proves("link-3"))
     func failsAtOnce() async throws {
         let pair = try Pair(links: false)
         let (a, b, world) = (pair.a, pair.b, pair.world)
@@ -186,7 +195,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("an exit and a DOWN come after everything that the ended actor sent")
+    @Test("an exit and a DOWN come after everything that the ended actor sent", .proves("mail-2"))
     func order() async throws {
         let system = ActorSystem("links")
         for _ in 0..<200 {
@@ -211,7 +220,7 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("an actor receives messages sent before an exit that it does not trap")
+    @Test("an actor receives messages sent before an exit that it does not trap", .proves("mail-2"))
     func orderWithoutTrap() async throws {
         let pair = try Pair()
         let a = pair.a
@@ -288,7 +297,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("nothing refers to actors that were linked and have ended")
+    @Test("nothing refers to actors that were linked and have ended", .proves("link-5"))
     func cleanUp() async throws {
         let world = SteppedWorld()
         let hub = try world.system.spawn { Puppet(starting: { $0.trapExits { _ in .act { _ in } } }) }

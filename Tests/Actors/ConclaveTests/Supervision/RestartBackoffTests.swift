@@ -6,7 +6,7 @@ import Testing
 @Suite struct RestartBackoffTests {
     private let second: UInt64 = 1_000_000_000
 
-    @Test("the wait after n earlier failures is min(max, min * 2^n)")
+    @Test("the wait after n earlier failures is min(max, min * 2^n)", .proves("restart-11"))
     func doubling() {
         let history = BackoffHistory(RestartBackoff(.seconds(1), upTo: .seconds(10), jitter: 0))
         let waits: [UInt64] = (0..<1000).map { _ in history.delay(at: 0, random: 0) / second }
@@ -23,7 +23,7 @@ import Testing
         #expect(backoff.next() == .milliseconds(10))
     }
 
-    @Test("jitter shortens a wait, so the maximum holds", arguments: [0.0, 0.2, 1.0])
+    @Test("jitter shortens a wait, so the maximum holds", .proves("restart-11"), arguments: [0.0, 0.2, 1.0])
     func jitter(_ share: Double) {
         var random = TestRandom.seeded()
         let backoff = BackoffHistory(RestartBackoff(.milliseconds(3), upTo: .seconds(2), jitter: share))
@@ -38,7 +38,7 @@ import Testing
         #expect(share == 0 ? shortened == 0 : shortened > 900)
     }
 
-    @Test("the failures in a row end after exactly the quiet time")
+    @Test("the failures in a row end after exactly the quiet time", .proves("restart-11"))
     func quietTime() {
         let history = BackoffHistory(
             RestartBackoff(.seconds(1), upTo: .seconds(60), jitter: 0, quietTime: .seconds(30))

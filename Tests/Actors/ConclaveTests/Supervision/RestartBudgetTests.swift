@@ -1,3 +1,4 @@
+import ConclaveTestSupport
 import Synchronization
 import Testing
 
@@ -5,7 +6,7 @@ import Testing
 
 /// The default limits for restarts.
 @Suite(.timeLimit(.minutes(1))) struct RestartBudgetTests {
-    @Test("two failures among many children end the others only with OTP's intensity")
+    @Test("two failures among many children end the others only with OTP's intensity", .proves("restart-8"))
     func unrelatedFailures() async throws {
         for (intensity, survives) in [(nil, true), (RestartIntensity.otp, false)] {
             let world = SteppedWorld()
@@ -33,7 +34,7 @@ import Testing
         }
     }
 
-    @Test("stopping permanent actors restarts them and does not end the system")
+    @Test("stopping permanent actors restarts them and does not end the system", .proves("restart-8"))
     func stoppedActors() async throws {
         let world = SteppedWorld()
         let actors = try (0..<20).map { _ in try world.system.spawn(options: .permanent) { Puppet() } }
@@ -46,7 +47,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("a dynamic child that fails too often ends, and its siblings keep running")
+    @Test("a dynamic child that fails too often ends, and its siblings keep running", .proves("restart-9"))
     func dynamicChild() async throws {
         let system = ActorSystem("rooms", failureOutput: .none)
         let events = Journal<String>()
@@ -80,7 +81,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("a warning is published when a quarter of the allowed restarts is left")
+    @Test("a warning is published when a quarter of the allowed restarts is left", .proves("restart-10"))
     func warning() async throws {
         let world = SteppedWorld(restartIntensity: RestartIntensity(8, per: .seconds(5)))
         let warnings = Journal<String>()

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveTestSupport
 import Testing
 
 /// Backoffs, and what happens to messages and asks during a restart.
@@ -17,7 +18,7 @@ import Testing
         return (world, journal, actor)
     }
 
-    @Test("the backoff doubles up to its maximum, and messages wait meanwhile")
+    @Test("the backoff doubles up to its maximum, and messages wait meanwhile", .proves("restart-11"))
     func doubles() async throws {
         let (world, journal, actor) = try start(SpawnOptions(restart: .permanent, backoff: Self.backoff))
         for wait in [1, 2, 4, 4] {
@@ -161,7 +162,7 @@ import Testing
 
     // MARK: What waits over a restart
 
-    @Test("a restart keeps the mailbox and drops the failing message")
+    @Test("a restart keeps the mailbox and drops the failing message", .proves("restart-5"))
     func keepMailbox() async throws {
         let (world, journal, actor) = try start(.permanent)
         actor.act { _ in throw Planned() }
@@ -174,6 +175,7 @@ import Testing
 
     @Test(
         "with discardMailbox the next incarnation starts with an empty mailbox",
+        .proves("restart-5"),
         arguments: [Mailbox.unbounded, .bounded(10, overflow: .rejectNewest)]
     )
     func discardMailbox(_ mailbox: Mailbox) async throws {
@@ -195,7 +197,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("asks of a restarted actor fail with `.restarted`, even in a discarded mailbox")
+    @Test("asks of a restarted actor fail with `.restarted`, even in a discarded mailbox", .proves("restart-6"))
     func asks() async throws {
         let system = ActorSystem("asks", restartIntensity: RestartIntensity(10, per: .seconds(5)))
         let kept = try system.spawn(options: .permanent) { Puppet() }

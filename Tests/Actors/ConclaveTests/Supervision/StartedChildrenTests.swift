@@ -1,8 +1,9 @@
 import Conclave
+import ConclaveTestSupport
 import Testing
 
 @Suite(.timeLimit(.minutes(1))) struct StartedChildrenTests {
-    @Test("a supervisor's starter gets its children, and the references survive restarts")
+    @Test("a supervisor's starter gets its children, and the references survive restarts", .proves("start-5"))
     func references() async throws {
         let system = ActorSystem("references", failureOutput: .none)
         let journal = Journal<String>()
@@ -21,7 +22,7 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("spawnSupervisor throws the error of a child and leaves no actor")
+    @Test("spawnSupervisor throws the error of a child and leaves no actor", .proves("start-5"))
     func failure() async throws {
         let system = ActorSystem("failure", failureOutput: .none)
         #expect(throws: Planned.self) {
@@ -34,7 +35,7 @@ import Testing
         #expect(system.liveCellCount == 0)
     }
 
-    @Test("a dynamic supervisor can have asynchronous children, and their start can fail")
+    @Test("a dynamic supervisor can have asynchronous children, and their start can fail", .proves("restart-4"))
     func asynchronous() async throws {
         let system = ActorSystem("dynamic", failureOutput: .none)
         let parent = try system.spawn {

@@ -63,7 +63,10 @@ extension TreeNode {
 }
 
 @Suite(.timeLimit(.minutes(2))) struct SupervisionPropertyTests {
-    @Test("with random failures, children stop and start as in a model of OTP's supervisor")
+    @Test(
+        "with random failures, children stop and start as in a model of OTP's supervisor",
+        .proves("restart-2", "restart-3")
+    )
     func matchesModel() async throws {
         var random = TestRandom.seeded()
         for tree in 0..<testSize(quick: 100, full: 400) {

@@ -1,3 +1,4 @@
+import ConclaveTestSupport
 import Testing
 
 @testable import Conclave
@@ -71,14 +72,14 @@ import Testing
         #expect(state.childStarted(ChildNumber(1), now: 0) { all } == .start(ChildNumber(2), notBefore: 0))
     }
 
-    @Test("oneForOne restarts only the child that ended")
+    @Test("oneForOne restarts only the child that ended", .proves("restart-3"))
     func oneForOne() {
         var parent = Parent(.oneForOne, [.permanent, .permanent, .permanent])
         #expect(parent.ended(2) == restart(2))
         #expect(parent.ended(1) == restart(1))
     }
 
-    @Test("oneForAll stops the others in reverse order, then starts all in order")
+    @Test("oneForAll stops the others in reverse order, then starts all in order", .proves("restart-3"))
     func oneForAll() {
         var parent = Parent(.oneForAll, [.permanent, .permanent, .transient])
         #expect(parent.ended(2) == stop(3))
@@ -89,7 +90,7 @@ import Testing
         #expect(parent.started(3) == nil)
     }
 
-    @Test("restForOne stops later children in reverse order, then starts them in order")
+    @Test("restForOne stops later children in reverse order, then starts them in order", .proves("restart-3"))
     func restForOne() {
         var parent = Parent(.restForOne, [.permanent, .permanent, .permanent, .permanent])
         #expect(parent.ended(2) == stop(4))
@@ -248,6 +249,7 @@ import Testing
 
     @Test(
         "autoShutdown applies never, to the first significant child or to the last",
+        .proves("restart-12"),
         arguments: [(AutoShutdown.never, 0), (.anySignificant, 1), (.allSignificant, 2)]
     )
     func autoShutdown(_ kind: AutoShutdown, _ needed: Int) {

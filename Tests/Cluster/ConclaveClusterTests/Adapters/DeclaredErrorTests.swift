@@ -1,5 +1,6 @@
 import ConclaveDistributed
 import ConclaveSimulation
+import ConclaveTestSupport
 import Testing
 
 @testable import ConclaveCluster
@@ -34,7 +35,7 @@ distributed actor Kiosk {
 
     private struct Wordy: Error, Codable { let text: String }
 
-    @Test("a declared error keeps its type in replies and exit reasons")
+    @Test("a declared error keeps its type in replies and exit reasons", .proves("remote-3"))
     func repliesAndExits() throws {
         let pair = try ServerPair(options: declareShopError)
         try pair.simulation.run {
@@ -53,7 +54,7 @@ distributed actor Kiosk {
         }
     }
 
-    @Test("durable and distributed actors throw a declared error with its type")
+    @Test("durable and distributed actors throw a declared error with its type", .proves("remote-3"))
     func durableAndDistributed() throws {
         let pair = try ServerPair(options: declareShopError)
         let stalls = try [pair.home, pair.away].map { try $0.host(DurableStall.self) }
@@ -71,7 +72,7 @@ distributed actor Kiosk {
         }
     }
 
-    @Test("an error that cannot keep its type is a RemoteError")
+    @Test("an error that cannot keep its type is a RemoteError", .proves("remote-3"))
     func fallbacks() {
         var (sender, renamed, changed) = (DeclaredErrors(), DeclaredErrors(), DeclaredErrors())
         sender.add(ShopError.self, as: "shop")
@@ -87,7 +88,7 @@ distributed actor Kiosk {
         #expect(sender.unpack(sender.pack(RemoteJam())) is RemoteError)
     }
 
-    @Test("a peer that has not asked for declared errors gets the records of release 0.2.0")
+    @Test("a peer that has not asked for declared errors gets the records of release 0.2.0", .proves("remote-3"))
     func olderPeer() throws {
         var options = RemoteOptions()
         options.errors.add(ShopError.self, as: "shop")

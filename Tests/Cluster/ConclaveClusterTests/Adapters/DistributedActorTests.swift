@@ -1,5 +1,6 @@
 import ConclaveSeededRandom
 import ConclaveSimulation
+import ConclaveTestSupport
 import Testing
 
 @testable import ConclaveDistributed
@@ -180,7 +181,11 @@ private struct TargetRecorder: Behavior {
         }
     }
 
-    @Test("an actor that has lost its lease gets no token, and a new one takes its name", arguments: [false, true])
+    @Test(
+        "an actor that has lost its lease gets no token, and a new one takes its name",
+        .proves("unique-4"),
+        arguments: [false, true]
+    )
     func registersAgain(isDuringSplit: Bool) throws {
         let world = try World()
         try world.run { far in

@@ -1,5 +1,6 @@
 import ConclaveCluster
 import ConclaveSimulation
+import ConclaveTestSupport
 import Foundation
 import Synchronization
 import Testing
@@ -110,7 +111,7 @@ private struct Report: DurableBehavior {
 
     // Real sockets and files. The lease is long, so that a busy machine changes nothing. With another id, the
     // restored server does not wait for the old one's lease.
-    @Test("a cluster starts from a directory, and another one from its backup")
+    @Test("a cluster starts from a directory, and another one from its backup", .proves("durable-21"))
     func backup() async throws {
         let root = FileManager.default.temporaryDirectory.appendingPathComponent("durable-\(UUID())").path
         try FileManager.default.createDirectory(atPath: root, withIntermediateDirectories: true)

@@ -1,4 +1,5 @@
 import ConclaveSimulation
+import ConclaveTestSupport
 import Synchronization
 import Testing
 
@@ -47,7 +48,11 @@ private struct Lobby: DurableBehavior {
 @Suite struct DurableCallTests {
     private static let (first, second) = (NodeID(1), NodeID(2))
 
-    @Test("a write that has timed out does not run after a cut", arguments: [nil, DurableOptions.PlantedBug.lateCall])
+    @Test(
+        "a write that has timed out does not run after a cut",
+        .proves("durable-5"),
+        arguments: [nil, DurableOptions.PlantedBug.lateCall]
+    )
     func timedOutWrite(bug: DurableOptions.PlantedBug?) throws {
         let world = try DurableWorld { $0.durable.plantedBug = bug }
         let key = try world.key(on: Self.second)
@@ -60,7 +65,7 @@ private struct Lobby: DurableBehavior {
         #expect(try world.ask(key, through: Self.second) == (bug == nil ? [2] : [2, 1]))
     }
 
-    @Test("an ask that times out behind a slow turn never starts", arguments: [first, second])
+    @Test("an ask that times out behind a slow turn never starts", .proves("durable-5"), arguments: [first, second])
     func timedOutInQueue(caller: NodeID) throws {
         let slowKey = Guarded<String?>(nil)
         let world = try DurableWorld {
@@ -78,7 +83,11 @@ private struct Lobby: DurableBehavior {
         #expect(try world.ask(key, .append(3), through: caller) == [3])
     }
 
-    @Test("a call with a long timeout is refused once its id may be forgotten", arguments: [true, false])
+    @Test(
+        "a call with a long timeout is refused once its id may be forgotten",
+        .proves("durable-5"),
+        arguments: [true, false]
+    )
     func forgottenID(isRetry: Bool) throws {
         let world = try DurableWorld { $0.requestIDRetention = .seconds(10) }
         let key = try world.key(on: Self.second)
@@ -132,7 +141,7 @@ private struct Lobby: DurableBehavior {
         #expect(try world.ask("a", .append(1), id: "1", timeout: .seconds(Int.max)) == [1])
     }
 
-    @Test("a request id refuses another case, and other arguments if the kind asks")
+    @Test("a request id refuses another case, and other arguments if the kind asks", .proves("durable-6"))
     func otherMessage() throws {
         let world = try DurableWorld()
         for server in world.running {
@@ -181,7 +190,7 @@ private struct Lobby: DurableBehavior {
         #expect(reason == .invalid)
     }
 
-    @Test("a shutdown gives accepted sends its time, and logs what is left", arguments: [30, 4])
+    @Test("a shutdown gives accepted sends its time, and logs what is left", .proves("durable-11"), arguments: [30, 4])
     func shutdown(seconds: Int) throws {
         let world = try DurableWorld(servers: 1) {
             $0.durable.jobDelay = { _, _ in .milliseconds(600) }

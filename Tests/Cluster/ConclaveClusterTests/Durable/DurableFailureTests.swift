@@ -1,4 +1,5 @@
 import ConclaveSimulation
+import ConclaveTestSupport
 import Synchronization
 import Testing
 
@@ -7,7 +8,11 @@ import Testing
 @Suite struct DurableFailureTests {
     private static let first = NodeID(1)
 
-    @Test("no reply leaves before the commit", arguments: [nil, DurableOptions.PlantedBug.earlyReply])
+    @Test(
+        "no reply leaves before the commit",
+        .proves("durable-2"),
+        arguments: [nil, DurableOptions.PlantedBug.earlyReply]
+    )
     func gate(bug: DurableOptions.PlantedBug?) throws {
         let world = try DurableWorld { $0.durable.plantedBug = bug }
         let key = try world.key(on: Self.first)
@@ -18,7 +23,11 @@ import Testing
         #expect(hasWaited == (bug == nil))
     }
 
-    @Test("a stale owner answers no read", arguments: [nil, DurableOptions.PlantedBug.uncheckedRead])
+    @Test(
+        "a stale owner answers no read",
+        .proves("durable-1"),
+        arguments: [nil, DurableOptions.PlantedBug.uncheckedRead]
+    )
     func staleRead(bug: DurableOptions.PlantedBug?) throws {
         let world = try DurableWorld { $0.durable.plantedBug = bug }
         let key = try world.key(on: Self.first)
@@ -29,7 +38,11 @@ import Testing
         #expect(read == (bug == nil ? nil : []))
     }
 
-    @Test("a stale owner's commit is refused", arguments: [nil, DurableOptions.PlantedBug.noEpochCheck])
+    @Test(
+        "a stale owner's commit is refused",
+        .proves("durable-1"),
+        arguments: [nil, DurableOptions.PlantedBug.noEpochCheck]
+    )
     func staleCommit(bug: DurableOptions.PlantedBug?) throws {
         let world = try DurableWorld { $0.durable.plantedBug = bug }
         let leader = try #require(world.cluster(Self.first).status.leader)
@@ -45,7 +58,7 @@ import Testing
         #expect(keepsTheWrite == (bug == nil))
     }
 
-    @Test("first messages for one key at all servers at once make one history")
+    @Test("first messages for one key at all servers at once make one history", .proves("durable-1"))
     func firstMessages() throws {
         let simulation = Simulation(seed: 3)
         let servers = try SimulatedActorCluster(simulation, servers: 3) { cluster in
@@ -58,7 +71,11 @@ import Testing
         #expect(seen.allSatisfy { seen[2].starts(with: $0) })
     }
 
-    @Test("a dead server's actors answer within 2 s, and no others move", arguments: [true, false])
+    @Test(
+        "a dead server's actors answer within 2 s, and no others move",
+        .proves("durable-13"),
+        arguments: [true, false]
+    )
     func failover(ofLeader: Bool) throws {
         let world = try DurableWorld()
         let leader = try #require(world.cluster(Self.first).status.leader)
@@ -80,7 +97,11 @@ import Testing
         #expect(pairs.allSatisfy { ($0.owner == dead) == ($0.epoch != $1.epoch) })
     }
 
-    @Test("the actors of a server with a full disk work, first there and then elsewhere", arguments: [true, false])
+    @Test(
+        "the actors of a server with a full disk work, first there and then elsewhere",
+        .proves("durable-14"),
+        arguments: [true, false]
+    )
     func fullDisk(ofLeader: Bool) throws {
         let world = try DurableWorld()
         let leader = try #require(world.cluster(Self.first).status.leader)
@@ -118,7 +139,7 @@ import Testing
         #expect(try world.ask(key, through: victim) == Array(0..<count))
     }
 
-    @Test("an actor that moves away and back sees what it wrote meanwhile")
+    @Test("an actor that moves away and back sees what it wrote meanwhile", .proves("durable-1"))
     func awayAndBack() throws {
         let world = try DurableWorld()
         let key = try world.key(on: Self.first)
@@ -150,7 +171,7 @@ import Testing
         }
     }
 
-    @Test("one server grows to three and stops one under load: nothing is lost or reordered")
+    @Test("one server grows to three and stops one under load: nothing is lost or reordered", .proves("durable-12"))
     func plannedMoves() throws {
         let world = try DurableWorld(servers: 1)
         let (keys, founder) = ((0..<8).map { "k\($0)" }, try world.cluster(Self.first))
@@ -169,7 +190,7 @@ import Testing
         for key in keys { #expect(try world.ask(key, through: NodeID(2)) == Array(0..<15)) }
     }
 
-    @Test("a graceful stop first commits what its own callers have sent")
+    @Test("a graceful stop first commits what its own callers have sent", .proves("durable-12"))
     func stopDrains() throws {
         let world = try DurableWorld(servers: 1)
         let journals = try world.journals()
@@ -182,7 +203,11 @@ import Testing
         #expect(try world.ask("a") == Array(0..<20))
     }
 
-    @Test("a crash of any party during a move keeps the order, and later moves work", arguments: 0..<6)
+    @Test(
+        "a crash of any party during a move keeps the order, and later moves work",
+        .proves("durable-12"),
+        arguments: 0..<6
+    )
     func crashDuringMove(variant: Int) throws {
         let world = try DurableWorld(seed: UInt64(variant))
         let (key, victim) = (try world.key(on: Self.first), NodeID(UInt64(variant % 3 + 1)))
@@ -217,7 +242,7 @@ import Testing
         return Set(try (0..<30).map { [try world.ask("from\($0)").count, try world.ask("to\($0)").count] })
     }
 
-    @Test("after a crash at every step of a save and a send, the send takes effect once")
+    @Test("after a crash at every step of a save and a send, the send takes effect once", .proves("durable-3"))
     func saveThenSend() throws {
         #expect(try crashesDuringSend(bug: nil) == [[0, 0], [1, 1]])
         #expect(try crashesDuringSend(bug: .sendOutsideCommit).contains([1, 0]))
@@ -240,7 +265,7 @@ import Testing
         #expect(try world.ask("other", through: leader) == [3])
     }
 
-    @Test("timers continue after a restart of all servers")
+    @Test("timers continue after a restart of all servers", .proves("durable-8"))
     func timersSurvive() throws {
         let world = try DurableWorld()
         try world.ask("a", .start("tick", milliseconds: 1000, repeats: true, [.append(1)]))
@@ -257,7 +282,10 @@ import Testing
         #expect(try (2...4).contains(world.ask("a").count - count))
     }
 
-    @Test("a message that ends its process hits one server three times, and is set aside")
+    @Test(
+        "a message that ends its process hits one server three times, and is set aside",
+        .proves("durable-16", "durable-17")
+    )
     func poison() throws {
         final class Crash: Sendable { let server = Mutex<NodeID?>(nil) }
         let (world, crash) = (try DurableWorld(), Crash())

@@ -1,4 +1,5 @@
 import ConclaveSimulation
+import ConclaveTestSupport
 import Synchronization
 import Testing
 
@@ -25,7 +26,11 @@ private struct Spinner: DurableBehavior {
         }
     }
 
-    @Test("a hung key stops no other, and is logged", arguments: [nil, DurableOptions.PlantedBug.sharedRoom])
+    @Test(
+        "a hung key stops no other, and is logged",
+        .proves("durable-10"),
+        arguments: [nil, DurableOptions.PlantedBug.sharedRoom]
+    )
     func hungKey(bug: DurableOptions.PlantedBug?) throws {
         let world = try makeWorld(bug)
         for number in 0..<150 { try world.send("hung", .append(number)) }
@@ -93,7 +98,7 @@ private struct Spinner: DurableBehavior {
         for total in 1...3 { #expect(try world.simulation.run { try await sums.ask("a") { .add(1, $0) } } == total) }
     }
 
-    @Test("actors that keep sending to themselves stop no timer")
+    @Test("actors that keep sending to themselves stop no timer", .proves("durable-10"))
     func selfSends() throws {
         let world = try DurableWorld(servers: 1) { $0.durable.gateLimit = 8 }
         let spinners = try world.cluster(Self.first).host(Spinner.self)

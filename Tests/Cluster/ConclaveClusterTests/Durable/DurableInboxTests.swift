@@ -1,4 +1,5 @@
 import ConclaveSimulation
+import ConclaveTestSupport
 import Synchronization
 import Testing
 
@@ -16,7 +17,11 @@ import Testing
         try world.directory { try await $0.setAsideMessages() }.map(\.key)
     }
 
-    @Test("after a crash, sends and timers keep their order", arguments: [nil, DurableOptions.PlantedBug.timerFirst])
+    @Test(
+        "after a crash, sends and timers keep their order",
+        .proves("durable-7"),
+        arguments: [nil, DurableOptions.PlantedBug.timerFirst]
+    )
     func orderAfterCrash(bug: DurableOptions.PlantedBug?) throws {
         let world = try DurableWorld { $0.durable.plantedBug = bug }
         let leader = try #require(world.cluster(Self.first).status.leader)
@@ -40,7 +45,7 @@ import Testing
         #expect(try world.ask("a") == [0, 1, 2])
     }
 
-    @Test("partitions set no healthy send aside")
+    @Test("partitions set no healthy send aside", .proves("durable-10", "durable-16"))
     func flaps() throws {
         let hangs = Guarded(true)
         let world = try DurableWorld {
@@ -64,7 +69,7 @@ import Testing
         #expect(try setAsideKeys(world) == [])
     }
 
-    @Test("a repeating timer keeps its rhythm after failed turns")
+    @Test("a repeating timer keeps its rhythm after failed turns", .proves("durable-8"))
     func rhythm() throws {
         let world = try DurableWorld(servers: 1)
         try world.ask("a", timer("tick", 10_000, repeats: true, .failUnlessItHas(0), .append(1)))
@@ -74,7 +79,7 @@ import Testing
         #expect(try world.ask("a") == [0, 1, 1])
     }
 
-    @Test("deleting, cancelling or replacing removes a timer that is set aside")
+    @Test("deleting, cancelling or replacing removes a timer that is set aside", .proves("durable-8"))
     func setAsideTimers() throws {
         let world = try DurableWorld(servers: 1)
         for key in ["deleted", "cancelled", "replaced", "kept"] {
@@ -109,7 +114,7 @@ import Testing
 
     // MARK: Full inboxes
 
-    @Test("timers wait for room in a slow collector's inbox, and none is set aside")
+    @Test("timers wait for room in a slow collector's inbox, and none is set aside", .proves("durable-10"))
     func fanIn() throws {
         let world = try DurableWorld {
             $0.durable.inboxLimit = 5
@@ -141,7 +146,7 @@ import Testing
         #expect(world.ledger.now.lines.contains { $0.contains(#""b" has a full inbox"#) })
     }
 
-    @Test("a cycle of full inboxes is reported, and continues", arguments: [2, 3])
+    @Test("a cycle of full inboxes is reported, and continues", .proves("durable-10"), arguments: [2, 3])
     func cycle(length: Int) throws {
         let world = try DurableWorld { $0.durable.inboxLimit = 4 }
         let journals = try world.journals()

@@ -1,4 +1,5 @@
 import ConclaveSimulation
+import ConclaveTestSupport
 import Synchronization
 import Testing
 
@@ -46,7 +47,7 @@ private let failsOnce: JobWorld.Work = { job, attempt, _ in
 }
 
 @Suite struct DurableInstrumentTests {
-    @Test("handlers that throw show in the instrument, the log and the counts")
+    @Test("handlers that throw show in the instrument, the log and the counts", .proves("job-5"))
     func failures() throws {
         let recorder = Recorder()
         let world = try JobWorld(servers: 1, options: { $0.durableInstrument = recorder }, failsOnce)
@@ -62,7 +63,7 @@ private let failsOnce: JobWorld.Work = { job, attempt, _ in
         #expect(status.description.contains(#"turns "errands"  12, of which 10 failed"#))
     }
 
-    @Test("a trace follows an ask to each owner, and into each attempt of its job")
+    @Test("a trace follows an ask to each owner, and into each attempt of its job", .proves("job-5"))
     func acrossServers() throws {
         let recorder = Recorder()
         let world = try JobWorld(options: { $0.durableInstrument = recorder }, failsOnce)

@@ -62,7 +62,7 @@ import Testing
         return log
     }
 
-    @Test("the log refuses a timer that is early, or overtakes a send", arguments: [true, false])
+    @Test("the log refuses a timer that is early, or overtakes a send", .proves("durable-7"), arguments: [true, false])
     func timerOrder(isUpgraded: Bool) throws {
         var log = try Log(isUpgraded: isUpgraded)
         try log.commit("a", at: 100, .startTimer(ClusterName("t"), delay: 50, interval: 0, [1]))
@@ -76,7 +76,7 @@ import Testing
         #expect(try log.commit("a", at: 200, .consume(send), .consume(timer)) == .applied)
     }
 
-    @Test("the log refuses a call from its deadline on")
+    @Test("the log refuses a call from its deadline on", .proves("durable-5"))
     func deadline() throws {
         var log = try Log()
         let step = CommitStep.remember(try ClusterName("x"), answer: [], deadline: 100)

@@ -30,7 +30,7 @@ private struct Forgetful: DurableBehavior {
 }
 
 @Suite struct DurableMemoryTests {
-    @Test("an actor stays decoded between its turns, and is passivated within a minute")
+    @Test("an actor stays decoded between its turns, and is passivated within a minute", .proves("durable-15"))
     func passivation() throws {
         let simulation = Simulation(seed: 2)
         let servers = try SimulatedActorCluster(simulation, servers: 1) { try $0.host(Forgetful.self) }
@@ -67,7 +67,7 @@ private struct Forgetful: DurableBehavior {
         #expect(try use(20..<31) == 1)
     }
 
-    @Test("a decoded actor always has the committed state", arguments: 1...2)
+    @Test("a decoded actor always has the committed state", .proves("durable-3"), arguments: 1...2)
     func model(seed: Int) throws {
         // The log refuses a turn that sends two messages to one inbox.
         let world = try DurableWorld(seed: UInt64(seed), servers: 1) { $0.durable.inboxLimit = 1 }

@@ -1,4 +1,5 @@
 import ConclaveSimulation
+import ConclaveTestSupport
 import Synchronization
 import Testing
 
@@ -79,7 +80,10 @@ private struct Deck: DurableBehavior {
         #expect(waited < .seconds(4))
     }
 
-    @Test("turns that may repeat a crash run with trap isolation, and others do not")
+    @Test(
+        "turns that may repeat a crash run with trap isolation, and others do not",
+        .proves("durable-16", "durable-17")
+    )
     func needsIsolation() throws {
         let (actor, failed) = (try ActorKey(kind: "k", key: "a"), NodeID(3))
         func isIsolated(epoch: UInt64 = 9, attempts: UInt64 = 0, failedServer: NodeID? = nil, _ members: MemberStatus)
@@ -129,7 +133,10 @@ private struct Deck: DurableBehavior {
             }
         }
 
-        @Test("without trap isolation, a failed server's substitute still survives a trap")
+        @Test(
+            "without trap isolation, a failed server's substitute still survives a trap",
+            .proves("durable-16", "durable-17")
+        )
         func substitute() async {
             await #expect(processExitsWith: .success) {
                 let (servers, long) = (try await DurableSum.startThreeServers(), Duration.seconds(120))

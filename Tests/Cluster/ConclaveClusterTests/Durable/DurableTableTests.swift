@@ -143,7 +143,7 @@ import Testing
         #expect(opened.memoryBytes == machine.memoryBytes)
     }
 
-    @Test("a repeated batch is applied once, and gets its first results")
+    @Test("a repeated batch is applied once, and gets its first results", .proves("durable-3"))
     func repeatedBatch() throws {
         var machine = try machine(after: Array(Self.storedCommands.prefix(2)))
         let before = try snapshot(machine)
@@ -183,7 +183,7 @@ import Testing
         }
     }
 
-    @Test("request ids stay for ten minutes or 64 requests, also after a deletion")
+    @Test("request ids stay for ten minutes or 64 requests, also after a deletion", .proves("durable-4"))
     func requestRetention() throws {
         var table = try machine(after: [Self.storedCommands[0]]).durable
         let retention = table.settings.requests.retention

@@ -1,5 +1,6 @@
 import ConclaveCluster
 import ConclaveSimulation
+import ConclaveTestSupport
 import Synchronization
 import Testing
 
@@ -43,7 +44,7 @@ private struct Smuggler: DurableBehavior {
 }
 
 @Suite struct DurableTurnTests {
-    @Test("accounts pay each other on one server and on three", arguments: [1, 3])
+    @Test("accounts pay each other on one server and on three", .proves("durable-3"), arguments: [1, 3])
     func accounts(count: Int) throws {
         let simulation = Simulation(seed: 1)
         let bank = try SimulatedActorCluster(simulation, servers: count) { try $0.host(Account.self) }
@@ -60,7 +61,7 @@ private struct Smuggler: DurableBehavior {
         #expect(try simulation.run { try await accounts.keys() } == ["ann", "bob", "cy"])
     }
 
-    @Test("a handler that throws changes nothing, and the turns around it count")
+    @Test("a handler that throws changes nothing, and the turns around it count", .proves("durable-3"))
     func throwing() throws {
         let world = try DurableWorld(servers: 1)
         let doomed: [Journal.Step] = [
@@ -82,7 +83,7 @@ private struct Smuggler: DurableBehavior {
         #expect(try world.ask("b") == [])
     }
 
-    @Test("a retry with a request id gets the first answer, or learns that it was done")
+    @Test("a retry with a request id gets the first answer, or learns that it was done", .proves("durable-4"))
     func requestIDs() throws {
         let world = try DurableWorld()
         let key = try world.key(on: NodeID(1))
@@ -104,7 +105,7 @@ private struct Smuggler: DurableBehavior {
         #expect(try world.ask(key) == [4])
     }
 
-    @Test("keyed actors that are not durable refuse a request id")
+    @Test("keyed actors that are not durable refuse a request id", .proves("durable-4"))
     func requestIDsNeedDurability() throws {
         let simulation = Simulation(seed: 1)
         let keyed = try simulation.machine("one") { _ in }.system.spawn {
@@ -116,7 +117,7 @@ private struct Smuggler: DurableBehavior {
         #expect("\(String(describing: error))".contains("only durable actors"))
     }
 
-    @Test("a timer fires once and not early, and can be replaced or cancelled")
+    @Test("a timer fires once and not early, and can be replaced or cancelled", .proves("durable-8"))
     func timers() throws {
         let world = try DurableWorld(servers: 1)
         func timer(_ name: String, _ time: Int, _ steps: Journal.Step...) -> Journal.Step {
@@ -132,7 +133,7 @@ private struct Smuggler: DurableBehavior {
         #expect(try world.ask("b") == [1])
     }
 
-    @Test("a deleted actor loses its state and timers, and a read stores nothing")
+    @Test("a deleted actor loses its state and timers, and a read stores nothing", .proves("durable-15"))
     func deletion() throws {
         let world = try DurableWorld(servers: 1)
         try world.ask("a", .append(1), .start("t", milliseconds: 500, repeats: true, [.append(2)]))
@@ -144,7 +145,7 @@ private struct Smuggler: DurableBehavior {
         #expect(try world.ask("a") == [])
     }
 
-    @Test("an idle durable actor is no running actor")
+    @Test("an idle durable actor is no running actor", .proves("durable-15"))
     func passivation() throws {
         let world = try DurableWorld(servers: 1)
         let system = try world.cluster(NodeID(1)).system
@@ -157,7 +158,7 @@ private struct Smuggler: DurableBehavior {
         #expect(try treeLines() == before)
     }
 
-    @Test("a message that keeps failing is set aside, and an operator can retry it")
+    @Test("a message that keeps failing is set aside, and an operator can retry it", .proves("durable-16"))
     func setAside() throws {
         let world = try DurableWorld(servers: 1)
         try world.ask("a", .send([.failUnlessItHas(7), .append(1)], to: "b"), .send([.append(2)], to: "b"))
@@ -180,7 +181,7 @@ private struct Smuggler: DurableBehavior {
         #expect(try world.directory { try await $0.setAsideMessages() } == [])
     }
 
-    @Test("operators see kinds, owners, keys and state")
+    @Test("operators see kinds, owners, keys and state", .proves("durable-21"))
     func directory() throws {
         let world = try DurableWorld()
         try world.ask("user/1", .append(-1), .start("later", milliseconds: 9999, repeats: false, []))
@@ -198,7 +199,7 @@ private struct Smuggler: DurableBehavior {
         #expect(clusterFailure { try world.directory { try await $0.kinds(timeout: .seconds(3)) } } == .noMajority)
     }
 
-    @Test("a turn beyond a limit is refused alone and changes nothing")
+    @Test("a turn beyond a limit is refused alone and changes nothing", .proves("durable-22"))
     func limits() throws {
         let world = try DurableWorld(servers: 1)
         #expect(clusterFailure { try world.ask("a", .append(9), .pad(bytes: 256 << 10)) } == .limit)
@@ -221,7 +222,7 @@ private struct Smuggler: DurableBehavior {
         #expect(try world.ask("a") == [1, 2, 3, 4])
     }
 
-    @Test("at the memory limit, turns that add data are refused, and deletions make room")
+    @Test("at the memory limit, turns that add data are refused, and deletions make room", .proves("durable-22"))
     func memoryLimit() throws {
         let world = try DurableWorld(servers: 1) { $0.memoryLimitBytes = 64 << 20 }
         var count = 0
@@ -232,7 +233,7 @@ private struct Smuggler: DurableBehavior {
         #expect(try world.ask("new", .append(1), .pad(bytes: 250_000)) == [1])
     }
 
-    @Test("references and stored replies are refused, and a dropped reply fails its ask")
+    @Test("references and stored replies are refused, and a dropped reply fails its ask", .proves("durable-22"))
     func smuggling() throws {
         let world = try DurableWorld(servers: 1)
         let cluster = try world.cluster(NodeID(1))
@@ -249,7 +250,7 @@ private struct Smuggler: DurableBehavior {
         #expect(world.simulation.time < .seconds(4))
     }
 
-    @Test("a turn reaches names, groups and singletons only after its commit")
+    @Test("a turn reaches names, groups and singletons only after its commit", .proves("durable-2"))
     func notices() throws {
         let world = try DurableWorld(servers: 1)
         let (cluster, ledger) = (try world.cluster(NodeID(1)), world.ledger)
@@ -266,7 +267,7 @@ private struct Smuggler: DurableBehavior {
         #expect(ledger.now.numbers.sorted() == [1, 2, 3])
     }
 
-    @Test("the simulator reports a handler that sends directly")
+    @Test("the simulator reports a handler that sends directly", .proves("durable-2"))
     func directSend() throws {
         let world = try DurableWorld(servers: 1)
         let actor = try world.cluster(NodeID(1)).system.spawn { Sink() }

@@ -1,5 +1,6 @@
 import ConclaveCluster
 import ConclaveSimulation
+import ConclaveTestSupport
 import Foundation
 import Testing
 
@@ -163,7 +164,7 @@ private struct LimitedRefund: DurableBehavior {
         return try simulation.run { try await directory.actor("a", of: "build").stateJSON }
     }
 
-    @Test("a newer build gives added fields their defaults, and leaves a nil as it is")
+    @Test("a newer build gives added fields their defaults, and leaves a nil as it is", .proves("durable-18"))
     func addedFields() throws {
         #expect(try add(5, restart(with: Old.self)) == 5)
         #expect(try add(1, restart(with: New.self)) == 6)
@@ -185,7 +186,7 @@ private struct LimitedRefund: DurableBehavior {
         for total in 1...3 { #expect(try add(1, actors) == total) }
     }
 
-    @Test("an older build changes newer state, and keeps the fields that it does not know")
+    @Test("an older build changes newer state, and keeps the fields that it does not know", .proves("durable-18"))
     func olderBuild() throws {
         let new = try restart(with: New.self)
         try simulation.run { new.send(.addLater(10), to: "a") }
@@ -200,7 +201,7 @@ private struct LimitedRefund: DurableBehavior {
         #expect(try add(0, again) == 0)
     }
 
-    @Test("a turn fails if its own build cannot decode the state or a timer's message")
+    @Test("a turn fails if its own build cannot decode the state or a timer's message", .proves("durable-18"))
     func undecodable() throws {
         let cluster = try #require(servers.cluster(on: id))
         let actors = try cluster.host(Bookmark.self)
@@ -213,7 +214,7 @@ private struct LimitedRefund: DurableBehavior {
         #expect(try ask { .isEmpty($0) })
     }
 
-    @Test("a stored message with a set field that the build does not know waits")
+    @Test("a stored message with a set field that the build does not know waits", .proves("durable-20"))
     func unknownMessageField() throws {
         let new = try #require(servers.cluster(on: id)).host(LimitedRefund.self)
         _ = try simulation.run { try await new.ask("a") { .plan($0) } }
@@ -228,7 +229,7 @@ private struct LimitedRefund: DurableBehavior {
         #expect(try refunded(by: LimitedRefund.self) == #"{"paid":5}"#)
     }
 
-    @Test("state with a renamed or retyped field is refused and kept")
+    @Test("state with a renamed or retyped field is refused and kept", .proves("durable-18"))
     func refusedState() throws {
         #expect(try add(5, restart(with: Old.self)) == 5)
         #expect(clusterFailure { try add(0, restart(with: Renamed.self)) } == .incompatible)
@@ -237,7 +238,7 @@ private struct LimitedRefund: DurableBehavior {
         #expect(try add(0, restart(with: Old.self)) == 5)
     }
 
-    @Test("a higher version may drop fields, and a lower one then refuses the state")
+    @Test("a higher version may drop fields, and a lower one then refuses the state", .proves("durable-19"))
     func versions() throws {
         #expect(try add(5, restart(with: Old.self)) == 5)
         #expect(try add(1, restart(with: Reduced.self)) == 6)

@@ -1,4 +1,5 @@
 import ConclaveSimulation
+import ConclaveTestSupport
 import Synchronization
 import Testing
 
@@ -23,7 +24,7 @@ private let hangsOnce: JobWorld.Work = { job, attempt, cluster in
         #expect(try world.storedJobs().isEmpty && world.warnings.isEmpty)
     }
 
-    @Test("no work begins before its turn is committed, or for a turn that throws")
+    @Test("no work begins before its turn is committed, or for a turn that throws", .proves("job-1"))
     func afterCommit() throws {
         let world = try JobWorld()
         _ = try? world.ask { .start([Errand(name: "thrown")], throwsAfterwards: true, $0) }
@@ -34,7 +35,7 @@ private let hangsOnce: JobWorld.Work = { job, attempt, cluster in
         #expect(world.attempts.map(\.name) == ["slow"])
     }
 
-    @Test("attempts keep their key, back off up to 100 s, and warn once in 15 leases")
+    @Test("attempts keep their key, back off up to 100 s, and warn once in 15 leases", .proves("job-2"))
     func backoff() throws {
         let world = try JobWorld(servers: 1) { job, attempt, _ in
             guard attempt.number > 9 else { throw Outage() }
@@ -64,7 +65,7 @@ private let hangsOnce: JobWorld.Work = { job, attempt, cluster in
         #expect(try world.storedJobs().isEmpty)
     }
 
-    @Test("an attempt that times out is cancelled, and another follows")
+    @Test("an attempt that times out is cancelled, and another follows", .proves("job-2"))
     func timeout() throws {
         let world = try JobWorld(timeout: .seconds(5), hangsOnce)
         try world.start(["a"])
@@ -124,7 +125,7 @@ private let hangsOnce: JobWorld.Work = { job, attempt, cluster in
         #expect(failure.description.contains("two earlier attempts") && world.attempts.count == 2)
     }
 
-    @Test("a server runs at most its limit of jobs at once, the oldest first")
+    @Test("a server runs at most its limit of jobs at once, the oldest first", .proves("job-2"))
     func limit() throws {
         let world = try JobWorld(servers: 1, limit: 2) { job, _, cluster in
             try await cluster.system.clock.sleep(for: .seconds(5))
@@ -139,7 +140,7 @@ private let hangsOnce: JobWorld.Work = { job, attempt, cluster in
         #expect(world.attempts.map(\.name) == (0..<6).map { "\($0)" })
     }
 
-    @Test("a cancelled job ends whether it waits or runs, unless its work returns a value")
+    @Test("a cancelled job ends whether it waits or runs, unless its work returns a value", .proves("job-2"))
     func cancellation() throws {
         let world = try JobWorld(servers: 1, limit: 2) { job, _, cluster in
             do { try await cluster.system.clock.sleep(for: .seconds(100)) } catch  where job.name == "finishes" {}
@@ -162,7 +163,7 @@ private let hangsOnce: JobWorld.Work = { job, attempt, cluster in
         #expect(try world.outcomes(after: .seconds(4)) == ["a": [.done("a")]])
     }
 
-    @Test("a job whose server is killed runs on another, with the same key")
+    @Test("a job whose server is killed runs on another, with the same key", .proves("job-1"))
     func killed() throws {
         let world = try JobWorld(hangsOnce)
         let keys = try world.start(["a"])
@@ -171,7 +172,7 @@ private let hangsOnce: JobWorld.Work = { job, attempt, cluster in
         #expect(world.attempts.map(\.key) == keys + keys)
     }
 
-    @Test("after a crash at each step of a job, it has one outcome")
+    @Test("after a crash at each step of a job, it has one outcome", .proves("job-1"))
     func crashAtEachStep() throws {
         for step in 0..<6 {
             let world = try JobWorld(seed: UInt64(step))
@@ -187,7 +188,7 @@ private let hangsOnce: JobWorld.Work = { job, attempt, cluster in
         }
     }
 
-    @Test("a server that is cut off cancels its work first, and that is no crash")
+    @Test("a server that is cut off cancels its work first, and that is no crash", .proves("job-3"))
     func partitions() throws {
         let world = try JobWorld { job, attempt, cluster in
             if attempt.number <= 4 { try await cluster.system.clock.sleep(for: .seconds(3600)) }
@@ -207,7 +208,7 @@ private let hangsOnce: JobWorld.Work = { job, attempt, cluster in
         }
     }
 
-    @Test("a server that stops cancels its work, and another continues at once")
+    @Test("a server that stops cancels its work, and another continues at once", .proves("job-3"))
     func gracefulStop() throws {
         let world = try JobWorld(hangsOnce)
         try world.start(["a"])
@@ -216,7 +217,7 @@ private let hangsOnce: JobWorld.Work = { job, attempt, cluster in
         #expect(try world.outcomes(after: .seconds(1)) == ["a": [.done("a")]])
     }
 
-    @Test("running jobs continue when a joining server takes their shards")
+    @Test("running jobs continue when a joining server takes their shards", .proves("job-3"))
     func joining() throws {
         let world = try JobWorld(servers: 1) { job, _, cluster in
             try await cluster.system.clock.sleep(for: .seconds(10))
@@ -232,7 +233,7 @@ private let hangsOnce: JobWorld.Work = { job, attempt, cluster in
     }
 
     // Work cannot end its process here. So the test kills each server on which it runs.
-    @Test("a job that ends its process hits one server three times, and no other job")
+    @Test("a job that ends its process hits one server three times, and no other job", .proves("durable-17"))
     func poison() throws {
         let world = try JobWorld { job, _, cluster in
             try await cluster.system.clock.sleep(for: .seconds(job.name == "poison" ? 3600 : 1))
@@ -257,7 +258,7 @@ private let hangsOnce: JobWorld.Work = { job, attempt, cluster in
         #expect(try world.outcomes() == Dictionary(uniqueKeysWithValues: expected))
     }
 
-    @Test("outcomes wait for room in their starter's inbox, and hold back no other job")
+    @Test("outcomes wait for room in their starter's inbox, and hold back no other job", .proves("job-1"))
     func fullInbox() throws {
         let hangsUntil = Duration.seconds(15)
         let now = SharedValue<@Sendable () -> Duration>({ .zero })

@@ -1,3 +1,4 @@
+import ConclaveTestSupport
 import Testing
 
 @testable import ConclaveCluster
@@ -12,7 +13,7 @@ import Testing
             }
         }
 
-        @Test("without trap isolation, work that traps ends no second server")
+        @Test("without trap isolation, work that traps ends no second server", .proves("durable-17"))
         func secondServer() async {
             await #expect(processExitsWith: .success) {
                 let servers = try await DurableSum.startThreeServers()

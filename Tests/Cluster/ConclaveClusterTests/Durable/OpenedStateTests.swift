@@ -1,4 +1,5 @@
 import ConclaveCoding
+import ConclaveTestSupport
 import Foundation
 import Testing
 
@@ -92,7 +93,7 @@ private struct StampedLine: Codable {
         #expect(try rollBack(many, to: Set<Line>.self) { $0.insert(Line(name: "c")) } == many.union([.init(name: "c")]))
     }
 
-    @Test("a change is refused if an unknown field has no certain element")
+    @Test("a change is refused if an unknown field has no certain element", .proves("durable-18"))
     func ambiguousElements() throws {
         #expect(clusterFailure { try rollBack(lines, to: [Line].self) { $0[0].name = "c" } } == .incompatible)
         let twins = lines.map { ColouredLine(name: "a", colour: $0.colour) }
@@ -133,7 +134,7 @@ private struct StampedLine: Codable {
         #expect(clusterFailure { try rollBack(move, to: Short.self) { $0.x = 2 } } == .incompatible)
     }
 
-    @Test("fields that a build writes but does not read are its own")
+    @Test("fields that a build writes but does not read are its own", .proves("durable-18"))
     func ownFields() throws {
         struct Limited: Plain {
             var count = 0, limit = 100
@@ -148,7 +149,7 @@ private struct StampedLine: Codable {
         }
     }
 
-    @Test("a renamed or moved optional is refused, but a nil one after a rollback is not")
+    @Test("a renamed or moved optional is refused, but a nil one after a rollback is not", .proves("durable-18"))
     func optionals() throws {
         struct Old: Codable { var isBlocked: Bool?, coupon: String? }
         struct Renamed: Codable { var isBanned: Bool?, coupon: String? }
@@ -180,7 +181,7 @@ private struct StampedLine: Codable {
         #expect(clusterFailure { try rollBack(["colour": "blue"], to: Lenient.self) } == .incompatible)
     }
 
-    @Test("state of a lower version loses only fields that no build of this version has had")
+    @Test("state of a lower version loses only fields that no build of this version has had", .proves("durable-19"))
     func lowerVersion() throws {
         struct First: Plain { var balance = 0, note = "", isBlocked: Bool? }
         struct Second: Plain {

@@ -1,4 +1,5 @@
 import ConclaveSimulation
+import ConclaveTestSupport
 import Foundation
 import Testing
 
@@ -50,7 +51,7 @@ private struct Alarm: DurableBehavior {
 
     private func rings() throws -> [Date] { try world.simulation.run { try await alarms.ask("a") { .rings($0) } } }
 
-    @Test("a turn's time is virtual, and ignores its own server's wrong clock")
+    @Test("a turn's time is virtual, and ignores its own server's wrong clock", .proves("durable-9"))
     func now() throws {
         world.servers.setClockShift(of: NodeID(1), seconds: 3600)
         try world.simulation.advance(by: .seconds(10))
@@ -58,7 +59,7 @@ private struct Alarm: DurableBehavior {
         #expect(abs(now.timeIntervalSince(trueTime)) < 0.5)
     }
 
-    @Test("a timer for a date fires at that date, however long its commit took")
+    @Test("a timer for a date fires at that date, however long its commit took", .proves("durable-9"))
     func timerAtDate() throws {
         let date = trueTime + 3.000_000_3
         // The turn runs now. Its commit waits for a lane, because each has an earlier commit.
@@ -99,7 +100,7 @@ private struct Alarm: DurableBehavior {
         }
     }
 
-    @Test("a turn's log line is written once, after the commit, and escaped")
+    @Test("a turn's log line is written once, after the commit, and escaped", .proves("durable-9"))
     func log() throws {
         var lines: [String] { world.ledger.now.lines.filter { $0.hasPrefix(#""alarm" "a": "#) } }
         _ = try? world.simulation.run { try await alarms.ask("a") { .say("never", fails: true, $0) } }

@@ -1,4 +1,5 @@
 import ConclaveSimulation
+import ConclaveTestSupport
 import Synchronization
 import Testing
 
@@ -62,7 +63,7 @@ private struct RetypedJournal: DurableBehavior {
         #expect(late.states == [[1], [1, 2], []])
     }
 
-    @Test("the first state has every committed turn, even on a server that lags")
+    @Test("the first state has every committed turn, even on a server that lags", .proves("job-4"))
     func firstStateIsCurrent() throws {
         let lagging = try follower()
         let writer = world.others(than: lagging)[0]
@@ -75,7 +76,7 @@ private struct RetypedJournal: DurableBehavior {
         #expect(watcher.states == [[1]])
     }
 
-    @Test("a watch continues when the actor's owner is killed")
+    @Test("a watch continues when the actor's owner is killed", .proves("job-4"))
     func move() throws {
         let owner = try follower()
         let (key, other) = (try world.key(on: owner), world.others(than: owner)[0])
@@ -88,7 +89,7 @@ private struct RetypedJournal: DurableBehavior {
         #expect(watcher.states == [[], [1], [1, 2]] && watcher.error == nil)
     }
 
-    @Test("a watch gets a change that reaches its server only in a snapshot")
+    @Test("a watch gets a change that reaches its server only in a snapshot", .proves("job-4"))
     func snapshot() throws {
         let world = try DurableWorld { $0.lease = .seconds(20) }
         let leader = try #require(try world.cluster(NodeID(1)).status.leader)
@@ -115,7 +116,7 @@ private struct RetypedJournal: DurableBehavior {
         for (index, watcher) in watchers.enumerated() { #expect(watcher.states == (index...5).map { Array(0..<$0) }) }
     }
 
-    @Test("a slow reader skips states, and gets the latest")
+    @Test("a slow reader skips states, and gets the latest", .proves("job-4"))
     func slowReader() throws {
         let watcher = try Watcher("a", on: NodeID(2), in: world, pause: .seconds(5))
         for number in 1...3 { try world.ask("a", .append(number)) }
@@ -123,7 +124,7 @@ private struct RetypedJournal: DurableBehavior {
         #expect(watcher.states == [[], [1, 2, 3]])
     }
 
-    @Test("a watch throws after a lease without a majority, and when its server stops")
+    @Test("a watch throws after a lease without a majority, and when its server stops", .proves("job-4"))
     func failures() throws {
         let cut = try follower()
         let other = world.others(than: cut)[0]

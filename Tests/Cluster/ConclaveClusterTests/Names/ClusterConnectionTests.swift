@@ -1,6 +1,7 @@
 import ConclaveNet
 import ConclaveRemote
 import ConclaveSimulation
+import ConclaveTestSupport
 import RaftCore
 import Testing
 
@@ -10,7 +11,11 @@ import Testing
     private let n1 = NodeID(1)
     private let n2 = NodeID(2)
 
-    @Test("references survive a silence of less than one and a half leases", arguments: [false, true])
+    @Test(
+        "references survive a silence of less than one and a half leases",
+        .proves("remote-8"),
+        arguments: [false, true]
+    )
     func silence(isCut: Bool) throws {
         let world = try CounterCluster { $0.lease = .seconds(10) }
         let (home, caller) = (try world.cluster(n1), try world.cluster(n2))
@@ -25,7 +30,7 @@ import Testing
         #expect(caller.status.members[0].isConnected == !isCut)
     }
 
-    @Test("the log warns once of an active server whose actors are not connected")
+    @Test("the log warns once of an active server whose actors are not connected", .proves("cluster-7"))
     func warning() throws {
         let world = try CounterCluster()
         var warnings: [String] { world.ledger.now.lines.filter { $0.contains("publishedActorPort") }.sorted() }
@@ -38,7 +43,7 @@ import Testing
         #expect(warnings.first?.contains("127.0.0.1:10003") == true)
     }
 
-    @Test("a server tells the others the published port of its actors")
+    @Test("a server tells the others the published port of its actors", .proves("cluster-7"))
     func publishedPort() async throws {
         let system = ActorSystem("published", workers: 1)
         var options = ActorClusterOptions(directory: "", isNewCluster: true)

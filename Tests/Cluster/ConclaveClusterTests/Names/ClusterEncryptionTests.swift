@@ -1,4 +1,5 @@
 import ConclaveCluster
+import ConclaveTestSupport
 import Testing
 
 /// Real sockets. The lease is long and so are the timeouts, so that a busy machine changes nothing.
@@ -17,7 +18,7 @@ import Testing
 
     private let patience = Duration.seconds(120)
 
-    @Test("actors talk over encrypted and plain links, and the status says which is which")
+    @Test("actors talk over encrypted and plain links, and the status says which is which", .proves("cluster-8"))
     func status() async throws {
         let secret = Secret("the secret of this test".utf8)
         let settings: [LinkEncryption] = [.preferred, .preferred, .off]

@@ -1,4 +1,5 @@
 import ConclaveCluster
+import ConclaveTestSupport
 import Foundation
 import Testing
 
@@ -22,7 +23,7 @@ import Testing
 
     private let patience = Duration.seconds(120)
 
-    @Test("two servers with a secret join, share a name, and hand a singleton over")
+    @Test("two servers with a secret join, share a name, and hand a singleton over", .proves("cluster-1"))
     func twoServers() async throws {
         let root = FileManager.default.temporaryDirectory.appendingPathComponent("cluster-\(UUID())").path
         try FileManager.default.createDirectory(atPath: root, withIntermediateDirectories: true)

@@ -1,5 +1,6 @@
 import ConclaveCluster
 import ConclaveSimulation
+import ConclaveTestSupport
 import Testing
 
 @Suite struct ClusterMembershipTests {
@@ -18,7 +19,7 @@ import Testing
         try world.cluster(server).group("room", of: LedgerCounter.Message.self)
     }
 
-    @Test("one server grows to nine with five voters, and no name or singleton moves")
+    @Test("one server grows to nine with five voters, and no name or singleton moves", .proves("cluster-1"))
     func grows() throws {
         let world = try CounterCluster(servers: 1)
         let (first, token) = (try world.cluster(n1), world.token)
@@ -59,7 +60,7 @@ import Testing
         try world.wait(.seconds(1), isWarned)
     }
 
-    @Test("of seven founders five vote, and a learner replaces a voter that leaves")
+    @Test("of seven founders five vote, and a learner replaces a voter that leaves", .proves("cluster-1"))
     func leaves() throws {
         let world = try CounterCluster(servers: 7)
         let (host, token) = (try world.cluster(world.host), world.token)
@@ -73,7 +74,7 @@ import Testing
         world.expectOneAtATime()
     }
 
-    @Test("a server that is removed while it runs loses its singleton safely")
+    @Test("a server that is removed while it runs loses its singleton safely", .proves("cluster-1"))
     func removed() throws {
         let world = try CounterCluster()
         let (host, token) = (world.host, world.token)
@@ -83,7 +84,7 @@ import Testing
         world.expectOneAtATime()
     }
 
-    @Test("a minority keeps references and groups, refuses names, and says so")
+    @Test("a minority keeps references and groups, refuses names, and says so", .proves("cluster-6"))
     func minority() throws {
         let world = try CounterCluster(servers: 5)
         let (here, member) = (try group(world, on: n1), try world.spawn(on: n2))
@@ -104,7 +105,7 @@ import Testing
         #expect(throws: AskError.self) { try world.askToken(through: n1, timeout: timeout) }
     }
 
-    @Test("a group spans the cluster, and follows leaves, ends, cuts and restarts")
+    @Test("a group spans the cluster, and follows leaves, ends, cuts and restarts", .proves("cluster-9"))
     func groups() throws {
         let world = try CounterCluster()
         let ledger = CounterLedger()
@@ -146,7 +147,7 @@ import Testing
         #expect(connected.count == 9)
     }
 
-    @Test("after a cut of an hour, a server rejoins by itself")
+    @Test("after a cut of an hour, a server rejoins by itself", .proves("cluster-5"))
     func longCut() throws {
         // Rare heartbeats make an hour cheap.
         let world = try CounterCluster {

@@ -1,4 +1,5 @@
 import ConclaveSimulation
+import ConclaveTestSupport
 import Testing
 
 @testable import ConclaveCluster
@@ -8,7 +9,7 @@ import Testing
     private let n2 = NodeID(2)
     private let n3 = NodeID(3)
 
-    @Test("of simultaneous registrations on all servers exactly one succeeds")
+    @Test("of simultaneous registrations on all servers exactly one succeeds", .proves("unique-1"))
     func race() throws {
         let world = try CounterCluster()
         let rivals = try world.servers.servers.map { (try world.cluster($0), try world.spawn(on: $0)) }
@@ -26,7 +27,7 @@ import Testing
         #expect(clusterFailure { try world.owner(of: "b", from: n1) } == .notFound)
     }
 
-    @Test("a name is free when its actor ends or is unregistered, and its token rises")
+    @Test("a name is free when its actor ends or is unregistered, and its token rises", .proves("unique-2"))
     func freed() throws {
         let world = try CounterCluster()
         let (first, cluster) = (try world.register("a", on: n1), try world.cluster(n1))
@@ -43,7 +44,7 @@ import Testing
         #expect(clusterFailure { try world.simulation.run { try await cluster.register(proxy, as: "b") } } == .invalid)
     }
 
-    @Test("a cut server kills its named actors before their names are free")
+    @Test("a cut server kills its named actors before their names are free", .proves("unique-6"))
     func leaseEnds() throws {
         let world = try CounterCluster()
         let (cluster, ledger, other) = (try world.cluster(n1), CounterLedger(), try world.cluster(n2))
@@ -55,7 +56,7 @@ import Testing
         #expect(ledger.now.alive == 0)
     }
 
-    @Test("while links flap, each registration ends in time and no failed one stays")
+    @Test("while links flap, each registration ends in time and no failed one stays", .proves("unique-3"))
     func flapping() throws {
         let world = try CounterCluster()
         let (cluster, actor, simulation) = (try world.cluster(n1), try world.spawn(on: n1), world.simulation)
@@ -80,7 +81,7 @@ import Testing
         #expect(cluster.status.names.map(\.name) == registered.sorted())
     }
 
-    @Test("when one of three servers dies, the others keep their actors and names")
+    @Test("when one of three servers dies, the others keep their actors and names", .proves("cluster-4"))
     func oneDies() throws {
         let world = try CounterCluster()
         let (victim, token) = (world.others(than: world.host)[0], world.token)
@@ -94,7 +95,7 @@ import Testing
         #expect(world.token == token)
     }
 
-    @Test("a restarted server waits for its earlier lease, and gets its name again")
+    @Test("a restarted server waits for its earlier lease, and gets its name again", .proves("cluster-4"))
     func restart() throws {
         let world = try CounterCluster(servers: 1)
         let first = try world.register("a", on: n1)
@@ -122,7 +123,7 @@ import Testing
         #expect(waited > .seconds(1) && waited < .seconds(4))
     }
 
-    @Test("a cut between two servers is reported, and disturbs no other pair")
+    @Test("a cut between two servers is reported, and disturbs no other pair", .proves("cluster-5"))
     func onePairCut() throws {
         let world = try CounterCluster()
         let leader = try #require(try world.cluster(n1).status.leader)
@@ -138,7 +139,7 @@ import Testing
         #expect(world.token == token)
     }
 
-    @Test("members, names and traffic appear in the snapshot and in the log")
+    @Test("members, names and traffic appear in the snapshot and in the log", .proves("cluster-10"))
     func observed() throws {
         let world = try CounterCluster { $0.lease = .seconds(20) }
         try world.register("carts/\n42", on: n1)
@@ -161,7 +162,12 @@ import Testing
         for text in expected { #expect(world.ledger.now.lines.contains { $0.hasPrefix("n2: \(text)") }) }
     }
 
-    @Test("a standby that has seen an actor's end gets its name", arguments: [UInt64(1), 2, 3], [false, true])
+    @Test(
+        "a standby that has seen an actor's end gets its name",
+        .proves("unique-5"),
+        arguments: [UInt64(1), 2, 3],
+        [false, true]
+    )
     func standby(server: UInt64, crashes: Bool) throws {
         let (world, home) = (try CounterCluster(), crashes && server == 1 ? n2 : n1)
         let first = try world.register("a", on: home)
@@ -178,7 +184,7 @@ import Testing
         #expect(token > first.token)
     }
 
-    @Test("a living actor's name is refused at once, an unreachable one's after a wait")
+    @Test("a living actor's name is refused at once, an unreachable one's after a wait", .proves("unique-5"))
     func livingHolder() throws {
         let world = try CounterCluster()
         let pair = world.others(than: try #require(try world.cluster(n1).status.leader))

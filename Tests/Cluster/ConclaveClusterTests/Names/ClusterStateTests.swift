@@ -21,7 +21,7 @@ func clusterName(_ text: String) -> ClusterName {
         return state
     }
 
-    @Test("a name has one holder, and its token rises with each holder")
+    @Test("a name has one holder, and its token rises with each holder", .proves("unique-1"))
     func oneHolder() {
         var state = state(servers: 2)
         let first = ClusterAnswer.bound(NameBinding(epoch: 1, token: 3, address: [1]))
@@ -37,7 +37,7 @@ func clusterName(_ text: String) -> ClusterName {
         #expect(state.apply(.register(a, epoch: 2, ticket: 3, [1])) == second)
     }
 
-    @Test("a stale owner's commands are refused")
+    @Test("a stale owner's commands are refused", .proves("unique-6"))
     func staleOwner() {
         var state = state(servers: 2)
         for command in [ClusterCommand.offer(b, epoch: 1), .offer(b, epoch: 2), .release(a, epoch: 2, ticket: 5)] {
@@ -87,7 +87,7 @@ func clusterName(_ text: String) -> ClusterName {
         #expect(state.ownership == Ownership())
     }
 
-    @Test("names, singletons and servers have limits, and names are compared as bytes")
+    @Test("names, singletons and servers have limits, and names are compared as bytes", .proves("unique-1"))
     func limits() {
         #expect(throws: ClusterError.self) { try ClusterName("") }
         #expect(throws: ClusterError.self) { try ClusterName(String(repeating: "é", count: 128)) }

@@ -1,5 +1,6 @@
 import ConclaveRemote
 import ConclaveSimulation
+import ConclaveTestSupport
 import Synchronization
 import Testing
 
@@ -24,7 +25,12 @@ import Testing
         if withSystem { await cluster.system.shutdown() } else { await cluster.stop() }
     }
 
-    @Test("a graceful stop passes on what waits in the server's own routers", arguments: [1, 3], [false, true])
+    @Test(
+        "a graceful stop passes on what waits in the server's own routers",
+        .proves("unique-17"),
+        arguments: [1, 3],
+        [false, true]
+    )
     func ownMessages(servers: Int, withSystem: Bool) throws {
         // With a short queue, the messages must wait in the router.
         let world = try CounterCluster(servers: servers) { $0.remote.queueLimitBytes = 1000 }
@@ -53,7 +59,7 @@ import Testing
         try world.wait(.milliseconds(50)) { world.ledger.now.numbers == [7] }
     }
 
-    @Test("each message that a stop cannot pass on is a dead letter", arguments: [false, true])
+    @Test("each message that a stop cannot pass on is a dead letter", .proves("unique-17"), arguments: [false, true])
     func deadLetters(withSystem: Bool) throws {
         let world = try CounterCluster(servers: 1)
         let (cluster, letters) = (try world.cluster(world.host), CounterLedger())
@@ -81,7 +87,11 @@ import Testing
         #expect(dropped == [])
     }
 
-    @Test("a graceful stop frees a name only after its actor has stopped", arguments: [false, true])
+    @Test(
+        "a graceful stop frees a name only after its actor has stopped",
+        .proves("unique-14"),
+        arguments: [false, true]
+    )
     func slowNamedActor(isPermanent: Bool) throws {
         let world = try CounterCluster()
         let (first, second, ledger) = (try world.cluster(NodeID(1)), try world.cluster(NodeID(2)), CounterLedger())
@@ -102,7 +112,7 @@ import Testing
         #expect(time < .seconds(1))
     }
 
-    @Test("a graceful stop kills a named actor that does not end within half a lease")
+    @Test("a graceful stop kills a named actor that does not end within half a lease", .proves("unique-14"))
     func stuckNamedActor() throws {
         let world = try CounterCluster()
         let (first, second) = (try world.cluster(NodeID(1)), try world.cluster(NodeID(2)))

@@ -1,4 +1,5 @@
 import ConclaveSimulation
+import ConclaveTestSupport
 import Testing
 
 @testable import ConclaveCluster
@@ -13,7 +14,7 @@ import Testing
         return pair
     }
 
-    @Test("groups that nothing uses are freed, also before their changes are announced")
+    @Test("groups that nothing uses are freed, also before their changes are announced", .proves("cluster-9"))
     func freed() throws {
         let pair = try ServerPair()
         let member = try pair.home.system.spawn { LedgerCounter() }
@@ -30,7 +31,7 @@ import Testing
         #expect(try pair.away.group("2", of: Message.self).count == 0)
     }
 
-    @Test("a member, a subscriber, or a reference to it or its topic keeps a group")
+    @Test("a member, a subscriber, or a reference to it or its topic keeps a group", .proves("cluster-9"))
     func kept() throws {
         let pair = try smallPair()
         let (cluster, probe) = (pair.home, try Probe<String>(in: pair.home.system))

@@ -1,3 +1,4 @@
+import ConclaveTestSupport
 import RaftCore
 import Testing
 
@@ -20,7 +21,7 @@ import Testing
         )
     }
 
-    @Test("a lease counts from the start of its query, and an ended epoch never returns")
+    @Test("a lease counts from the start of its query, and an ended epoch never returns", .proves("unique-6"))
     func lease() {
         var lease = Lease(process: 7)
         lease.renew(membership(1), askedAt: ms(100), now: ms(900))
@@ -45,7 +46,7 @@ import Testing
         for lease in [other, late, surrendered] { #expect(lease.deadline == nil) }
     }
 
-    @Test("an eviction waits for the evicted server's own lease plus a tenth")
+    @Test("an eviction waits for the evicted server's own lease plus a tenth", .proves("unique-6"))
     func eviction() {
         let memberships = [membership(1), membership(2, .suspended)]
         var watch = LeaderWatch(id: NodeID(1), times: LeaseTimes(lease: ms(500)))
@@ -78,7 +79,7 @@ import Testing
         #expect(suspicion(&elected, silentSince: 5000) == 5400)
     }
 
-    @Test("each step of a graceful stop has a deadline, but leaving waits for singletons")
+    @Test("each step of a graceful stop has a deadline, but leaving waits for singletons", .proves("unique-11"))
     func gracefulStop() {
         var stop = GracefulStop(times: times, at: 0)
         var facts = GracefulStop.Facts(phase: .retiring, runsSingletons: true, shouldPassLeadership: true)

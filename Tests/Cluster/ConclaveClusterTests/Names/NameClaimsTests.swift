@@ -58,7 +58,7 @@ import Testing
         }
     }
 
-    @Test("after lost, late and repeated commands, the cluster has exactly the held names")
+    @Test("after lost, late and repeated commands, the cluster has exactly the held names", .proves("unique-3"))
     func againstTheState() {
         var random = TestRandom.seeded()
         for _ in 0..<40 {

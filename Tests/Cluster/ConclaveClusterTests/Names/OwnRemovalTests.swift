@@ -1,10 +1,15 @@
 import ConclaveSimulation
+import ConclaveTestSupport
 import Testing
 
 @testable import ConclaveCluster
 
 @Suite struct OwnRemovalTests {
-    @Test("a program that exits after terminated() has completed its own removal", arguments: [true, false])
+    @Test(
+        "a program that exits after terminated() has completed its own removal",
+        .proves("cluster-3"),
+        arguments: [true, false]
+    )
     func exitsAfterRemoval(isLeader: Bool) throws {
         let world = try CounterCluster(servers: 2)
         let leader = try #require(world.cluster(NodeID(1)).status.leader)
@@ -12,7 +17,7 @@ import Testing
         try removeAndExit(leaving, world) { _ = try await leaving.terminated() }
     }
 
-    @Test("a stop waits for the server's own removal")
+    @Test("a stop waits for the server's own removal", .proves("cluster-3"))
     func stopsDuringRemoval() throws {
         let world = try CounterCluster(servers: 2)
         let leaving = try world.cluster(NodeID(2))

@@ -1,4 +1,5 @@
 import ConclaveRaft
+import ConclaveTestSupport
 import Foundation
 import Testing
 
@@ -21,7 +22,7 @@ import Testing
         return tokens
     }
 
-    @Test("tokens rise after a restore, a second restore of the same backup, and a recovery")
+    @Test("tokens rise after a restore, a second restore of the same backup, and a recovery", .proves("unique-9"))
     func rising() async throws {
         let root = FileManager.default.temporaryDirectory.appendingPathComponent("tokens-\(UUID())").path
         try FileManager.default.createDirectory(atPath: root, withIntermediateDirectories: true)

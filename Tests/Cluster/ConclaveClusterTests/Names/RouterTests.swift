@@ -1,4 +1,5 @@
 import ConclaveActorSimulation
+import ConclaveTestSupport
 import Testing
 
 @testable import ConclaveCluster
@@ -22,7 +23,7 @@ import Testing
         return try world.system(1).spawn { SingletonRouter(destination: destination, membershipActor: membershipActor) }
     }
 
-    @Test("a router keeps its messages if its target has ended", arguments: [UInt64(1), 2])
+    @Test("a router keeps its messages if its target has ended", .proves("unique-15"), arguments: [UInt64(1), 2])
     func endedTarget(home: UInt64) throws {
         try RemoteWorld.run { world in
             let (destination, ended) = (RouteDestination<Message>(), try world.desk(on: home))
@@ -38,7 +39,7 @@ import Testing
         }
     }
 
-    @Test("a lost connection costs a router one message, not all that wait")
+    @Test("a lost connection costs a router one message, not all that wait", .proves("unique-15"))
     func lostConnection() throws {
         try RemoteWorld.run { world in
             let destination = RouteDestination<Message>()

@@ -2,6 +2,7 @@ import Conclave
 import ConclaveCluster
 import ConclaveRemote
 import ConclaveSimulation
+import ConclaveTestSupport
 import Synchronization
 import Testing
 
@@ -11,7 +12,7 @@ import Testing
         (0..<count).count { router.offer(.add($0)) == nil }
     }
 
-    @Test("a running singleton gets a whole burst, in order", arguments: [false, true])
+    @Test("a running singleton gets a whole burst, in order", .proves("unique-16"), arguments: [false, true])
     func burst(isRemote: Bool) throws {
         let world = try CounterCluster(servers: 2)
         let server = isRemote ? world.others(than: world.host)[0] : world.host
@@ -23,7 +24,11 @@ import Testing
         #expect(hasAll, "\(world.ledger.now.numbers.count) arrived")
     }
 
-    @Test("a router holds 10,000 messages while its instance is gone or out of room", arguments: [false, true])
+    @Test(
+        "a router holds 10,000 messages while its instance is gone or out of room",
+        .proves("unique-16"),
+        arguments: [false, true]
+    )
     func limit(isGone: Bool) throws {
         let world = try CounterCluster(servers: 2) { $0.remote.queueLimitBytes = 1000 }
         let server = world.others(than: world.host)[0]
@@ -96,7 +101,12 @@ import Testing
         }
     }
 
-    @Test("a graceful stop waits for a singleton's whole backlog", arguments: [false, true], [false, true])
+    @Test(
+        "a graceful stop waits for a singleton's whole backlog",
+        .proves("unique-13"),
+        arguments: [false, true],
+        [false, true]
+    )
     func backlog(isBounded: Bool, withSystem: Bool) throws {
         let options = SpawnOptions(
             restart: .permanent,
@@ -105,7 +115,7 @@ import Testing
         #expect(try stopHost(backlog: [4, 4, 1, 1, 4, 1], options, withSystem: withSystem)[0] == 6)
     }
 
-    @Test("a graceful stop kills a singleton that is stuck, or exceeds its own timeout")
+    @Test("a graceful stop kills a singleton that is stuck, or exceeds its own timeout", .proves("unique-13"))
     func stuck() throws {
         #expect(try stopHost(backlog: [1000, 1], .permanent) == [0, 5])
         let options = SpawnOptions(restart: .permanent, shutdown: .timeout(.seconds(3)))

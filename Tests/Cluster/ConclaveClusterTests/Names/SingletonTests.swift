@@ -22,6 +22,7 @@ import Testing
 
     @Test(
         "a singleton is back within 4 s of a crash, pause or cut, even of the leader",
+        .proves("unique-7"),
         arguments: Fault.allCases,
         [false, true]
     )
@@ -52,7 +53,7 @@ import Testing
         }
     }
 
-    @Test("after a split has healed, exactly one singleton runs")
+    @Test("after a split has healed, exactly one singleton runs", .proves("unique-7"))
     func split() throws {
         let world = try CounterCluster(servers: 5)
         let minority: Set = [world.host, world.others(than: world.host)[0]]
@@ -64,7 +65,7 @@ import Testing
         world.expectOneAtATime()
     }
 
-    @Test("an early eviction lets two instances run, which is found")
+    @Test("an early eviction lets two instances run, which is found", .proves("unique-6"))
     func earlyEviction() throws {
         let world = try CounterCluster { $0.evictsEarly = true }
         let token = world.token
@@ -73,7 +74,7 @@ import Testing
         #expect(world.ledger.now.overlaps == 1)
     }
 
-    @Test("a new leader evicts no earlier than the old one would have")
+    @Test("a new leader evicts no earlier than the old one would have", .proves("unique-6"))
     func leaderChangesDuringEviction() throws {
         let world = try CounterCluster(servers: 5)
         let (host, token) = (world.host, world.token)
@@ -85,7 +86,7 @@ import Testing
         world.expectOneAtATime()
     }
 
-    @Test("tokens rise when all servers restart, from the log and from snapshots")
+    @Test("tokens rise when all servers restart, from the log and from snapshots", .proves("unique-8"))
     func allRestart() throws {
         let world = try CounterCluster()
         for names in [0, 120] {
@@ -100,7 +101,11 @@ import Testing
         world.expectOneAtATime()
     }
 
-    @Test("a graceful stop hands a singleton over at once, and loses no message", arguments: [false, true])
+    @Test(
+        "a graceful stop hands a singleton over at once, and loses no message",
+        .proves("unique-12"),
+        arguments: [false, true]
+    )
     func plannedMove(shutsSystemDown: Bool) throws {
         for seed in testSeeds(count: testSize(quick: 1, full: 2)) {
             let world = try CounterCluster(seed: seed)
@@ -124,7 +129,7 @@ import Testing
         }
     }
 
-    @Test("a graceful stop waits for a large message on its way")
+    @Test("a graceful stop waits for a large message on its way", .proves("unique-12"))
     func plannedMoveOfLargeMessage() throws {
         let world = try CounterCluster()
         let (host, sender) = (world.host, world.others(than: world.host)[0])
@@ -135,7 +140,7 @@ import Testing
         #expect(world.ledger.now.numbers == [300_000, 1])
     }
 
-    @Test("a move ends if any server crashes at any step, and later moves work", arguments: 0..<3)
+    @Test("a move ends if any server crashes at any step, and later moves work", .proves("unique-11"), arguments: 0..<3)
     func crashDuringMove(victim: Int) throws {
         for microseconds in stride(from: 0, to: 18_000, by: testSize(quick: 12_000, full: 4500)) {
             let world = try CounterCluster(seed: UInt64(microseconds))
@@ -156,7 +161,7 @@ import Testing
         }
     }
 
-    @Test("a failed singleton restarts with its token, and moves if it keeps failing")
+    @Test("a failed singleton restarts with its token, and moves if it keeps failing", .proves("unique-8"))
     func failures() throws {
         let world = try CounterCluster()
         let (host, token, router) = (world.host, world.token, try world.router(NodeID(2)))
@@ -180,7 +185,7 @@ import Testing
         #expect(clusterFailure { try first.singleton("", of: Int.self) } == .invalid)
     }
 
-    @Test("the same seed gives the same run under faults, with one singleton at a time")
+    @Test("the same seed gives the same run under faults, with one singleton at a time", .proves("unique-7"))
     func randomFaults() throws {
         for seed in testSeeds(count: 1) {
             try Simulation.twice(seed: seed) { simulation in
@@ -212,7 +217,11 @@ import Testing
         }
     }
 
-    @Test("a singleton reaches the only server on which it can start", arguments: 1...4 as ClosedRange<UInt64>)
+    @Test(
+        "a singleton reaches the only server on which it can start",
+        .proves("unique-10"),
+        arguments: 1...4 as ClosedRange<UInt64>
+    )
     func onlyHealthyServer(healthy: UInt64) throws {
         let world = try CounterCluster(servers: 4)
         var routers: [ActorRef<LedgerCounter.Message>] = []
@@ -229,7 +238,7 @@ import Testing
         #expect(try world.simulation.run { try await router.ask(timeout: .seconds(6)) { .token($0) } } == healthy)
     }
 
-    @Test("a singleton also moves while a member lacks the command that takes turns")
+    @Test("a singleton also moves while a member lacks the command that takes turns", .proves("unique-10"))
     func olderMember() throws {
         let world = try CounterCluster()
         let (host, token) = (try world.cluster(world.host), world.token)

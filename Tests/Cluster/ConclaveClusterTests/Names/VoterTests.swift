@@ -1,5 +1,6 @@
 import ConclaveRaft
 import ConclaveSimulation
+import ConclaveTestSupport
 import RaftCore
 import Testing
 
@@ -53,7 +54,11 @@ import Testing
         #expect(steps(voters: 3, learners: [4], active: [2, 3, 4], silentSeconds: [1: 99]) == [.promote(NodeID(4))])
     }
 
-    @Test("seven servers survive the loss of five, one after the other", arguments: [true, false])
+    @Test(
+        "seven servers survive the loss of five, one after the other",
+        .proves("cluster-2"),
+        arguments: [true, false]
+    )
     func replaced(isGraceful: Bool) throws {
         let world = try CounterCluster(seed: isGraceful ? 1 : 2, servers: 7)
         var running = world.servers.servers
@@ -82,7 +87,7 @@ import Testing
         try world.wait(.seconds(10)) { try world.isSettled && isReplaced() }
     }
 
-    @Test("three founders can lose one after two servers have joined and stopped for good")
+    @Test("three founders can lose one after two servers have joined and stopped for good", .proves("cluster-2"))
     func shrinks() throws {
         let world = try CounterCluster()
         let (founders, first) = (world.servers.servers, try world.cluster(NodeID(1)))
@@ -120,7 +125,7 @@ import Testing
         #expect(steps(voters: 1, active: [1], unwilling: [1]) == [])
     }
 
-    @Test("a server without a vote owns names, and its loss leaves the majority alone")
+    @Test("a server without a vote owns names, and its loss leaves the majority alone", .proves("cluster-2"))
     func neverVotes() throws {
         let world = try CounterCluster(servers: 1)
         let (first, guest) = (try world.cluster(NodeID(1)), try world.servers.startJoiningServer(mayVote: false))

@@ -35,7 +35,7 @@ import Testing
         #expect(actions == expected)
     }
 
-    @Test("a gap ends both directions")
+    @Test("a gap ends both directions", .proves("remote-8"))
     func gap() {
         var pair = Pair()
         _ = pair.a.stamp(recordBytes: 1)
@@ -53,7 +53,7 @@ import Testing
         #expect(actions == [.ignore, .accept])
     }
 
-    @Test("three seconds of silence end an association, unless a frame is arriving")
+    @Test("three seconds of silence end an association, unless a frame is arriving", .proves("remote-8"))
     func silence() {
         var pair = Pair()
         pair.b.noteProgress(at: 1)
@@ -70,7 +70,7 @@ import Testing
         #expect(pair.a.hasCredit)
     }
 
-    @Test("whatever the network does, a side accepts a prefix of what was sent")
+    @Test("whatever the network does, a side accepts a prefix of what was sent", .proves("remote-7"))
     func prefixes() {
         var random = TestRandom.seeded()
         var sides = [1, 2].map { Association(Endpoint(process: $0, epoch: 1), RemoteOptions()) }
@@ -97,7 +97,7 @@ import Testing
 
     // MARK: Records
 
-    @Test("each sender's messages leave whole and in order, however large they are")
+    @Test("each sender's messages leave whole and in order, however large they are", .proves("remote-13"))
     func queueOrder() throws {
         var random = TestRandom.seeded()
         var (queue, pieces) = (SendQueue<UInt64>(), Reassembly())
@@ -141,7 +141,7 @@ import Testing
         #expect(queue.sizeBytes + pieces.sizeBytes == 0)
     }
 
-    @Test("pieces beyond a limit are rejected before memory is taken")
+    @Test("pieces beyond a limit are rejected before memory is taken", .proves("remote-16"))
     func pieceLimits() throws {
         var bytes: [UInt8] = []
         FrameRecord.piece(stream: 1, totalBytes: 1 << 40, sizeBytes: 1).write(to: &bytes)
@@ -154,7 +154,7 @@ import Testing
         }
     }
 
-    @Test("garbage is a header, a record or an error, and what is read survives a copy")
+    @Test("garbage is a header, a record or an error, and what is read survives a copy", .proves("remote-16"))
     func garbage() throws {
         var random = TestRandom.seeded()
         var (headerCount, recordCount) = (0, 0)

@@ -1,5 +1,6 @@
 import ConclaveActorSimulation
 import ConclaveRaft
+import ConclaveTestSupport
 import Foundation
 import RaftCore
 import Testing
@@ -9,7 +10,7 @@ import Testing
 @Suite struct RemoteCleanupTests {
     typealias Message = RemoteDesk.Message
 
-    @Test("a message that does not leave makes no export, and removes none")
+    @Test("a message that does not leave makes no export, and removes none", .proves("remote-17"))
     func unsentExports() throws {
         var options = RemoteOptions()
         options.messageLimitBytes = 1000
@@ -109,7 +110,7 @@ import Testing
         }
     }
 
-    @Test("both servers refuse a message with too many references")
+    @Test("both servers refuse a message with too many references", .proves("remote-15"))
     func manyReferences() throws {
         try RemoteWorld.run { world in
             let (near, limit) = (world.node(1), WireLimit.referencesInMessage)

@@ -39,7 +39,11 @@ import Testing
         return found.withLock { $0 }
     }
 
-    @Test("a message arrives at most once, in order, and never after a lost one", arguments: UInt64(1)...5)
+    @Test(
+        "a message arrives at most once, in order, and never after a lost one",
+        .proves("remote-7"),
+        arguments: UInt64(1)...5
+    )
     func atMostOnce(seed: UInt64) throws { #expect(try Self.violation(seed: seed, nil) == nil) }
 
     @Test("each planted bug of the wire is caught", arguments: RemoteOptions.PlantedBug.allCases)
@@ -48,7 +52,7 @@ import Testing
         #expect(violation.contains(bug == .lostMonitor ? "has not ended" : "after"))
     }
 
-    @Test("a lost connection ends every monitor, link and open ask with noConnection")
+    @Test("a lost connection ends every monitor, link and open ask with noConnection", .proves("remote-8", "remote-9"))
     func lostConnection() throws {
         try RemoteWorld.run { world in
             let (desk, linked) = (try world.desk(), try world.desk(on: 2))
@@ -77,7 +81,7 @@ import Testing
         }
     }
 
-    @Test("a lost link ends the association on both servers at once")
+    @Test("a lost link ends the association on both servers at once", .proves("remote-8"))
     func lostLink() throws {
         try RemoteWorld.run { world in
             world.network.withLock { $0.sinks[NodeID(1)] }?.linkDown(NodeID(2), .closed)
@@ -88,7 +92,7 @@ import Testing
         }
     }
 
-    @Test("a restarted process is a new one: old references reach none of its actors")
+    @Test("a restarted process is a new one: old references reach none of its actors", .proves("remote-9"))
     func restart() throws {
         try RemoteWorld.run { world in
             let old = try world.desk()
@@ -108,7 +112,7 @@ import Testing
         }
     }
 
-    @Test("a cut between two servers disconnects no other pair")
+    @Test("a cut between two servers disconnects no other pair", .proves("remote-9"))
     func onePair() throws {
         try RemoteWorld.run(servers: 3) { world in
             let third = try world.desk(on: 3)
@@ -119,7 +123,7 @@ import Testing
         }
     }
 
-    @Test("after a cut of an hour the servers associate again by themselves")
+    @Test("after a cut of an hour the servers associate again by themselves", .proves("remote-9"))
     func longCut() throws {
         var options = RemoteOptions()
         options.heartbeat = .milliseconds(1500)
@@ -150,7 +154,7 @@ import Testing
         }
     }
 
-    @Test("a sender that dies in the middle of a large message leaves no buffer behind")
+    @Test("a sender that dies in the middle of a large message leaves no buffer behind", .proves("remote-13"))
     func diesInTheMiddle() throws {
         try RemoteWorld.run { world in
             try world.desk().send(.blob(RemoteDesk.pattern(8 << 20)))
@@ -173,7 +177,7 @@ import Testing
         case shred(Reply<Int>)
     }
 
-    @Test("an unknown case or a wrong type is a dead letter and fails its ask")
+    @Test("an unknown case or a wrong type is a dead letter and fails its ask", .proves("remote-14"))
     func otherBuild() throws {
         try RemoteWorld.run { world in
             let address = world.node(1).export(try world.desk())
@@ -190,7 +194,7 @@ import Testing
         }
     }
 
-    @Test("a reply in a field that the receiver does not know fails as unanswered")
+    @Test("a reply in a field that the receiver does not know fails as unanswered", .proves("remote-14"))
     func unknownField() throws {
         try RemoteWorld.run { world in
             let desk = world.node(1).resolve(world.node(1).export(try world.desk()), of: Newer.self)
@@ -203,7 +207,7 @@ import Testing
         }
     }
 
-    @Test("a message or reply that is too large or too deep fails, and the rest go on")
+    @Test("a message or reply that is too large or too deep fails, and the rest go on", .proves("remote-14"))
     func limits() throws {
         var options = RemoteOptions()
         options.messageLimitBytes = 10_000
@@ -228,7 +232,7 @@ import Testing
         #expect(throws: RemoteError.self) { try options.validate() }
     }
 
-    @Test("a malformed frame ends the association with a reason")
+    @Test("a malformed frame ends the association with a reason", .proves("remote-16"))
     func malformed() throws {
         try RemoteWorld.run { world in
             let desk = try world.desk()
@@ -239,7 +243,7 @@ import Testing
         }
     }
 
-    @Test("damaged frames crash no server, and the servers recover")
+    @Test("damaged frames crash no server, and the servers recover", .proves("remote-16"))
     func fuzz() throws {
         var seeded = TestRandom.seeded()
         let seed = seeded.next()

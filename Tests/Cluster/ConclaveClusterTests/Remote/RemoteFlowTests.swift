@@ -1,5 +1,6 @@
 import ConclaveActorSimulation
 import ConclaveRaft
+import ConclaveTestSupport
 import Testing
 
 @testable import ConclaveRemote
@@ -21,7 +22,11 @@ import Testing
         return options
     }
 
-    @Test("a large message delays only its own sender's later messages", arguments: [UInt64(1), 2, 3])
+    @Test(
+        "a large message delays only its own sender's later messages",
+        .proves("remote-13"),
+        arguments: [UInt64(1), 2, 3]
+    )
     func largeMessages(seed: UInt64) throws {
         var options = RemoteOptions()
         options.queueLimitBytes = 1 << 20
@@ -74,7 +79,7 @@ import Testing
         }
     }
 
-    @Test("an asynchronous handler is one sender, whichever way it sends")
+    @Test("an asynchronous handler is one sender, whichever way it sends", .proves("remote-7"))
     func asynchronousSender() throws {
         try RemoteWorld.run { world in
             let desk = try world.desk()
@@ -116,7 +121,7 @@ import Testing
         }
     }
 
-    @Test("a reply, a DOWN and an exit come after everything that their actor sent")
+    @Test("a reply, a DOWN and an exit come after everything that their actor sent", .proves("remote-7"))
     func endComesLast() throws {
         try RemoteWorld.run { world in
             let watcher = try world.system(1).spawn { Watcher(log: world.log) }
@@ -127,7 +132,7 @@ import Testing
         }
     }
 
-    @Test("the DOWN of an actor that ended before it was watched comes after its messages")
+    @Test("the DOWN of an actor that ended before it was watched comes after its messages", .proves("remote-7"))
     func lateWatch() throws {
         try RemoteWorld.run { world in
             let watcher = try world.system(1).spawn { Watcher(log: world.log) }
@@ -142,7 +147,7 @@ import Testing
         }
     }
 
-    @Test("a slow peer acts like a full mailbox, and loses nothing that was accepted")
+    @Test("a slow peer acts like a full mailbox, and loses nothing that was accepted", .proves("remote-10"))
     func slowPeer() throws {
         try RemoteWorld.run(options: Self.smallQueue) { world in
             let (desk, blob) = (try world.desk(), Message.blob(RemoteDesk.pattern(30_000)))
@@ -169,7 +174,7 @@ import Testing
         }
     }
 
-    @Test("a slow actor slows only its own senders, and loses no accepted message")
+    @Test("a slow actor slows only its own senders, and loses no accepted message", .proves("remote-12"))
     func slowActor() throws {
         try RemoteWorld.run { world in
             let (slow, quick) = (try world.desk(on: 2, Self.bounded(.rejectNewest)), try world.desk())
@@ -189,7 +194,11 @@ import Testing
         }
     }
 
-    @Test("a remote mailbox applies its overflow rule to sends and asks", arguments: [UInt64(1), 2])
+    @Test(
+        "a remote mailbox applies its overflow rule to sends and asks",
+        .proves("remote-12"),
+        arguments: [UInt64(1), 2]
+    )
     func overflowRules(home: UInt64) throws {
         try RemoteWorld.run { world in
             for overflow in [Mailbox.Overflow.rejectNewest, .suspendSender, .dropOldest] {
@@ -208,7 +217,11 @@ import Testing
         }
     }
 
-    @Test("a sender that waits for room fails when the actor or the connection ends", arguments: [true, false])
+    @Test(
+        "a sender that waits for room fails when the actor or the connection ends",
+        .proves("remote-12"),
+        arguments: [true, false]
+    )
     func waitingSender(isCut: Bool) throws {
         try RemoteWorld.run { world in
             let desk = try world.desk(on: 2, Self.bounded(.suspendSender))
@@ -224,7 +237,7 @@ import Testing
         }
     }
 
-    @Test("beyond the limit on open replies, an ask finds the mailbox full")
+    @Test("beyond the limit on open replies, an ask finds the mailbox full", .proves("remote-10"))
     func openReplies() throws {
         try RemoteWorld.run(options: Self.smallQueue) { world in
             let desk = try world.desk()
@@ -238,7 +251,11 @@ import Testing
         }
     }
 
-    @Test("beyond their limit, replies are refused one by one and the connection stays", arguments: [50_000, 90_000])
+    @Test(
+        "beyond their limit, replies are refused one by one and the connection stays",
+        .proves("remote-11"),
+        arguments: [50_000, 90_000]
+    )
     func refusedReplies(bytes: Int) throws {
         try RemoteWorld.run(options: Self.smallQueue) { world in
             let desk = try world.desk()
@@ -268,7 +285,7 @@ import Testing
         }
     }
 
-    @Test("long errors are refused like values")
+    @Test("long errors are refused like values", .proves("remote-11"))
     func refusedErrors() throws {
         var options = Self.smallQueue
         options.openReplyLimit = 1000
@@ -285,7 +302,7 @@ import Testing
         }
     }
 
-    @Test("exits are never refused, but end the association at the hard limit")
+    @Test("exits are never refused, but end the association at the hard limit", .proves("remote-11"))
     func hardLimit() throws {
         try RemoteWorld.run(options: Self.smallQueue) { world in
             let session = try #require(world.node(2).directory.peers[0].session)

@@ -1,13 +1,14 @@
 import ConclaveActorSimulation
 import ConclaveRaft
 import ConclaveRemote
+import ConclaveTestSupport
 import Foundation
 import Testing
 
 @Suite struct RemoteReferenceTests {
     typealias Message = RemoteDesk.Message
 
-    @Test("a task and an actor ask a remote actor")
+    @Test("a task and an actor ask a remote actor", .proves("remote-2"))
     func asks() throws {
         try RemoteWorld.run { world in
             let desk = try world.desk()
@@ -20,7 +21,11 @@ import Testing
         }
     }
 
-    @Test("an ask fails with the same error whether its actor is local or remote", arguments: [UInt64(1), 2])
+    @Test(
+        "an ask fails with the same error whether its actor is local or remote",
+        .proves("remote-2"),
+        arguments: [UInt64(1), 2]
+    )
     func askErrors(home: UInt64) throws {
         try RemoteWorld.run { world in
             let desk = try world.desk(on: home, .transient)
@@ -42,7 +47,7 @@ import Testing
         }
     }
 
-    @Test("a remote reply knows its remaining time, and that its ask was cancelled")
+    @Test("a remote reply knows its remaining time, and that its ask was cancelled", .proves("remote-4"))
     func cancellation() throws {
         try RemoteWorld.run { world in
             let desk = try world.desk()
@@ -60,7 +65,7 @@ import Testing
         }
     }
 
-    @Test("an ask stays open while any server has a copy of its reply")
+    @Test("an ask stays open while any server has a copy of its reply", .proves("remote-4"))
     func lastCopy() throws {
         try RemoteWorld.run(servers: 3) { world in
             let (second, third) = (try world.desk(), try world.desk(on: 3))
@@ -73,7 +78,7 @@ import Testing
         }
     }
 
-    @Test("references and replies travel on to a third server and back home")
+    @Test("references and replies travel on to a third server and back home", .proves("remote-5"))
     func travels() throws {
         try RemoteWorld.run(servers: 3) { world in
             let (home, second, third) = (try world.desk(on: 1), try world.desk(), try world.desk(on: 3))
@@ -87,7 +92,7 @@ import Testing
         }
     }
 
-    @Test("a reference or reply is Codable only if what it carries is")
+    @Test("a reference or reply is Codable only if what it carries is", .proves("remote-1"))
     func conformance() {
         // The compiler chooses between the two.
         func travels<Value>(_: Value.Type) -> Bool { false }
@@ -99,7 +104,7 @@ import Testing
         #expect(answers == [true, true, false, false])
     }
 
-    @Test("other coders reject references and replies")
+    @Test("other coders reject references and replies", .proves("remote-1"))
     func otherCoders() throws {
         try RemoteWorld.run { world in
             let desk = try world.desk()
@@ -108,7 +113,7 @@ import Testing
         }
     }
 
-    @Test("stop, kill and a failure reach monitors and terminated with their reason")
+    @Test("stop, kill and a failure reach monitors and terminated with their reason", .proves("remote-6"))
     func reasons() throws {
         try RemoteWorld.run { world in
             let ends: [(String, (ActorRef<Message>) -> Void)] = [
@@ -131,7 +136,7 @@ import Testing
         }
     }
 
-    @Test("stopAfterMail lets a remote actor receive what was sent before")
+    @Test("stopAfterMail lets a remote actor receive what was sent before", .proves("remote-6"))
     func stopAfterMail() throws {
         try RemoteWorld.run { world in
             let desk = try world.desk()
@@ -143,7 +148,7 @@ import Testing
         }
     }
 
-    @Test("a link ends a remote actor and is ended by one, also at a restart")
+    @Test("a link ends a remote actor and is ended by one, also at a restart", .proves("remote-6"))
     func links() throws {
         try RemoteWorld.run { world in
             let (victim, restarting, unlinked) = (try world.desk(), try world.desk(on: 2, .permanent), try world.desk())
@@ -183,7 +188,7 @@ import Testing
         }
     }
 
-    @Test("two actors that link to each other have one link", arguments: [0, 50])
+    @Test("two actors that link to each other have one link", .proves("remote-6"), arguments: [0, 50])
     func mutualLinks(delay: Int) throws {
         try RemoteWorld.run { world in
             let first = try world.system(1).spawn { Twin(log: world.log) }
@@ -200,7 +205,7 @@ import Testing
         }
     }
 
-    @Test("groups, topics and the registry take remote actors, and drop them at their end")
+    @Test("groups, topics and the registry take remote actors, and drop them at their end", .proves("remote-6"))
     func listings() throws {
         try RemoteWorld.run { world in
             let (desk, group, topic) = (try world.desk(), Group<Message>(), Topic<Int>())
@@ -223,7 +228,7 @@ import Testing
         mutating func receive(_ message: consuming Int, _ context: borrowing Context<Int>) {}
     }
 
-    @Test("code for a remote actor is a dead letter")
+    @Test("code for a remote actor is a dead letter", .proves("remote-6"))
     func code() throws {
         try RemoteWorld.run { world in
             world.view(try world.system(2).spawn("open") { Open() }).run { (_: inout Open, _) in }
@@ -243,7 +248,7 @@ import Testing
         }
     }
 
-    @Test("exports, proxies, replies and links are freed when their actors end")
+    @Test("exports, proxies, replies and links are freed when their actors end", .proves("remote-17"))
     func memoryStaysLevel() throws {
         try RemoteWorld.run { world in
             let usage = { [1, 2].flatMap { [world.system($0).liveCellCount, world.system($0).liveTimerCount] } }

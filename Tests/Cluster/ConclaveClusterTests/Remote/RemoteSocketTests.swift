@@ -2,12 +2,13 @@ import ConclaveCluster
 import ConclaveNet
 import ConclaveRaft
 import ConclaveRemote
+import ConclaveTestSupport
 import Foundation
 import SocketTestSupport
 import Testing
 
 @Suite struct RemoteSocketTests {
-    @Test("tasks and threads reach a remote actor over TCP with a secret", .timeLimit(.minutes(5)))
+    @Test("tasks and threads reach a remote actor over TCP with a secret", .proves("remote-2"), .timeLimit(.minutes(5)))
     func overTCP() async throws {
         let (events, continuation) = AsyncStream<RemoteEvent>.makeStream()
         var options = RemoteOptions()

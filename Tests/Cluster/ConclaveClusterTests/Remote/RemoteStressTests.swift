@@ -2,6 +2,7 @@ import Conclave
 import ConclaveCluster
 import ConclaveNet
 import ConclaveRaft
+import ConclaveTestSupport
 import RaftCore
 import SocketTestSupport
 import Testing
@@ -11,6 +12,7 @@ import Testing
 @Suite struct RemoteStressTests {
     @Test(
         "on real threads and amid cuts, order holds, asks end and tables empty",
+        .proves("remote-7"),
         .timeLimit(.minutes(5)),
         arguments: [false, true]
     )

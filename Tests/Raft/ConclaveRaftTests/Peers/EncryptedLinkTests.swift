@@ -42,7 +42,7 @@ extension Loopback {
 
         private func refused(_ refusal: LinkRefusal) -> String { "\(LinkFailure.refusedByPeer(refusal))" }
 
-        @Test("each pair of settings links as it should, or says why not")
+        @Test("each pair of settings links as it should, or says why not", .proves("cluster-8"))
         func settings() async throws {
             let refusal = refused(.encryptionMissing)
             let cases: [(LinkEncryption, LinkEncryption, String)] = [
