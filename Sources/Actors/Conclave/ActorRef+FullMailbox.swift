@@ -24,9 +24,9 @@ extension ActorRef {
     /// For `KeyedActors`, it then also waits for room in the mailbox of the key's actor. A cancellation ends that
     /// second wait without an error, because the message is still delivered.
     ///
-    /// - Throws: `SendError.ended` if the actor ends before there is room, or is finishing its mail before it ends;
-    ///   the message becomes a dead letter. `CancellationError` if the task is cancelled first; the message is lost.
-    ///   An unbounded mailbox throws only from `stopAfterMail` on.
+    /// - Throws: `SendError.ended` if the actor has ended, ends before there is room, or is finishing its mail before
+    ///   it ends; the message becomes a dead letter. `CancellationError` if the mailbox is bounded and the task is
+    ///   cancelled first, or if the caller is an abandoned handler; the message is lost.
     @inlinable
     public func sendWhenRoom(_ message: consuming sending Message) async throws {
         try await cell.sendWhenRoom(Transferred(makeNode(message)))

@@ -7,7 +7,12 @@ extension ActorRef {
     ///
     /// No actor lies in between: `transform` runs on the sender's thread, and its result goes straight into the
     /// mailbox. So one sender's messages stay in order across both references. Monitors, links and stops apply to the
-    /// actor itself. Each call makes a reference that is equal only to its copies, so keep it for repeated use.
+    /// actor itself. Each call makes a reference that is equal only to its copies.
+    ///
+    /// The reference is valid across restarts, and keeps its names, groups and subscriptions. An actor may make and add
+    /// it again in each `started`: in a topic or a group, it replaces the mappings of the same actor that the caller
+    /// made before its restart. Leaving or unsubscribing with it removes those too. For that, call `mapping` in a hook
+    /// or a handler, not in a separate task. A name passes from one mapping of an actor to the next.
     public func mapping<Other>(
         _ type: Other.Type = Other.self,
         _ transform: @escaping @Sendable (Other) -> sending Message
@@ -37,10 +42,13 @@ final class Mapping: @unchecked Sendable {
 
     /// Never a mapped cell itself.
     let original: ActorCell
+    /// The actor whose code called `mapping`, and the number of its incarnation. Nil outside of actors.
+    let maker: (cell: ActorCell, incarnation: UInt32)?
     fileprivate private(set) var convert: Convert?
 
     fileprivate init(to original: ActorCell, _ convert: @escaping Convert) {
         self.original = original
+        maker = ThreadState.current.incarnationInCode?.call { ($0, $0.life.incarnation) }
         self.convert = convert
     }
 

@@ -313,8 +313,8 @@ public final class ActorSystem: @unchecked Sendable {
 
     /// Actors whose memory is in use, including the root. For tests.
     package var liveCellCount: Int { cellCount.sum }
-    /// Timers that have neither fired nor been cancelled. For tests.
-    package var liveTimerCount: Int { timers.all.count }
+    /// Timers that have neither fired nor been cancelled, without those that only observe. For tests.
+    package var liveTimerCount: Int { timers.all.count { !($0 is WaitWatch) } }
 }
 
 extension ActorCell {

@@ -9,6 +9,7 @@ public struct ActorTimer: @unchecked Sendable {
 final class MessageTimer: TimerEntry, @unchecked Sendable {
     // SAFETY: the flags are atomic. Only the owning actor uses `place` and calls `write`, which changes in `deinit`.
     let target: ActorCell
+    private let name: String?
     /// Nanoseconds between two messages; nil for a single message.
     private let interval: UInt64?
     private var write: MessageWriter<Void>?
@@ -17,7 +18,8 @@ final class MessageTimer: TimerEntry, @unchecked Sendable {
     private let isWaiting = Atomic<Bool>(false)
     private var place: WaitingLine<MessageTimer>.Ticket = 0
 
-    init(target: ActorCell, interval: Duration?, _ write: @escaping MessageWriter<Void>) {
+    init(_ name: String?, target: ActorCell, interval: Duration?, _ write: @escaping MessageWriter<Void>) {
+        self.name = name
         self.target = target
         self.interval = interval.map { max(1, $0.nanoseconds) }
         self.write = write
@@ -27,7 +29,12 @@ final class MessageTimer: TimerEntry, @unchecked Sendable {
     deinit { ThreadState.current.release(write as Any) { write = nil } }
 
     func start(after delay: Duration) {
-        place = target.require().timers.join(self)
+        let relations = target.require()
+        if let name {
+            relations.namedTimers[name]?.cancel()
+            relations.namedTimers[name] = self
+        }
+        place = relations.timers.join(self)
         let timers = target.system.timers
         timers.add(self, deadline: timers.deadline(after: delay))
     }
@@ -36,7 +43,12 @@ final class MessageTimer: TimerEntry, @unchecked Sendable {
     func cancel() {
         isCancelled.store(true, ordering: .sequentiallyConsistent)
         target.system.timers.cancel(self)
+        unlist()
+    }
+
+    private func unlist() {
         _ = target.relations?.timers.leave(place)
+        if let name { target.relations?.namedTimers[name] = nil }
     }
 
     override func fire() {
@@ -56,7 +68,7 @@ final class MessageTimer: TimerEntry, @unchecked Sendable {
     private func receive(at destination: UnsafeMutableRawPointer) -> Bool {
         isWaiting.store(false, ordering: .relaxed)
         guard !isCancelled.load(ordering: .relaxed), let write else { return false }
-        if interval == nil { _ = target.relations?.timers.leave(place) }
+        if interval == nil { unlist() }
         write((), destination)
         return true
     }

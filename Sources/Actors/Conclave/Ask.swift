@@ -37,7 +37,7 @@ extension Context {
     /// Sends a request to another actor and receives the reply or error as a message.
     ///
     /// Never blocks: this actor continues with its mailbox. The reply arrives in order with other messages from
-    /// `target`. Only the incarnation that asked receives it.
+    /// `target`. When the incarnation ends, the ask is cancelled, unless it was made in `stopping`.
     ///
     /// - Parameters:
     ///   - target: the actor to ask.
@@ -58,8 +58,9 @@ extension Context {
     /// Like the other `ask`. With `holdingMailbox`, the reply or error is the next message that this actor receives.
     ///
     /// The current handler runs to its end. Then all messages and `batchEnded` wait, as for a handler that awaits.
-    /// Stops, kills and the ends of children are handled meanwhile. If a handler makes several such asks, their
-    /// replies wait until the last one has arrived. Actors that wait for each other in this way time out.
+    /// The reply therefore overtakes them, even those that `target` has sent earlier. Stops, kills and the ends of
+    /// children are handled meanwhile: see `OnStop`. If a handler makes several such asks, their replies wait until the
+    /// last one has arrived. Actors that wait for each other in this way time out.
     @inlinable @discardableResult
     public func ask<Other, Value>(
         _ target: ActorRef<Other>,
@@ -77,7 +78,9 @@ extension Context {
     }
 
     /// Cancels an ask and discards its reply, even if already sent. The target may still handle the request.
-    public func cancel(_ ask: PendingAsk) { call { _ in ask.promise.withdraw() } }
+    public func cancel(_ ask: PendingAsk) {
+        call { if ask.promise.isAsked(by: $0) { ask.promise.withdraw(isChosen: true) } }
+    }
 }
 
 /// An actor's ask, for `Context.cancel`.

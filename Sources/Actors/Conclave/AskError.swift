@@ -12,7 +12,7 @@ public enum AskError: Error, Sendable {
     case unanswered
     /// An actor asked itself, which would deadlock.
     case selfCall
-    /// The actor's bounded mailbox was full.
+    /// The actor's bounded mailbox or its stash was full.
     case mailboxFull
 
     /// The error of an ask to an actor that has ended.
@@ -44,7 +44,7 @@ extension AskError: CustomStringConvertible {
         case .restarted(let reason): "the actor was restarted before it replied: \(reason)"
         case .unanswered: "the actor dropped the request without a reply"
         case .selfCall: "an actor cannot ask itself"
-        case .mailboxFull: "the actor's mailbox is full"
+        case .mailboxFull: "the actor's mailbox or stash is full"
         }
     }
 }

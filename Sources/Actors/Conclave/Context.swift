@@ -119,14 +119,13 @@ public struct Context<Message>: ~Copyable {
     @discardableResult
     public func after(_ delay: Duration, send message: sending Message) -> ActorTimer {
         var message: Message? = message
-        return startTimer(after: delay, every: nil) { message.take().unsafelyUnwrapped }
+        return addTimer(after: delay, every: nil) { message.take().unsafelyUnwrapped }
     }
 
     /// Sends this actor a message after every `interval`, without drift, unless the previous one is still queued.
     @discardableResult
     public func every(_ interval: Duration, send message: @escaping () -> Message) -> ActorTimer {
-        precondition(interval > .zero, "the interval of a repeating timer must be above zero")
-        return startTimer(after: interval, every: interval, message)
+        addTimer(after: interval, every: interval, message)
     }
 
     /// Cancels a timer and discards its message, even if it is already in the mailbox.
@@ -135,12 +134,29 @@ public struct Context<Message>: ~Copyable {
         call { if timer.timer.target === $0 { timer.timer.cancel() } }
     }
 
-    private func startTimer(
+    /// Like `after`. Cancels the timer with this name first, so that only the latest one is received.
+    public func startTimer(_ name: String, after delay: Duration, send message: sending Message) {
+        var message: Message? = message
+        addTimer(name, after: delay, every: nil) { message.take().unsafelyUnwrapped }
+    }
+
+    /// Like `every`. Cancels the timer with this name first.
+    public func startTimer(_ name: String, every interval: Duration, send message: @escaping () -> Message) {
+        addTimer(name, after: interval, every: interval, message)
+    }
+
+    /// Cancels the timer with this name, if there is one, and discards its message even if it is in the mailbox.
+    public func cancelTimer(_ name: String) { call { $0.relations?.namedTimers[name]?.cancel() } }
+
+    @discardableResult
+    private func addTimer(
+        _ name: String? = nil,
         after delay: Duration,
         every interval: Duration?,
         _ message: @escaping () -> Message
     ) -> ActorTimer {
-        let timer = MessageTimer(target: cell, interval: interval, messageWriter { observedTimer(message()) })
+        precondition(interval.map { $0 > .zero } ?? true, "the interval of a repeating timer must be above zero")
+        let timer = MessageTimer(name, target: cell, interval: interval, messageWriter { observedTimer(message()) })
         call { _ in timer.start(after: delay) }
         return ActorTimer(timer: timer)
     }

@@ -1,6 +1,6 @@
 /// A set of actors with the same message type. A member that ends is removed before any monitor is notified.
 public final class Group<Message>: @unchecked Sendable {
-    // SAFETY: `entries` is only accessed under `lock`.
+    // SAFETY: the variables are only accessed under `lock`.
 
     private struct Member {
         let actor: ActorRef<Message>
@@ -9,6 +9,9 @@ public final class Group<Message>: @unchecked Sendable {
 
     private let lock = SpinLock()
     private var entries = OrderedEntries<Member>()
+    private var mapped = MappedMembers()
+    /// The position of the member that `nextMember` has returned last.
+    private var lastChosen: UInt64 = 0
 
     /// Membership changes. The thread that makes a change publishes it afterwards.
     public let changes: Topic<GroupChange<Message>>
@@ -25,13 +28,19 @@ public final class Group<Message>: @unchecked Sendable {
     }
 
     /// Adds `actor` to the group, unless it is already a member or has ended.
+    ///
+    /// A reference from `ActorRef.mapping` may replace earlier ones: see there.
     public func join(_ actor: ActorRef<Message>) {
         if actor.cell.isKnownToHaveEnded || ThreadState.current.isDiscarding { return }
         let watch = CallbackWatch(target: actor.cell, comesFirst: true) { [weak self, unowned cell = actor.cell] _ in
             self?.remove(cell)
         }
         let member = Member(actor: actor, watch: watch)
-        let previous = lock.withLock { entries.set(member, for: ObjectIdentifier(actor.cell)) }
+        lock.lock()
+        let replaced = mapped.add(actor.cell).compactMap { entries.remove(ObjectIdentifier($0)) }
+        let previous = entries.set(member, for: ObjectIdentifier(actor.cell))
+        lock.unlock()
+        dismiss(replaced)
         previous?.watch.cancel()
         if previous == nil { changes.publish(.joined(actor)) }
         watch.begin()
@@ -40,6 +49,9 @@ public final class Group<Message>: @unchecked Sendable {
     /// Removes `actor` if it is a member, without affecting broadcasts already sent to it.
     public func leave(_ actor: ActorRef<Message>) {
         if ThreadState.current.isDiscarding { return }
+        dismiss(
+            lock.withLock { mapped.removeOlder(than: actor.cell).compactMap { entries.remove(ObjectIdentifier($0)) } }
+        )
         remove(actor.cell)?.watch.cancel()
     }
 
@@ -58,13 +70,31 @@ public final class Group<Message>: @unchecked Sendable {
         for member in all { member.actor.send(message) }
     }
 
+    /// Returns the members in turns, in the order they joined, or nil if the group is empty.
+    ///
+    ///     workers.nextMember()?.send(.resize(image))
+    public func nextMember() -> ActorRef<Message>? {
+        defer { SimulatedEffect.note(.shares) }
+        return lock.withLock { entries.next(after: &lastChosen) }?.actor
+    }
+
     private var all: some Sequence<Member> { lock.withLock { entries }.all }
 
     @discardableResult
     private func remove(_ cell: ActorCell) -> Member? {
-        let member = lock.withLock { entries.remove(ObjectIdentifier(cell)) }
+        let member = lock.withLock {
+            mapped.remove(cell)
+            return entries.remove(ObjectIdentifier(cell))
+        }
         if let member { changes.publish(.left(member.actor)) }
         return member
+    }
+
+    private func dismiss(_ replaced: [Member]) {
+        for member in replaced {
+            member.watch.cancel()
+            changes.publish(.left(member.actor))
+        }
     }
 }
 

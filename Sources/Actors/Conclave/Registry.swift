@@ -29,6 +29,9 @@ public final class Registry: @unchecked Sendable {
 
     /// Gives `actor` a name; to name itself, an actor uses `Context.register`.
     ///
+    /// If the actor has the name through another reference with the same message type, such as an earlier result of
+    /// `ActorRef.mapping`, lookups return `actor` from now on.
+    ///
     /// - Throws: `RegistryError.nameTaken` if another actor has the name, `ended` if the actor has ended.
     public func register<Message>(_ name: String, _ actor: ActorRef<Message>) throws(RegistryError) {
         if ThreadState.current.isDiscarding { throw .ended }
@@ -73,13 +76,15 @@ public final class Registry: @unchecked Sendable {
             _ = self?.remove(name, cell)
         }
         lock.lock()
-        if let holder = entries[name]?.cell {
+        let previous = entries[name]
+        if let holder = previous?.cell, holder === cell || !holder.isInterchangeable(with: cell) {
             lock.unlock()
             if holder === cell { return }
             throw .nameTaken(name)
         }
-        entries[name] = Entry(cell: cell, watch: watch, isVisible: isVisible)
+        entries[name] = Entry(cell: cell, watch: watch, isVisible: isVisible || previous?.isVisible == true)
         lock.unlock()
+        previous?.watch.cancel()
         watch.begin()
     }
 
@@ -129,6 +134,11 @@ extension Context {
 }
 
 extension ActorCell {
+    /// Whether both references lead to the same actor and take the same messages.
+    fileprivate func isInterchangeable(with other: ActorCell) -> Bool {
+        resolved === other.resolved && header.pointee.runtime.messageType == other.header.pointee.runtime.messageType
+    }
+
     fileprivate func register(_ name: String) throws(RegistryError) {
         let isStarting = self.isStarting.load(ordering: .relaxed)  // relaxed: the caller has the scheduling right
         try system.registry.add(name, self, isVisible: !isStarting)

@@ -30,11 +30,13 @@ public enum OnRestart: Hashable, Sendable {
     case discardMailbox
 }
 
-/// What happens to an asynchronous handler that awaits when its actor is told to stop.
+/// What happens to a handler that awaits, or to an ask that holds the mailbox, when the actor is told to stop.
 public enum OnStop: Hashable, Sendable {
-    /// The handler's task is cancelled.
+    /// The handler's task or the ask is cancelled.
     case cancelHandler
-    /// The handler may run until the `shutdown` timeout. Then its task is cancelled and the actor is killed.
+    /// The handler may run, and the actor may receive the ask's result, until the `shutdown` timeout. Then the task or
+    /// the ask is cancelled and the actor is killed.
+    ///
     /// `ActorRef.stop` has no timeout: only a stop by the parent or the system does.
     case finishHandler
 }
@@ -61,8 +63,18 @@ public struct SpawnOptions: Sendable {
     public var backoff: RestartBackoff?
     /// What happens to its waiting messages when it is restarted.
     public var onRestart: OnRestart
-    /// What happens to its asynchronous handler when it is told to stop.
+    /// What happens to a handler that awaits, or to an ask that holds its mailbox, when it is told to stop.
     public var onStop: OnStop
+    /// Decides what follows when `receive`, `batchEnded` or `started` throws. If nil, the decision is `restart`.
+    ///
+    /// It runs in the actor. It is not called for a trap, a kill, an overflow or the failure of a linked actor.
+    public var onFailure: (@Sendable (any Error) -> OnFailure)?
+    /// How long each start may take, or nil for no limit.
+    ///
+    /// If `started` has not returned by then, the actor is killed, and `StartTimeout` is reported as its failure. The
+    /// restart type decides what follows. A synchronous first start holds the thread that calls `spawn`, so `spawn`
+    /// throws that error only when the hook has returned. A parent that has called `spawn` waits as long.
+    public var startTimeout: Duration?
     /// Whether it first receives the messages that are waiting when it is told to stop. False by default.
     ///
     /// Applies to `ActorRef.stop`, to a stop by its parent and to the system's shutdown. A running handler is not
@@ -108,6 +120,14 @@ public struct SpawnOptions: Sendable {
         self.runsOn = runsOn
         self.intensity = intensity
         self.mailbox = mailbox
+    }
+
+    /// Options for an actor that decides by the error what follows a failure: see `onFailure`.
+    ///
+    /// The default restart type is `transient` here, so that the decision `restart` has its effect.
+    public init(restart: RestartType = .transient, onFailure: @escaping @Sendable (any Error) -> OnFailure) {
+        self.init(restart: restart)
+        self.onFailure = onFailure
     }
 
     /// Restarted whenever it ends by itself.

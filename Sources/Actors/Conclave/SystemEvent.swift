@@ -15,7 +15,7 @@ public struct DeadLetter: Sendable {
         ///
         /// A message that could not travel between servers has the reason `failed`, although its recipient lives.
         case ended(ExitReason)
-        /// The recipient's mailbox was full and applied this overflow rule.
+        /// The recipient's mailbox was full and applied this overflow rule. A full stash applies `rejectNewest`.
         case mailboxFull(Mailbox.Overflow)
         /// It was queued when the recipient restarted with `discardMailbox`.
         case recipientRestarted

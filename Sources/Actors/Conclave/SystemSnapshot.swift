@@ -89,7 +89,7 @@ public struct ActorSnapshot: Sendable {
         public let links: [String]
         /// Messages received, without timers, replies and DOWNs. A restart may reset it.
         package let messageCount: Int
-        /// The number of the asynchronous handler or hook that has not returned. A restart may reset it.
+        /// The number of the asynchronous handler, hook or hold that is not over. A restart may reset it.
         package let awaitedHandler: Int?
     }
 
@@ -98,11 +98,11 @@ public struct ActorSnapshot: Sendable {
 
     /// What an actor was doing.
     public enum State: String, Sendable {
-        /// It did not answer in time because `started` is running or about to run.
+        /// Its `started` hook is running, awaits, or is about to run.
         case starting
         /// It was idle or between two messages.
         case receiving
-        /// It did not answer in time because its handler is running.
+        /// Its handler is running or awaits, or an ask holds its mailbox.
         case handling
         /// It is ready to run and waiting for a worker.
         case waitingForWorker
@@ -116,7 +116,8 @@ public struct ActorSnapshot: Sendable {
     public struct CurrentMessage: Sendable {
         /// The type of the actor's messages.
         public let type: Any.Type
-        /// A lower bound on the handler's running time, measured from the first snapshot that found it busy.
+        /// A lower bound on the handler's time: since it began to await or to hold the mailbox, or else since the first
+        /// snapshot that found it running.
         public let age: Duration
     }
 }

@@ -5,7 +5,7 @@ internal import Synchronization
 /// Each subscriber gets the events of one publisher in the order published. Publishing never waits. An event goes to an
 /// actor's mailbox, subject to its capacity, or into the limited buffer of a sequence.
 public final class Topic<Event: Sendable>: @unchecked Sendable {
-    // SAFETY: `entries` and `isFinished` are only accessed under `lock`.
+    // SAFETY: the variables are only accessed under `lock`.
 
     private enum Subscriber {
         case actor(watch: Watch, deliver: @Sendable (Event) -> Void)
@@ -15,6 +15,7 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
 
     private let lock = SpinLock()
     private var entries = OrderedEntries<Subscriber>()
+    private var mapped = MappedMembers()
     private var isFinished = false
     /// Lets publishers skip making an event when there are no subscribers.
     private let subscribers = Atomic<Int>(0)
@@ -51,7 +52,8 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
 
     /// Sends `actor` a message for each event from now on, until the actor ends or `unsubscribe` is called.
     ///
-    /// A second subscription replaces the first, so an actor may subscribe in `started`. Ignores ended actors.
+    /// A second subscription replaces the first, so an actor may subscribe in `started`. Ignores ended actors. A
+    /// reference from `ActorRef.mapping` may also replace earlier ones: see there.
     ///
     /// - Parameters:
     ///   - actor: receives the messages.
@@ -62,19 +64,23 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
     ) {
         if actor.cell.isKnownToHaveEnded || ThreadState.current.isDiscarding { return }
         let watch = CallbackWatch(target: actor.cell, comesFirst: true) { [weak self, unowned cell = actor.cell] _ in
-            self?.set(nil, ObjectIdentifier(cell))
+            self?.set(nil, ObjectIdentifier(cell)) { mapped in
+                mapped.remove(cell)
+                return []
+            }
         }
-        set(
-            .actor(watch: watch) { event in if let message = message(event) { actor.send(message) } },
-            ObjectIdentifier(actor.cell)
-        )
+        let subscriber = Subscriber.actor(watch: watch) { if let message = message($0) { actor.send(message) } }
+        set(subscriber, ObjectIdentifier(actor.cell)) { $0.add(actor.cell) }
         watch.begin()
     }
 
     /// Ends a subscription, though the actor may still receive events that were already published.
     public func unsubscribe<Message>(_ actor: ActorRef<Message>) {
         if ThreadState.current.isDiscarding { return }
-        set(nil, ObjectIdentifier(actor.cell))
+        set(nil, ObjectIdentifier(actor.cell)) { mapped in
+            mapped.remove(actor.cell)
+            return mapped.removeOlder(than: actor.cell)
+        }
     }
 
     // MARK: Tasks
@@ -115,12 +121,23 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
     }
 
     /// Adds or replaces a subscriber, or removes it if `subscriber` is nil.
-    private func set(_ subscriber: Subscriber?, _ id: ObjectIdentifier) {
+    ///
+    /// - Parameter updateMapped: returns the mapped references to remove in the same step.
+    private func set(
+        _ subscriber: Subscriber?,
+        _ id: ObjectIdentifier,
+        updateMapped: (inout MappedMembers) -> [ActorCell] = { _ in [] }
+    ) {
         lock.lock()
-        let previous = if let subscriber { entries.set(subscriber, for: id) } else { entries.remove(id) }
+        var removed = updateMapped(&mapped).map { entries.remove(ObjectIdentifier($0)) }
+        if let subscriber {
+            removed.append(entries.set(subscriber, for: id))
+        } else {
+            removed.append(entries.remove(id))
+        }
         subscribers.store(entries.count, ordering: .releasing)
         lock.unlock()
-        if case .actor(let watch, _) = previous { watch.cancel() }
+        for case .actor(let watch, _) in removed { watch.cancel() }
     }
 }
 

@@ -112,7 +112,7 @@ struct ActorTree: Scan {
         )
         node.rate = Double(messages) / (elapsed / .seconds(1))
         if let old, node.isAwaiting, node.awaitedHandler == old.awaitedHandler, node.restarts == old.restarts {
-            node.busyFor = (old.busyFor ?? .zero) + elapsed
+            node.busyFor = actor.current?.age ?? (old.busyFor ?? .zero) + elapsed
         }
         return node
     }
@@ -180,7 +180,7 @@ struct ActorTree: Scan {
             name: Self.shortened(node.name),
             path: Self.shortened(node.path),
             type: Self.shortened(String(describing: node.type)),
-            state: node.isAwaiting && node.state == .receiving ? "awaiting" : node.state.rawValue,
+            state: node.isAwaiting && node.state == .handling ? "awaiting" : node.state.rawValue,
             busySeconds: node.busyFor.map { $0 / .seconds(1) },
             isStuck: node.isStuck,
             mailbox: node.mailbox,

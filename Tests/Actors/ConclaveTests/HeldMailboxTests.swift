@@ -26,6 +26,22 @@ import Testing
         try world.system.spawn(options: options) { [journal] in Puppet(journal) }
     }
 
+    @Test("a stop with finishHandler does not wait for holds that begin after it", .proves("shape-6"))
+    func chain() async throws {
+        let next = try asking()
+        let keeper = try world.system.spawn { [replies] in Keeper(replies: replies) }
+        let actor = try asker(SpawnOptions(onStop: .finishHandler))
+        actor.act { $0.ask(keeper, holdingMailbox: true, { $0 }, { _ in .act(next) }) }
+        world.settle()
+        actor.stop()
+        world.settle()
+        replies.entries[0](1)
+        world.settle()
+        #expect(replies.entries.map(\.isAwaited) == [false, false])
+        #expect(ActorHandle(actor).isKnownToHaveEnded)
+        await world.shutdown()
+    }
+
     @Test(
         "the answer is received before the messages that waited for it",
         .proves("ask-13"),

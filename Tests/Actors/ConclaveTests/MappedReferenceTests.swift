@@ -70,6 +70,63 @@ import Testing
         await world.shutdown()
     }
 
+    @Test("mappings that each start adds get each event once, and keep their name", .proves("ask-14", "name-5"))
+    func restarts() async throws {
+        let world = SteppedWorld()
+        let topic = Topic<String>()
+        let group = Group<String>()
+        let actor = try world.system.spawn(options: .permanent) { [journal] in
+            Puppet(journal) { context in
+                for side in ["left", "right"] {
+                    let words = context.myself.mapping(String.self) { .note("\(side) \($0)") }
+                    topic.subscribe(words) { $0 }
+                    group.join(words)
+                    try context.system.registry.register(side, words)
+                }
+            }
+        }
+        topic.subscribe(actor.mapping(String.self) { .note("outside \($0)") }) { $0 }
+        for _ in 0..<3 { actor.act { _ in throw Planned() } }
+        world.settle()
+        topic.publish("event")
+        group.broadcast("call")
+        world.system.registry.lookup("left", of: String.self)?.send("name")
+        world.settle()
+        #expect(
+            journal.entries == ["outside event", "left event", "right event", "left call", "right call", "left name"]
+        )
+        #expect(world.system.counts.failures == 3)
+        world.system.stop(actor)
+        world.settle()
+        #expect(topic.subscriberCount + group.count + world.system.registry.names.count == 0)
+        await world.shutdown()
+    }
+
+    @Test("a restarted actor can leave with a new mapping, and take no other's name", .proves("ask-14"))
+    func leaving() async throws {
+        let world = SteppedWorld()
+        let topic = Topic<String>()
+        let group = Group<String>()
+        let actor = try world.system.spawn(options: .permanent) { Puppet() }
+        actor.act { context in
+            topic.subscribe(context.myself.mapping(String.self) { .note($0) }) { $0 }
+            group.join(context.myself.mapping { .note($0) })
+            try context.system.registry.register("words", context.myself.mapping(String.self) { .note($0) })
+            throw Planned()
+        }
+        world.settle()
+        #expect([topic.subscriberCount, group.count] == [1, 1])
+        actor.act { context in
+            topic.unsubscribe(context.myself.mapping(String.self) { .note($0) })
+            group.leave(context.myself.mapping { .note($0) })
+        }
+        world.settle()
+        #expect([topic.subscriberCount, group.count] == [0, 0])
+        let other = try world.system.spawn { Puppet() }.mapping(String.self) { .note($0) }
+        #expect(throws: RegistryError.nameTaken("words")) { try world.system.registry.register("words", other) }
+        await world.shutdown()
+    }
+
     @Test("a child that takes its parent's reference gets it in each incarnation")
     func parent() async throws {
         let world = SteppedWorld()

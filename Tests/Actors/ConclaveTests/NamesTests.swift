@@ -20,7 +20,7 @@ import Testing
             RegistryError.self, Reply<Int>.self, RestartBackoff.self, RestartIntensity.self, RestartType.self,
             SendError.self, Shutdown.self, SpawnError.self, SpawnOptions.self, StashFull.self, SupervisionError.self,
             SupervisionStrategy.self, Supervisor.self, SystemEvent.self, SystemSnapshot.self, Topic<Int>.self,
-            LogLine.self, TrapIsolation.self, WorkerPool<Int, Int>.self,
+            LogLine.self, OnFailure.self, StartTimeout.self, TrapIsolation.self, WorkerPool<Int, Int>.self,
         ]
         #expect(Set(types.map { "\($0)" }).count == types.count)
     }

@@ -96,13 +96,104 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("a message beyond the stash's limit fails the actor, and only it is lost", .proves("timer-5"))
+    @Test("a send beyond the stash's limit is a dead letter, and the actor continues", .proves("timer-5"))
     func bounded() async throws {
         let (world, journal, actor) = try gate(.permanent, limit: 2)
-        for word in ["1", "2", "3"] { actor.send(.word(word)) }
+        for number in 1...100 { actor.send(.word("\(number)")) }
         actor.send(.open)
         world.settle()
-        #expect(journal.entries == ["failed(\(StashFull(limit: 2)))", "1", "2"])
+        #expect(journal.entries == ["1", "2"])
+        #expect(world.system.deadLetterCount == 98)
+        #expect(world.system.counts.failures == 0)
+        await world.shutdown()
+    }
+
+    @Test("an ask beyond the stash's limit fails with mailboxFull", .proves("timer-5", "ask-8"))
+    func refusedAsk() async throws {
+        struct Plain: Behavior {
+            func receive(_ reply: consuming Reply<Int>, _ context: borrowing Context<Reply<Int>>) throws {
+                try context.stash(reply, limit: 0)
+            }
+        }
+        struct Awaiting: AsyncBehavior {
+            func receive(_ reply: consuming Reply<Int>, _ context: borrowing Context<Reply<Int>>) async throws {
+                await Task.yield()
+                try context.stash(reply, limit: 0)
+            }
+        }
+        let system = ActorSystem("stash")
+        for actor in [try system.spawn { Plain() }, try system.spawn { Awaiting() }] {
+            for _ in 0..<2 {
+                #expect(await askFailure { try await actor.ask(timeout: .seconds(45)) { $0 } } == "mailboxFull")
+            }
+        }
+        await system.shutdown()
+    }
+
+    @Test("a handler can catch StashFull, and fails by one that is not its own", .proves("timer-5"))
+    func caught() async throws {
+        let world = SteppedWorld()
+        let journal = Journal<String>()
+        let errors = Journal<StashFull>()
+        try world.system.spawn { Puppet() }.act { context in
+            do throws(StashFull) { try context.stash(.note("excess"), limit: 0) } catch { errors.note(error) }
+        }
+        world.settle()
+        #expect(errors.entries == [StashFull(limit: 0)])
+        #expect(world.system.deadLetterCount == 0)
+        try world.system.spawn { Puppet(stopping: { reason, _ in journal.note("\(reason)") }) }.act { _ in
+            throw errors.entries[0]
+        }
+        world.settle()
+        #expect(journal.entries == ["failed(\(StashFull(limit: 0)))"])
+        await world.shutdown()
+    }
+
+    @Test("unstash releases only what is stashed at the call", .proves("timer-5"), arguments: [false, true])
+    func stashedLater(singly: Bool) async throws {
+        let world = SteppedWorld()
+        let journal = Journal<String>()
+        let actor = try world.system.spawn { Puppet(journal) }
+        actor.act { context in
+            for word in ["1", "2"] { try context.stash(.note(word), limit: 2) }
+            if singly { for _ in 0..<3 { context.unstashFirst() } } else { context.unstash() }
+            try context.stash(.note("3"), limit: 2)
+        }
+        actor.send(.note("-"))
+        actor.act { $0.unstash() }
+        world.settle()
+        #expect(journal.entries == ["1", "2", "-", "3"])
+        await world.shutdown()
+    }
+
+    @Test("a restart keeps the order of released and stashed messages", .proves("timer-6"))
+    func restartAfterRelease() async throws {
+        let world = SteppedWorld()
+        let journal = Journal<String>()
+        try world.system.spawn(options: .permanent) { Puppet(journal) }.act { context in
+            for message in [Puppet.Message.note("1"), .act { _ in throw Planned() }, .note("2")] {
+                try context.stash(message)
+            }
+            context.unstash()
+            try context.stash(.note("3"))
+        }
+        world.settle()
+        #expect(journal.entries == ["1", "2", "3"])
+        await world.shutdown()
+    }
+
+    @Test("clearStash returns the stashed messages, which are not received again", .proves("timer-5"))
+    func clear() async throws {
+        let world = SteppedWorld()
+        let journal = Journal<String>()
+        try world.system.spawn { Puppet(journal) }.act { context in
+            for word in ["1", "2"] { try context.stash(.note(word)) }
+            for case .note(let word) in context.clearStash() { journal.note("cleared \(word)") }
+            try context.stash(.note("3"), limit: 1)
+            context.unstash()
+        }
+        world.settle()
+        #expect(journal.entries == ["cleared 1", "cleared 2", "3"])
         await world.shutdown()
     }
 

@@ -42,6 +42,15 @@ struct OrderedEntries<Entry> {
         return removed
     }
 
+    /// Returns the entry that follows `position`, or else the first, and moves `position` to it. Begin with 0.
+    func next(after position: inout UInt64) -> Entry? {
+        guard let last = chunks.last?.last else { return nil }
+        let (chunk, offset) = find(position < last.number ? position + 1 : 0)
+        position = chunks[chunk][offset].number
+        return chunks[chunk][offset].entry
+    }
+
+    /// The place of the first entry whose number is at least `number`.
     private func find(_ number: UInt64) -> (chunk: Int, offset: Int) {
         let chunk = partitionPoint(below: chunks.count) { chunks[$0][chunks[$0].count - 1].number >= number }
         return (chunk, partitionPoint(below: chunks[chunk].count) { chunks[chunk][$0].number >= number })

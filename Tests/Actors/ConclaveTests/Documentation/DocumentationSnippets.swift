@@ -144,6 +144,18 @@ enum SupervisionArticle {
             }
         }
         #expect(database.path == "/database")
+        let byError = SpawnOptions(restart: .permanent) { error in
+            switch error {
+            case is DecodingError: .resume
+            case is CancellationError: .stop
+            default: .restart
+            }
+        }
+        let importer = try system.spawn("importer", options: byError) { Account() }
+        #expect(try await importer.ask { .balance($0) } == 0)
+        var punctual = SpawnOptions.transient
+        punctual.startTimeout = .seconds(10)
+        try system.spawn(options: punctual) { Account() }
         let patient = SpawnOptions(restart: .permanent, backoff: RestartBackoff(.milliseconds(100), upTo: .seconds(10)))
         let link = try system.spawn("link", options: patient) { Account() }
         #expect(try await link.ask { .balance($0) } == 0)

@@ -220,16 +220,30 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("an actor receives messages sent before an exit that it does not trap", .proves("mail-2"))
+    @Test("an actor receives the messages sent before a linked actor's shutdown", .proves("mail-2"))
     func orderWithoutTrap() async throws {
         let pair = try Pair()
         let a = pair.a
-        pair.b.act { _ in
+        pair.b.act { context in
             a.send(.note("first"))
-            throw Planned()
+            context.myself.stop()
         }
         pair.world.settle()
-        #expect(pair.journal.entries == ["b failed(Planned())", "first", "a failed(Planned())"])
+        #expect(pair.journal.entries == ["b shutdown", "first", "a shutdown"])
+        await pair.world.shutdown()
+    }
+
+    @Test("a linked actor's failure overtakes the backlog", .proves("link-6", "mail-3"), arguments: [false, true])
+    func overtakes(isKilled: Bool) async throws {
+        let pair = try Pair()
+        let a = pair.a
+        pair.b.act { context in
+            for _ in 0..<100 { a.send(.note("backlog")) }
+            if isKilled { context.myself.kill() } else { throw Planned() }
+        }
+        pair.world.settle()
+        #expect(pair.journal.entries == (isKilled ? [] : ["b failed(Planned())", "a failed(Planned())"]))
+        #expect(pair.world.system.deadLetterCount == 100)
         await pair.world.shutdown()
     }
 

@@ -26,7 +26,8 @@ public struct Agent<State: Sendable>: Sendable {
     ///   - system: the agent is a child of its root.
     ///   - name: unique among the root's children.
     ///   - options: if the restart type is not `temporary`, an action that throws in mode `fail` fails the actor. Its
-    ///     supervisor restarts it with `state`, and it keeps its queued actions.
+    ///     supervisor restarts it with `state`, and it keeps its queued actions. `OnFailure.resume` also restarts it.
+    ///     To keep the state, use the mode `continue`.
     ///   - mode: what happens after an action that throws.
     /// - Throws: `SpawnError`.
     @inlinable
@@ -38,7 +39,7 @@ public struct Agent<State: Sendable>: Sendable {
         onError mode: AgentErrorMode<State> = .fail
     ) throws {
         let recipe = AgentRecipe(state, mode, restart: options.restart, AgentLoop())
-        self.init(try system.spawn(name, options: options, recipe.behavior), recipe, system)
+        self.init(try system.spawn(name, options: options.forAgent, recipe.behavior), recipe, system)
     }
 
     @usableFromInline
@@ -60,7 +61,17 @@ extension Context {
         onError mode: AgentErrorMode<State> = .fail
     ) throws -> Agent<State> {
         let recipe = AgentRecipe(state, mode, restart: options.restart, AgentLoop())
-        return Agent(try spawn(name, options: options, recipe.behavior), recipe, system)
+        return Agent(try spawn(name, options: options.forAgent, recipe.behavior), recipe, system)
+    }
+}
+
+extension SpawnOptions {
+    /// An agent that has thrown cannot continue, because it waits for a restart.
+    @usableFromInline var forAgent: SpawnOptions {
+        guard let onFailure else { return self }
+        var options = self
+        options.onFailure = { onFailure($0) == .stop ? .stop : .restart }
+        return options
     }
 }
 

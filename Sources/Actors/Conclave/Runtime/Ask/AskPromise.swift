@@ -86,6 +86,18 @@ class AskPromise: TimerEntry, @unchecked Sendable {
         if !isPending { notice.fire() }
     }
 
+    /// Settles the ask without an outcome. Returns false if it was already settled.
+    final func cancel() -> Bool {
+        guard settle() != nil else { return false }
+        fireFailureNotice()
+        return true
+    }
+
+    private final func fireFailureNotice() {
+        atomicMemoryFence(ordering: .sequentiallyConsistent)  // see `onFailure`
+        failureNotice.load()?.fire()
+    }
+
     private final func settle(with outcome: AskOutcome) -> Bool {
         // A stack overflow between `settle` and `conclude` would leave the asker suspended forever.
         conclave_enter_section()
@@ -93,8 +105,7 @@ class AskPromise: TimerEntry, @unchecked Sendable {
         guard let isAwaited = settle() else { return false }
         if case .failure(let error) = outcome {
             SimulatedEffect.note(.askFailed(error, ask: ObjectIdentifier(self), ActorInfo(asked)))
-            atomicMemoryFence(ordering: .sequentiallyConsistent)  // see `onFailure`
-            failureNotice.load()?.fire()
+            fireFailureNotice()
         }
         self.outcome = outcome
         conclude(isAwaited: isAwaited)
@@ -125,8 +136,9 @@ class AskPromise: TimerEntry, @unchecked Sendable {
         asked.addOrWait(request)
     }
 
-    /// Called when the ask has ended. Destroys the request if it still waits for room.
-    final func withdrawRequest() { if let request { asked.withdraw(request) } }
+    /// Called when the ask has ended. Destroys the request and returns true if it still waits for room.
+    @discardableResult
+    final func withdrawRequest() -> Bool { request.map(asked.withdraw) ?? false }
 
     /// The time until the timeout; zero once the ask is settled.
     final var remainingTime: Duration {

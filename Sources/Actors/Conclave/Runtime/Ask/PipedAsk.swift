@@ -1,11 +1,10 @@
-internal import Synchronization
-
 /// An ask by an actor. The reply becomes a message to that actor.
 ///
 /// Not generic, because looking up generic metadata would take a third of an ask's time.
 @usableFromInline
 final class PipedAsk: AskPromise, @unchecked Sendable {
-    // SAFETY: only the asking actor uses `isWithdrawn`, and only `deinit` changes `write`. The rest is constant.
+    // SAFETY: only the asking actor uses the links of its list. `write` changes only in `deinit`, and in a `withdraw`
+    // after which there is no answer. The rest is constant.
 
     /// Takes the value out of the outcome, and writes the asker's message. Without a destination, destroys the value.
     @usableFromInline typealias Writer = (AskOutcome, _ destination: UnsafeMutableRawPointer?) -> Void
@@ -16,7 +15,10 @@ final class PipedAsk: AskPromise, @unchecked Sendable {
     /// The asker receives no message before the answer, which therefore travels as system mail.
     private let holdsMailbox: Bool
     @exclusivity(unchecked) private var write: Writer?
-    @exclusivity(unchecked) private var isWithdrawn = false
+    /// Whether the asker still wants the result.
+    @exclusivity(unchecked) private var isListed = false
+    @exclusivity(unchecked) private var newer: Unmanaged<PipedAsk>?
+    @exclusivity(unchecked) private var older: Unmanaged<PipedAsk>?
     /// The asker's, for the handler of the reply.
     private let baggage: Baggage?
 
@@ -26,13 +28,17 @@ final class PipedAsk: AskPromise, @unchecked Sendable {
         asker = incarnation.pointee.cell
         holdsMailbox = holds
         self.write = write
-        self.incarnation = incarnation.call { cell in
-            if holds { cell.beginHold() }
-            return cell.life.incarnation
-        }
-        if self.incarnation != nil { asker.lane?.pendingAsks.add(1, ordering: .relaxed) }
+        self.incarnation = incarnation.call { $0.life.incarnation }
         baggage = asker.packBaggage()
         super.init(asking: asked)
+        allowWaiting()
+        incarnation.call { cell in
+            // The result of an ask in `stopping` is never received. Such an ask is a last request, and must not be
+            // cancelled as soon as it is sent.
+            if cell.life.phase == .ending { return }
+            if holds { cell.beginHold() }
+            cell.require().asks.insert(self)
+        }
     }
 
     /// Avoids recursive release, because the closure may own the token of another ask.
@@ -45,8 +51,8 @@ final class PipedAsk: AskPromise, @unchecked Sendable {
             fail(.selfCall)
             return false
         }
-        allowWaiting()
         startTimer(timeout)
+        if !isPending { cancelTimer() }  // the handler was abandoned meanwhile
         return true
     }
 
@@ -57,13 +63,61 @@ final class PipedAsk: AskPromise, @unchecked Sendable {
         if holdsMailbox { asker.header.post(.answer(answer, incarnation: incarnation)) } else { asker.deliver(answer) }
     }
 
-    func withdraw() {
-        isWithdrawn = true
-        guard settle() != nil else { return }
-        if incarnation != nil { asker.lane?.pendingAsks.subtract(1, ordering: .relaxed) }
-        if holdsMailbox, incarnation == asker.life.incarnation, asker.isHoldingMailbox { asker.require().holds -= 1 }
+    func isAsked(by cell: ActorCell) -> Bool { asker === cell }
+
+    /// Ends the ask, so that the asker receives no result. The caller has the asker's scheduling right.
+    ///
+    /// - Parameter isChosen: the actor has called `cancel`. Otherwise a request that waits for room is a dead letter.
+    func withdraw(isChosen: Bool) {
+        let wasListed = unlist()
+        guard cancel() else { return }
+        if holdsMailbox, wasListed { asker.require().holds -= 1 }
         cancelTimer()
-        withdrawRequest()
+        if withdrawRequest(), !isChosen { asked.publishDeadLetter(sender: nil, .mailboxFull(.suspendSender)) }
+        // Avoids recursive release, as in `deinit`.
+        ThreadState.current.release(write as Any) { write = nil }
+    }
+
+    /// Returns false if the ask was not in the asker's list.
+    private func unlist() -> Bool {
+        guard isListed else { return false }
+        let relations = asker.require()
+        relations.asks.remove(self)
+        if holdsMailbox, let left = relations.answersBeforeStop {
+            relations.answersBeforeStop = left - 1
+            asker.incarnation.pointee.needsAttention = true
+        }
+        return true
+    }
+
+    /// The asks of one incarnation, which it retains. They are linked to each other, so that no change allocates.
+    struct List {
+        // SAFETY: `insert` retains an ask, and `remove` releases it.
+        private var first: Unmanaged<PipedAsk>?
+        /// How many of the asks hold the mailbox.
+        private(set) var holdingCount = 0
+
+        var isEmpty: Bool { first == nil }
+        var newest: PipedAsk? { first?.takeUnretainedValue() }
+
+        fileprivate mutating func insert(_ ask: PipedAsk) {
+            ask.isListed = true
+            ask.older = exchange(&first, with: .passRetained(ask))
+            ask.older?._withUnsafeGuaranteedRef { [first] in $0.newer = first }
+            if ask.holdsMailbox { holdingCount += 1 }
+        }
+
+        fileprivate mutating func remove(_ ask: PipedAsk) {
+            ask.isListed = false
+            ask.older?._withUnsafeGuaranteedRef { $0.newer = ask.newer }
+            if let newer = ask.newer {
+                newer._withUnsafeGuaranteedRef { $0.older = ask.older }
+            } else {
+                first = ask.older
+            }
+            if ask.holdsMailbox { holdingCount -= 1 }
+            Unmanaged.passUnretained(ask).release()
+        }
     }
 
     /// Owns the timer, and the outcome until the asker receives it.
@@ -80,29 +134,9 @@ final class PipedAsk: AskPromise, @unchecked Sendable {
         override var baggage: Baggage? { ask.baggage }
 
         override func makeMessage(at destination: UnsafeMutableRawPointer) -> Bool {
-            ask.asker.lane?.pendingAsks.subtract(1, ordering: .relaxed)
-            guard !ask.isWithdrawn, ask.incarnation == ask.asker.life.incarnation, let write = ask.write,
-                let outcome = ask.outcome.take()
-            else { return false }
+            guard ask.unlist(), let write = ask.write, let outcome = ask.outcome.take() else { return false }
             write(outcome, destination)
             return true
         }
-    }
-}
-
-extension ActorCell {
-    var isHoldingMailbox: Bool { relations?.holds ?? 0 > 0 }
-
-    fileprivate func beginHold() {
-        require().holds += 1
-        incarnation.pointee.needsAttention = true
-    }
-
-    /// Takes the answer to an ask that holds the mailbox. A late one is not received. It only ends its ask's counts.
-    func receive(_ answer: Signal, askedBy asking: UInt32) {
-        guard asking == life.incarnation, isHoldingMailbox else { return deliver(answer) }
-        let relations = require()
-        relations.holds -= 1
-        relations.heldAnswers.append(answer.makeNode(ThreadState.current))
     }
 }

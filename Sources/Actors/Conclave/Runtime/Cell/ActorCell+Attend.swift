@@ -3,11 +3,13 @@
 extension ActorCell {
     /// Ends the incarnation after the current handler. A failure takes precedence over a stop.
     func requestEnd(_ reason: ExitReason) {
-        // Not a failure: the runtime has cancelled the handler.
-        if case .failed(let error) = reason, error is CancellationError, life.phase == .ending { return }
+        if case .failed(let error) = reason, isOwnCancellation(error) { return }
         life.requestEnd(reason)
         incarnation.pointee.needsAttention = true
     }
+
+    /// Whether the error is no failure, because the runtime has cancelled the handler.
+    func isOwnCancellation(_ error: any Error) -> Bool { error is CancellationError && life.phase == .ending }
 
     /// A handler dropped the token of an ask. The asker's error depends on whether the handler fails.
     func noteDropped(_ ask: AskPromise) {
@@ -16,7 +18,9 @@ extension ActorCell {
     }
 
     /// Fails asks whose tokens were dropped. Called when the handler returns, and before it awaits or blocks.
-    func failDroppedAsks() {
+    ///
+    /// - Parameter usual: their error if the incarnation continues.
+    func failDroppedAsks(with usual: AskError = .unanswered) {
         guard let relations, !relations.droppedAsks.isEmpty else { return }
         let failure: AskError =
             if let exitReason = exitReason {
@@ -24,7 +28,7 @@ extension ActorCell {
             } else if let endReason = life.endReason {
                 life.willRestart(after: endReason) ? .restarted(by: endReason) : .stopped(by: endReason)
             } else {
-                .unanswered
+                usual
             }
         for ask in exchange(&relations.droppedAsks, with: []) { ask.fail(failure) }
     }
@@ -46,11 +50,16 @@ extension ActorCell {
             if isHandlerOver { continue }  // `started` of a restart needs attention
             switch life.phase {
             case .starting:
-                if !startIfAllowed(), header.park() { return .isDone }
+                if !startIfAllowed(), parkForSystemMail() { return .isDone }
                 if incarnation.pointee.isAbandoned { return .isAbandoned }
             case .running:
                 // System mail resumes a suspended handler, or ends a hold. Yield to other actors even if mail waits.
-                if incarnation.pointee.isAwaiting || isHoldingMailbox { return header.park() ? .isDone : .goesOn }
+                if isWaitingInHandler {
+                    watchWait()
+                    return parkForSystemMail() ? .isDone : .goesOn
+                }
+                guard returnToMailbox() else { continue }
+                relations?.waitWatch?.end()
                 restoreAnswers()
                 // A handler's task ends here. To queue the actor only to find its mailbox empty would wake a worker.
                 let isIdle =
@@ -60,15 +69,16 @@ extension ActorCell {
                 let isAlone = isLastChildGone  // also stops children while a handler awaits
                 if incarnation.pointee.isAwaiting {
                     // A stop waits for the handler, which it has cancelled. A kill does not.
-                    guard case .killed = life.endReason else { return header.park() ? .isDone : .goesOn }
+                    guard case .killed = life.endReason else { return parkForSystemMail() ? .isDone : .goesOn }
                     abandonTask()
                     return .isDone
                 }
-                if isAlone { endIncarnation() } else if header.park() { return .isDone }
+                if isAlone { endIncarnation() } else if parkForSystemMail() { return .isDone }
                 if incarnation.pointee.isAbandoned { return .isAbandoned }
             case .suspended:
-                if header.park() { return .isDone }
+                if parkForSystemMail() { return .isDone }
             case .terminated:
+                guard returnToMailbox() else { continue }
                 // Access `isGone` before the drain releases the scheduling right. After the drain, another thread may
                 // already be handling a late order from the parent.
                 let (wasGone, byItself) = (isGone, !life.isFinal)
@@ -119,23 +129,25 @@ extension ActorCell {
         incarnation.pointee.needsAttention = false
         if let relations {
             failDroppedAsks()
-            if relations.unstashes { restoreStash() }
+            restoreUnstashed()
             restoreSentAhead()
+            if let left = relations.answersBeforeStop, left <= 0 { life.requestEnd(.shutdown) }
         }
         if life.mustEnd { beginEnding() }
     }
 
     func handle(_ mail: SystemMail) {
         switch mail {
-        case .stop: take(life.receiveExit(.shutdown))
+        case .stop: take(finishesHold ? .finishHold : life.receiveExit(.shutdown))
         case .kill: take(life.receiveExit(.killed))
-        case .end(let order): take(life.receiveOrder(order), deadline: order.deadline)
+        case .end(let order): take(life.receiveOrder(order, finishesHold: finishesHold), deadline: order.deadline)
         case .endTimeOver(let entry): if relations?.endTimer === entry { take(life.receiveTimeout()) }
         case .watch(let watch):
             if exitReason != nil { watch.deliverDown(.noProcess) } else { require().add(watch) }
         case .unwatch(let watch): relations?.remove(watch)
         case .link(let link): accept(link)
         case .unlink(let link): relations?.removeLinks(to: link.other(than: self)) { $0 === link }
+        case .linkFailed(let link, let reason): endWithFailedPartner(of: link, reason)
         case .childEnded(let child, let notBefore):
             supervise(child) { $0.childEnded(child.number, notBefore: notBefore, now: $1, children: $2) }
         case .childStopped(let child): supervise(child) { $0.childStopped(child.number, now: $1, children: $2) }
@@ -146,6 +158,7 @@ extension ActorCell {
             supervise(nil) { $0.childGone(child.asEnded(byItself), byItself: byItself, now: $1, children: $2) }
         case .restart(let notBefore, let isAnswered): restart(notBefore: notBefore, isAnswered: isAnswered)
         case .backoffOver(let entry): if relations?.restartTimer === entry { restartIncarnation() }
+        case .checkWait: relations?.waitWatch?.check()
         case .mailboxOverflowed: failOverOverflow()
         case .inspect(let inquiry): answer(inquiry)
         case .locate(let report): report((lane == nil ? header.pointee.head : lane?.oldest)?.address ?? 0)
@@ -164,6 +177,10 @@ extension ActorCell {
             startEndTimer(deadline)
         case .finishMail:
             sendEndOfMail(isFinal: true)
+            if let deadline { setEndTimer(deadline) }
+        case .finishHold:
+            let relations = require()
+            relations.answersBeforeStop = relations.answersBeforeStop ?? relations.asks.holdingCount
             if let deadline { setEndTimer(deadline) }
         case .killChildren: killChildren()
         case .limitTime: startEndTimer(deadline)

@@ -40,7 +40,9 @@ extension ActorCell {
     }
 
     /// Whether a group restart includes this actor even after it has exited normally.
-    private var isStartedWithItsGroup: Bool { restart == .transient || (restart == .permanent && life.isIgnored) }
+    private var isStartedWithItsGroup: Bool {
+        !life.isRestartRefused && (restart == .transient || (restart == .permanent && life.isIgnored))
+    }
 
     /// What a group restart needs to start this actor again.
     var asEndedChild: EndedChild? {
@@ -49,6 +51,8 @@ extension ActorCell {
         options.onRestart = onRestart
         options.onStop = onStop
         options.stopsAfterMail = stopsAfterMail
+        options.startTimeout = startTimeout
+        options.onFailure = onFailure
         options.runsOn = header.pointee.runsOnOwnThread ? .ownThread : .workers
         options.standby = header.pointee.standby
         options.borrowsTaskThreads = borrowsTaskThreads.load(ordering: .relaxed)  // relaxed: see `canBorrowThread`

@@ -34,7 +34,7 @@ extension ActorCell {
             return true
         }
         switch mail {
-        case .stop, .kill, .unwatch, .unlink, .mailboxOverflowed, .endBatch, .answer: break
+        case .stop, .kill, .unwatch, .unlink, .linkFailed, .mailboxOverflowed, .endBatch, .answer, .checkWait: break
         case .watch(let watch): watch.deliverDown(.noProcess)
         case .link(let link): accept(link)
         case .end, .endTimeOver, .childEnded, .childStopped, .childStarted, .childGone, .restart, .backoffOver,

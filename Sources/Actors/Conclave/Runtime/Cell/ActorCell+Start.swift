@@ -23,11 +23,12 @@ extension ActorCell {
                 defer { thread.pointee.starting = frame.pointee.outer }
                 thread.pointee.firstStart = make
                 try start()
+                if let timeout = relations?.startLimit?.missed, !incarnation.pointee.isAwaiting { throw timeout }
             }
-        } catch is AbandonedStart {
+        } catch let abandoned as AbandonedStart {
             _ = incarnation.finishIfAbandoned()
             frame.end(thread)
-            throw SpawnError.parentStopping
+            throw abandoned.timeout ?? SpawnError.parentStopping
         } catch {
             life.beginEnding(.failed(error), isFinal: true)
             // Release the name now, so that the caller can reuse it while the children are still stopping.
@@ -44,7 +45,9 @@ extension ActorCell {
         // An actor that stopped itself in `started` ends here, without being scheduled or waiting for its parent.
         if incarnation.pointee.needsAttention {
             guard attendInPassing() else { return }
-            if life.phase == .terminated { return header.schedule(thread) }
+            // Relaxed: this thread has the scheduling right.
+            let failedToPark = takesOnlySystemMail.load(ordering: .relaxed)
+            if life.phase == .terminated || failedToPark { return header.schedule(thread) }
         }
         let first = header.pointee.head.unsafelyUnwrapped
         let isIdle = !incarnation.pointee.needsAttention && header.becomeIdle(after: first)
@@ -87,12 +90,18 @@ extension ActorCell {
         isPlain.store(false, ordering: .relaxed)
         if let backoff = relations?.backoff { backoff.noteStart(at: system.timers.now) }
         incarnation.pointee.owesBatchEnd = false
+        let limit = limitStart()
         var failure: (any Error)?
         thread.enterCode()
-        do { try header.pointee.runtime.startBehavior(RunnableCell(incarnation)) } catch { failure = error }
+        do {
+            try header.pointee.runtime.startBehavior(RunnableCell(incarnation))
+        } catch {
+            failure = error
+            incarnation.decide(on: error)
+        }
         thread.leaveCode()
         incarnation.pointee.hasBehavior = failure == nil
-        if incarnation.pointee.isAbandoned { throw AbandonedStart() }
+        if incarnation.pointee.isAbandoned { throw AbandonedStart(timeout: limit?.missed) }
         if let failure {
             startIsOver()
             throw failure
@@ -113,6 +122,8 @@ extension ActorCell {
     }
 
     func startIsOver() {
+        relations?.startLimit?.end()
+        incarnation.resumeIdleTimer()
         lane?.keeper?.noteHandlerEnd()
         isStarting.store(false, ordering: .relaxed)
         let watchesSenders = owningSystem._withUnsafeGuaranteedRef { $0.onOutsider != nil }
@@ -122,7 +133,7 @@ extension ActorCell {
 
     func restart(notBefore: UInt64, isAnswered: Bool) {
         guard life.phase == .suspended else { return }
-        isStartAnswered = isAnswered
+        require().isStartAnswered = isAnswered
         let now = system.timers.now
         guard notBefore > now else { return restartIncarnation() }
         let entry = TimerCallback { entry in self.header.post(.backoffOver(entry)) }
@@ -153,7 +164,7 @@ extension ActorCell {
             relations.restartCount += 1
             system.counters.withLock { $0.restarts += 1 }
             publish(.actorRestarted(path: path, restarts: relations.restartCount))
-            if isStartAnswered { parent?.header.post(.childStarted(self)) }
+            if relations.isStartAnswered { parent?.header.post(.childStarted(self)) }
         } catch is AbandonedStart {
             // Another thread runs this actor now.
         } catch {
@@ -163,4 +174,7 @@ extension ActorCell {
 }
 
 /// Thrown when a start returns after it was abandoned.
-struct AbandonedStart: Error {}
+struct AbandonedStart: Error {
+    /// Set if the start has missed its own time limit.
+    let timeout: StartTimeout?
+}

@@ -11,11 +11,14 @@ extension ActorCell {
     }
 
     private func sendWhenRoomHere(_ message: Transferred<NodePointer>) async throws {
-        if ThreadState.current.isDiscarding { return send(message.value) }
+        if ThreadState.current.isDiscarding {
+            send(message.value)
+            throw CancellationError()
+        }
         guard lane != nil else {
-            if sendBeforeEndOfMail(message.value) { return }
-            refuse(message.value, .ended(.shutdown))
-            throw SendError.ended(.shutdown)
+            guard let reason = sendBeforeEndOfMail(message.value) else { return }
+            refuse(message.value, .ended(reason))
+            throw SendError.ended(reason)
         }
         let waiter = RoomWaiter(message.value)
         try await withTaskCancellationHandler {

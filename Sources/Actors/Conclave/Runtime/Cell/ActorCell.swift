@@ -41,8 +41,8 @@ final class ActorCell: @unchecked Sendable {
     @exclusivity(unchecked) var life: Lifecycle { didSet { header.pointee.isReceiving = life.phase == .running } }
     /// The parent's child table holds this actor's name.
     @exclusivity(unchecked) var ownsName = false
-    /// The parent waits for `childStarted` after the next start.
-    @exclusivity(unchecked) var isStartAnswered = false
+    /// Set while the actor takes only system mail, which then needs no node in the mailbox: see `post`.
+    let takesOnlySystemMail = Atomic<Bool>(false)
     /// The parent has been notified that it need not wait for this actor any longer.
     @exclusivity(unchecked) var isGone = false
     /// The signals of `sendEndOfMail` behind which mail is lost, until the incarnation that reaches one is over.
@@ -64,7 +64,7 @@ final class ActorCell: @unchecked Sendable {
     @exclusivity(unchecked) var relations: CellRelations?
     /// `relations.children`, so that snapshots and other threads can use it without retaining it.
     let sharedChildren = Atomic<Unmanaged<ChildTable>?>(nil)
-    /// The name and the options for stopping, if any was given.
+    /// The name and the rare options, if any was given.
     private let particulars: Particulars?
     /// The deadline that the mail taken from the system lane has set.
     @exclusivity(unchecked) var codeDeadline = CodeDeadline()
@@ -96,8 +96,8 @@ final class ActorCell: @unchecked Sendable {
             standby == .none && system._withUnsafeGuaranteedRef { $0.lendsTaskThreads(to: options) }
         )
         let stopsAsUsual = options.shutdown == nil && options.onStop == .cancelHandler && !options.stopsAfterMail
-        particulars =
-            name == nil && stopsAsUsual ? nil : Particulars(name: name, options, proxy: proxy, mapping: mapping)
+        let isUsual = stopsAsUsual && options.startTimeout == nil && options.onFailure == nil
+        particulars = name == nil && isUsual ? nil : Particulars(name: name, options, proxy: proxy, mapping: mapping)
         let incarnation: IncarnationPointer
         (header, incarnation) = ActorMemory(for: runtime).makeActor(thread)
         // A hollow node keeps the mailbox from being idle: the spawner holds the scheduling right during the start.
@@ -174,6 +174,10 @@ final class ActorCell: @unchecked Sendable {
     var onStop: OnStop { particulars?.onStop ?? .cancelHandler }
 
     var stopsAfterMail: Bool { particulars?.stopsAfterMail ?? false }
+
+    var startTimeout: Duration? { particulars?.startTimeout }
+
+    var onFailure: (@Sendable (any Error) -> OnFailure)? { particulars?.onFailure }
 
     /// How the parent stops this actor.
     var shutdown: Shutdown {

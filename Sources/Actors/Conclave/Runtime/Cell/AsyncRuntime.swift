@@ -105,6 +105,7 @@ extension AsyncBehavior {
     ) -> AsyncStep<Message> {
         let thread = ThreadState.current
         thread.leaveCode()
+        incarnation.resumeIdleTimer()
         incarnation.pointee.awaitCount &+= 1
         let header = incarnation.pointee.header
         while true {
@@ -120,15 +121,18 @@ extension AsyncBehavior {
             } else if node.pointee.kind == .hollow || isBatchOver(received, &nextClockCheck, thread) {
                 if !incarnation.pointee.owesBatchEnd { return .finish }
                 incarnation.pointee.owesBatchEnd = false
+                incarnation.pauseIdleTimer()
                 thread.enterCode()
                 return .endBatch
             } else {
                 incarnation.pointee.owesBatchEnd = true
                 if let message = takeMessage(node, header, thread, &baggage, probe) {
+                    incarnation.pauseIdleTimer()
                     thread.enterCode()
                     return .receive(message)
                 }
                 if header.takeLastBatchEnd() {
+                    incarnation.pauseIdleTimer()
                     thread.enterCode()
                     return .endBatch
                 }

@@ -149,7 +149,9 @@ extension Behavior {
                 } else {
                     incarnation.noteActivity(&batch.messages)
                     header.pointee.head = batch.node
-                    if try receiveOther(batch.node, behavior, context, probe) { batch.messages += 1 }
+                    var messages = 0
+                    defer { batch.messages += messages }
+                    try receiveOther(batch.node, behavior, context, probe, counting: &messages)
                 }
             } catch {
                 probe.didReceive(header, error: error)
@@ -229,9 +231,11 @@ extension Behavior {
         _ context: borrowing Context<Message>,
         _ thread: ThreadPointer
     ) {
+        context.incarnation.pauseIdleTimer()
         thread.enterCode()
         do { try behavior.pointee.batchEnded(context) } catch { context.incarnation.noteFailure(error) }
         thread.leaveCode()
+        context.incarnation.resumeIdleTimer()
     }
 
     /// Spins until a sender that exchanged the tail links its node. Returns false if the sender seems preempted.
@@ -244,30 +248,30 @@ extension Behavior {
         return false
     }
 
-    /// Receives a signal, or the next message or signal that waits behind a doorbell. Returns true if it was a message.
+    /// Receives a signal, or the next message or signal that waits behind a doorbell.
     @inlinable @inline(never)
     static func receiveOther(
         _ node: NodePointer,
         _ behavior: UnsafeMutablePointer<Self>,
         _ context: borrowing Context<Message>,
-        _ probe: BatchProbe
-    ) throws -> Bool {
+        _ probe: BatchProbe,
+        counting messages: inout Int
+    ) throws {
         let (header, thread) = (context.header, ThreadState.current)
         let isBehindDoorbell = node.pointee.kind == .doorbell
-        guard let node = isBehindDoorbell ? header.takeWaiting(behind: node) : node else { return false }
+        guard let node = isBehindDoorbell ? header.takeWaiting(behind: node) : node else { return }
         guard node.pointee.kind == .message else {
             let signal = node.takeSignal()
             if isBehindDoorbell { NodePool.free(node, thread) }
-            try receiveSignal(signal, behavior, context, probe)
-            return false
+            return try receiveSignal(signal, behavior, context, probe)
         }
+        messages += 1
         let (mark, baggage) = (probe.mark(of: node, MessageLayout<Message>.markOffset), probe.baggage(of: node))
         var message: Message? = node.payload.assumingMemoryBound(to: Message.self).move()
         NodePool.free(node, thread)
         try probe.handle(header, mark: mark) {
             try behavior.pointee.receive(message.take().unsafelyUnwrapped, context, with: baggage)
         }
-        return true
     }
 
     @inlinable @inline(never)
@@ -278,15 +282,17 @@ extension Behavior {
         _ probe: BatchProbe
     ) throws {
         if signal.isCode {
-            return try probe.handle(context.header) { try signal.run(on: behavior, context.incarnation) }
-        }
-        if case var message = signal.takeMessage(Message.self), message != nil {
+            context.incarnation.pauseIdleTimer()
+            try probe.handle(context.header) { try signal.run(on: behavior, context.incarnation) }
+        } else if case var message = signal.takeMessage(Message.self), message != nil {
+            context.incarnation.pauseIdleTimer()
             try probe.handle(context.header) {
                 try behavior.pointee.receive(message.take().unsafelyUnwrapped, context, with: signal.baggage)
             }
         } else if context.header.takeLastBatchEnd() {
             endBatch(behavior, context, ThreadState.current)
         }
+        context.incarnation.resumeIdleTimer()
     }
 }
 

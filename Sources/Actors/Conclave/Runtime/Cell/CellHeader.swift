@@ -52,9 +52,11 @@ struct CellHeader: ~Copyable {
         sequence(first: head.unsafelyUnwrapped) { NodePointer(bitPattern: $0.pointee.next.load(ordering: .acquiring)) }
     }
 
-    /// Makes further messages dead letters. Relaxed: only holders of the scheduling right depend on these values.
+    /// Makes further messages dead letters.
     func markTerminated() {
-        isTerminated.store(true, ordering: .relaxed)
+        // Releasing: a thread that sees the flag also sees the exit reason.
+        isTerminated.store(true, ordering: .releasing)
+        // Relaxed: only holders of the scheduling right depend on the value.
         workersID.store(0, ordering: .relaxed)
     }
 

@@ -12,7 +12,11 @@ final class CellRelations {
     /// Starts the next incarnation of this actor when its backoff is over.
     var restartTimer: TimerEntry?
     var backoff: BackoffHistory?
+    /// See `SpawnOptions.startTimeout`.
+    var startLimit: StartLimit?
     var restartCount = 0
+    /// The parent waits for `childStarted` after the next start.
+    var isStartAnswered = false
     /// This incarnation's links, keyed by the other actor. Two actors that link simultaneously have two links.
     var links = OrderedEntries<[Link]>()
     /// Turns exit signals into messages, if this incarnation traps them.
@@ -25,18 +29,26 @@ final class CellRelations {
     var monitoring = WaitingLine<ActorWatch>()
     /// Timers of the current incarnation that will still fire.
     var timers = WaitingLine<MessageTimer>()
+    /// Those of `timers` that have a name.
+    var namedTimers: [String: MessageTimer] = [:]
     /// Names reserved in `started`. They become visible when it returns.
     var reservedNames: [String] = []
     var idleTimer: IdleTimer?
     /// This incarnation's background work that has not delivered its result yet.
     var work = WaitingLine<MessageWork>()
     @exclusivity(unchecked) var stash = NodeChain()
-    /// The stashed messages are to be received again.
-    var unstashes = false
+    /// Messages that have left the stash, and are to be received next.
+    @exclusivity(unchecked) var unstashed = NodeChain()
+    /// This incarnation's asks whose results it has not received.
+    @exclusivity(unchecked) var asks = PipedAsk.List()
     /// The open asks that hold the mailbox, and the answers that wait for the last of them.
     @exclusivity(unchecked) var holds = 0
     @exclusivity(unchecked) var heldAnswers = NodeChain()
-    /// What `started` has sent to its own actor, and signals of `unstashFirst`. Held until the running code returns.
+    /// Set if the actor was told to stop during a hold: how many answers it must still receive first.
+    @exclusivity(unchecked) var answersBeforeStop: Int?
+    /// Nil until the actor first awaits or holds its mailbox.
+    @exclusivity(unchecked) var waitWatch: WaitWatch?
+    /// What `started` has sent to its own actor. Held until the running code returns.
     @exclusivity(unchecked) var sentAhead = NodeChain()
     /// Asks whose tokens the current handler has dropped without an answer.
     @exclusivity(unchecked) var droppedAsks: [AskPromise] = []
@@ -62,18 +74,22 @@ final class CellRelations {
     func clearTimers(_ service: TimerService) {
         if let timer = endTimer.take() { service.cancel(timer) }
         if let timer = restartTimer.take() { service.cancel(timer) }
+        startLimit.take()?.end()
+        waitWatch.take()?.end()
     }
 
-    /// Whether timers, background work or stashed messages are pending.
-    var isBusy: Bool { !timers.isEmpty || !work.isEmpty || !stash.isEmpty }
+    /// Whether timers, background work, asks or stashed messages are pending.
+    var isBusy: Bool { !timers.isEmpty || !work.isEmpty || !asks.isEmpty || !stash.isEmpty || !unstashed.isEmpty }
 
     func endActivities() {
         idleTimer?.cancel()
         while let timer = timers.popFirst() { timer.cancel() }
         while let job = work.popFirst() { job.cancel() }
         while let watch = monitoring.popFirst() { watch.cancel() }
+        while let ask = asks.newest { ask.withdraw(isChosen: false) }
         exitTrap = nil
         holds = 0
+        answersBeforeStop = nil
     }
 
     func add(_ watch: Watch) {
@@ -125,6 +141,8 @@ final class Particulars: Sendable {
     let shutdown: Shutdown?
     let onStop: OnStop
     let stopsAfterMail: Bool
+    let startTimeout: Duration?
+    let onFailure: (@Sendable (any Error) -> OnFailure)?
     let proxy: Proxy?
     let mapping: Mapping?
 
@@ -135,5 +153,7 @@ final class Particulars: Sendable {
         shutdown = options.shutdown
         onStop = options.onStop
         stopsAfterMail = options.stopsAfterMail
+        startTimeout = options.startTimeout
+        onFailure = options.onFailure
     }
 }

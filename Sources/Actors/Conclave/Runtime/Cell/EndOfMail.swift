@@ -31,23 +31,23 @@ extension ActorCell {
         }
     }
 
-    /// Adds a message to an unbounded mailbox. Returns false if it would follow the end of the mail. The caller then
-    /// keeps the node.
+    /// Adds a message to an unbounded mailbox. Returns the reason if the actor has ended, or if the message would
+    /// follow the end of the mail. The caller then keeps the node.
     ///
     /// Never inlined: the task may resume on another thread, and the compiler must not reuse the old thread's state.
     @inline(never)
-    func sendBeforeEndOfMail(_ node: NodePointer) -> Bool {
-        if sendAheadIfStarting(node) { return true }
-        // Acquiring: the end of the mail was counted before the actor ended.
-        if hasEnded.load(ordering: .acquiring), !isMailEnding {
-            send(node)
-            return true
-        }
+    func sendBeforeEndOfMail(_ node: NodePointer) -> ExitReason? {
+        if sendAheadIfStarting(node) { return nil }
         let thread = ThreadState.current
         noteSender(thread)
-        guard let wasIdle = system.endOfMailLock.withLock({ isMailEnding ? nil : link(node) }) else { return false }
+        // Acquiring: see `markTerminated`.
+        if header.pointee.isTerminated.load(ordering: .acquiring) {
+            noteLateMailOfParent()
+            return exitReason ?? .noProcess
+        }
+        guard let wasIdle = system.endOfMailLock.withLock({ isMailEnding ? nil : link(node) }) else { return .shutdown }
         if wasIdle { header.wake(thread) }
-        return true
+        return nil
     }
 }
 

@@ -120,6 +120,7 @@ extension UnsafeMutablePointer where Pointee == Incarnation {
     /// Never inlined: the task may have resumed on another thread.
     @inline(never)
     private func endHook(_ hook: Hook, _ failure: (any Error)?) {
+        if hook == .started, let failure { decide(on: failure) }
         ThreadState.current.outsideOfCode {
             endHandler()
             switch (hook, failure) {

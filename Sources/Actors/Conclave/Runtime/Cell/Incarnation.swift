@@ -13,7 +13,7 @@ struct Incarnation: ~Copyable {
     var abandoned: AbandonedCode?
     /// The messages received so far. Updated at the end of each batch.
     @usableFromInline var messageCount = 0
-    /// Changes whenever an asynchronous handler or hook starts.
+    /// Changes whenever an asynchronous handler, an asynchronous hook or a hold begins.
     @usableFromInline var awaitCount = 0
     /// The actor has continued without this incarnation. Read it only outside of the actor's code.
     @usableFromInline var isAbandoned = false
@@ -63,14 +63,6 @@ extension UnsafeMutablePointer where Pointee == Incarnation {
     /// Ends the incarnation normally after the current handler.
     @usableFromInline
     func requestNormalEnd() { call { $0.requestEnd(.normal) } }
-
-    /// The actor's code threw an error. The incarnation fails after this message.
-    @usableFromInline @inline(never)
-    func noteFailure(_ error: any Error) {
-        ThreadState.current.leaveCode()
-        ThreadState.current.noteHandlerEnd()
-        call { $0.requestEnd(.failed(error)) }
-    }
 
     /// Marks the start of a hook. If another actor is spawning this one, a trap in the hook fails both.
     func enterHook(_ thread: ThreadPointer) {

@@ -20,6 +20,8 @@ struct Lifecycle {
         case beginEnding
         /// Keep running until the messages that wait now are received, and apply the order's deadline.
         case finishMail
+        /// Keep running until the answers that hold the mailbox are received, and apply the order's deadline.
+        case finishHold
         /// Already ending: stop waiting for the children.
         case killChildren
         /// Already ending: apply the order's deadline.
@@ -33,6 +35,8 @@ struct Lifecycle {
     /// When the parent restarts the actor. The root of a system has no parent and is temporary.
     let restart: RestartType
     private(set) var phase = Phase.starting
+    /// `SpawnOptions.onFailure` has chosen `stop`.
+    private(set) var isRestartRefused = false
     /// The number of the incarnation, from 1. Failed starts count too.
     private(set) var incarnation: UInt32 = 1
     /// Why the incarnation or actor is ending. Nil until then.
@@ -49,7 +53,7 @@ struct Lifecycle {
 
     /// Whether another incarnation follows one that ends for `reason`.
     func willRestart(after reason: ExitReason) -> Bool {
-        if isFinal { return false }
+        if isFinal || isRestartRefused { return false }
         return isEndOrdered ? restart != .temporary : restartsByType(after: reason)
     }
 
@@ -82,6 +86,8 @@ struct Lifecycle {
         if endReason == nil || !reason.isNormal { endReason = reason }
     }
 
+    mutating func refuseRestart() { isRestartRefused = true }
+
     /// Pass nil for `reason` to keep the one that a handler set.
     mutating func beginEnding(_ reason: ExitReason? = nil, isFinal: Bool = false) {
         if let reason { endReason = reason }
@@ -104,7 +110,8 @@ struct Lifecycle {
         }
     }
 
-    mutating func receiveOrder(_ order: EndOrder) -> Step {
+    /// - Parameter finishesHold: an ask holds the mailbox, and the actor's handlers may finish before a stop.
+    mutating func receiveOrder(_ order: EndOrder, finishesHold: Bool = false) -> Step {
         let wasOrdered = isEndOrdered
         if order.isFinal { isFinal = true }
         isEndOrdered = true
@@ -112,6 +119,7 @@ struct Lifecycle {
         switch phase {
         case .starting where finishesMail, .running where finishesMail:
             return wasOrdered ? .nothing : .finishMail
+        case .running where finishesHold && !order.kills: return .finishHold
         case .starting, .running: return receiveExit(order.reason)
         case .ending: return order.kills ? receiveExit(.killed) : .limitTime
         case .suspended: return order.isFinal ? .terminate(endReason ?? order.reason) : .confirm
@@ -119,7 +127,7 @@ struct Lifecycle {
         }
     }
 
-    /// Handles the shutdown timeout. A running actor has one only while it finishes its mail.
+    /// Handles the shutdown timeout. A running actor has one only while it finishes its mail or a hold.
     mutating func receiveTimeout() -> Step { phase == .running || phase == .ending ? receiveExit(.killed) : .nothing }
 
     mutating func suspend() { phase = .suspended }

@@ -15,6 +15,8 @@ enum SystemMail {
     case unwatch(Watch)
     case link(Link)
     case unlink(Link)
+    /// The other actor of the link has failed. Its exit also follows in the mailbox, for an actor that traps it.
+    case linkFailed(Link, ExitReason)
     /// A child exited on its own and is suspended until this actor decides. Its backoff ends at `notBefore`.
     case childEnded(ActorCell, notBefore: UInt64)
     /// A child's incarnation ended on this actor's order. The child is suspended.
@@ -26,6 +28,8 @@ enum SystemMail {
     /// The parent's decision about a suspended actor: start a new incarnation, but not before `notBefore`.
     case restart(notBefore: UInt64, isAnswered: Bool)
     case backoffOver(TimerEntry)
+    /// The timer of the actor's `WaitWatch` has fired.
+    case checkWait
     /// A request for this actor's part of a snapshot.
     case inspect(Inquiry)
     /// See `ActorHandle.reportMailPosition`.
@@ -132,12 +136,14 @@ extension UnsafeMutablePointer where Pointee == CellHeader {
         }
         let thread = ThreadState.current
         if newest == CellHeader.parked { return schedule(thread) }
+        // Sequentially consistent: see `returnToMailbox`.
+        if pointee.cell.takesOnlySystemMail.load(ordering: .sequentiallyConsistent) { return }
         let wake = NodePool.allocate(0, thread)
         wake.pointee.kind = .hollow
         pointee.cell.enqueue(wake, thread)
     }
 
-    /// Relaxed: only a hint. If this load misses mail, the actor still runs again, because `post` also enqueues a node.
+    /// Relaxed: only a hint. If this load misses mail, the actor cannot park or become idle without handling it.
     var hasSystemMail: Bool { CellHeader.firstMessage(pointee.systemLane.load(ordering: .relaxed)) != 0 }
 
     /// The mail in the system lane, newest first, without removing it. The caller has the scheduling right.
@@ -167,5 +173,23 @@ extension UnsafeMutablePointer where Pointee == CellHeader {
         // Acquiring: see `post`.
         hasSystemMail
             ? CellHeader.read(pointee.systemLane.exchange(0, ordering: .acquiring), isTaken: true).reversed() : []
+    }
+}
+
+extension ActorCell {
+    /// Like `park`. Until `returnToMailbox`, system mail puts no node into the mailbox, where nodes would pile up.
+    func parkForSystemMail() -> Bool {
+        // Relaxed: a sender that reads the old value only adds a needless node.
+        takesOnlySystemMail.store(true, ordering: .relaxed)
+        return header.park()
+    }
+
+    /// Called before the actor may become idle. Returns false if it must first handle system mail.
+    func returnToMailbox() -> Bool {
+        // Relaxed: only holders of the scheduling right change the flag.
+        guard takesOnlySystemMail.load(ordering: .relaxed) else { return true }
+        // Sequentially consistent: either a sender sees the cleared flag and adds a node, or this thread sees its mail.
+        takesOnlySystemMail.store(false, ordering: .sequentiallyConsistent)
+        return header.pointee.systemLane.load(ordering: .sequentiallyConsistent) == 0
     }
 }

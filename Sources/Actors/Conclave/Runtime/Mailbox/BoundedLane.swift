@@ -12,9 +12,6 @@ final class BoundedLane: @unchecked Sendable {
     private var wasMessageTaken = false
     private var isPaused = false
     let overflow: Mailbox.Overflow
-    /// The number of this actor's asks whose results are outstanding. Relaxed: only the actor's code accesses the
-    /// count.
-    let pendingAsks = Atomic<Int>(0)
     /// See `ActorHandle.issueRoomTickets`. Relaxed: set before the actor's reference is passed on.
     let issuesTickets = Atomic(false)
     let capacity: Int
@@ -145,8 +142,8 @@ final class BoundedLane: @unchecked Sendable {
     /// Whether a handler has received a message from here.
     var hasDelivered: Bool { lock.withLock { wasMessageTaken } }
 
-    /// Whether nothing waits here and the actor expects no reply.
-    var isQuiet: Bool { counts.waiting == 0 && pendingAsks.load(ordering: .relaxed) == 0 }
+    /// Whether nothing waits here.
+    var isQuiet: Bool { counts.waiting == 0 }
 
     /// The number of queued messages and signals, and of overflows so far.
     var counts: (waiting: Int, overflows: Int) { lock.withLock { (queue.count, queue.overflowCount) } }

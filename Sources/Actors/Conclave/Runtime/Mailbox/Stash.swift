@@ -1,5 +1,3 @@
-internal import Synchronization
-
 extension Context {
     /// Puts a message aside, to be received again after `unstash`.
     ///
@@ -8,12 +6,14 @@ extension Context {
     /// - Parameters:
     ///   - message: a message that this actor has received, or any other that it takes.
     ///   - limit: the maximum number of stashed messages, including this one.
-    /// - Throws: `StashFull`. The message is then lost.
+    /// - Throws: `StashFull`. If the handler does not catch it, the actor refuses the message and continues with its
+    ///   state: the message counts as a dead letter, and an ask that it carried fails with `AskError.mailboxFull`.
     public func stash(_ message: consuming Message, limit: Int = 1000) throws(StashFull) {
-        guard stashCount < limit else { throw StashFull(limit: limit) }
+        guard stashCount < limit else { throw StashFull(limit: limit, owner: cell) }
         var message: Message? = message
         call { cell in
-            let (message, thread) = (message.take().unsafelyUnwrapped, ThreadState.current)
+            let message = message.take().unsafelyUnwrapped
+            let thread = ThreadState.current
             let envelope = Envelope(baggage: cell.packBaggage(), cause: thread.pointee.cause)
             let node =
                 cell.header.pointee.isInstrumented || !envelope.isEmpty
@@ -23,16 +23,39 @@ extension Context {
         }
     }
 
-    /// Receives all stashed messages next, in the order they were stashed, before any other message.
-    public func unstash() { call { $0.unstash() } }
-
-    /// Receives the oldest stashed message next, if there is one, and keeps the others. Takes constant time.
-    public func unstashFirst() {
+    /// Empties the stash. The actor receives these messages next, in the order they were stashed.
+    ///
+    /// Messages that are stashed after the call stay in the stash.
+    public func unstash() {
         call { cell in
             guard let relations = cell.relations, !relations.stash.isEmpty else { return }
-            relations.sentAhead.append(UnstashSignal<Message>(cell).makeNode(ThreadState.current))
+            relations.unstashed.append(emptying: &relations.stash)
             incarnation.pointee.needsAttention = true
         }
+    }
+
+    /// Like `unstash`, for the oldest stashed message, if there is one. Takes constant time.
+    public func unstashFirst() {
+        call { cell in
+            guard let relations = cell.relations, let node = relations.stash.popFirst() else { return }
+            relations.unstashed.append(node)
+            incarnation.pointee.needsAttention = true
+        }
+    }
+
+    /// Empties the stash and returns its messages, oldest first. The actor does not receive them again.
+    ///
+    /// If you drop a message with a `Reply`, its ask fails with `AskError.unanswered`.
+    @discardableResult
+    public func clearStash() -> [Message] {
+        var messages: [Message] = []
+        call { cell in
+            while let node = cell.relations?.stash.popFirst() {
+                messages.append(node.payload.assumingMemoryBound(to: Message.self).move())
+                NodePool.free(node, ThreadState.current)
+            }
+        }
+        return messages
     }
 
     /// The number of stashed messages.
@@ -41,11 +64,31 @@ extension Context {
 
 /// The stash was full.
 public struct StashFull: Error, Hashable {
+    /// The actor whose stash was full. Errors that differ only in this are equal.
+    private struct Owner: Hashable {
+        /// Not retained, because the actor may keep the error as its exit reason.
+        let cell: ObjectIdentifier?
+        /// Tells apart two actors that have had the same address.
+        let number: ChildNumber?
+
+        static func == (a: Self, b: Self) -> Bool { true }
+        func hash(into hasher: inout Hasher) {}
+    }
+
     /// The maximum number of stashed messages.
     public let limit: Int
+    private let owner: Owner
 
     /// For tests of code that handles this error.
-    public init(limit: Int) { self.limit = limit }
+    public init(limit: Int) { self.init(limit: limit, owner: nil) }
+
+    fileprivate init(limit: Int, owner: ActorCell?) {
+        self.limit = limit
+        self.owner = Owner(cell: owner.map(ObjectIdentifier.init), number: owner?.number)
+    }
+
+    /// False for an error that another actor has replied with.
+    func isFrom(_ cell: ActorCell) -> Bool { owner.cell == ObjectIdentifier(cell) && owner.number == cell.number }
 }
 
 extension StashFull: CustomStringConvertible {
@@ -53,88 +96,53 @@ extension StashFull: CustomStringConvertible {
     public var description: String { "the stash already holds \(limit) messages, its maximum" }
 }
 
-/// Becomes the oldest stashed message. That message stays in the stash until then, so a restart keeps the order.
-private final class UnstashSignal<Message>: Signal {
+/// Becomes the oldest unstashed message, if there is one.
+private final class UnstashSignal: Signal {
     private let cell: ActorCell
-    private let incarnation: UInt32
     private var packed: Baggage?
 
-    init(_ cell: ActorCell) { (self.cell, incarnation) = (cell, cell.life.incarnation) }
+    init(_ cell: ActorCell) { self.cell = cell }
 
     override var baggage: Baggage? { packed }
 
     override func makeMessage(at destination: UnsafeMutableRawPointer) -> Bool {
-        guard incarnation == cell.life.incarnation, let node = cell.relations?.stash.popFirst() else { return false }
+        guard let relations = cell.relations, let node = relations.unstashed.popFirst() else { return false }
+        if !relations.unstashed.isEmpty { cell.incarnation.pointee.needsAttention = true }
+        var messages = 1
+        cell.incarnation.noteActivity(&messages)
         if node.pointee.hasEnvelope { packed = node.openEnvelope() }
-        destination.initializeMemory(as: Message.self, to: node.payload.assumingMemoryBound(to: Message.self).move())
+        cell.header.pointee.runtime.moveMessage(in: node, to: destination)
         NodePool.free(node, ThreadState.current)
         return true
     }
 }
 
-struct NodeChain {
-    private var first: NodePointer?
-    private var last: NodePointer?
-    /// Messages, excluding signals.
-    private(set) var count = 0
-
-    // Relaxed: only the chain's owner follows these links, under the scheduling right or a lock.
-
-    var isEmpty: Bool { first == nil }
-
-    mutating func append(_ node: NodePointer) {
-        if let last { last.pointee.next.store(node.address, ordering: .relaxed) } else { first = node }
-        last = node
-        if node.pointee.kind == .message { count += 1 }
-    }
-
-    mutating func popFirst() -> NodePointer? {
-        guard let node = first else { return nil }
-        (first, last) = node == last ? (nil, nil) : (.at(node.pointee.next.load(ordering: .relaxed)), last)
-        if node.pointee.kind == .message { count -= 1 }
-        return node
-    }
-
-    /// Puts all nodes in front of `next`. Returns the first node of the joint list.
-    fileprivate mutating func prepend(to next: NodePointer) -> NodePointer {
-        defer { self = NodeChain() }
-        last?.pointee.next.store(next.address, ordering: .relaxed)
-        return first ?? next
+extension BehaviorRuntime {
+    fileprivate static func moveMessage(in node: NodePointer, to destination: UnsafeMutableRawPointer) {
+        destination.initializeMemory(as: Message.self, to: node.payload.assumingMemoryBound(to: Message.self).move())
     }
 }
 
 extension ActorCell {
-    /// Takes effect after the current message, because the mailbox loop still uses the mailbox.
-    fileprivate func unstash() {
-        guard relations?.stash.isEmpty == false else { return }
-        require().unstashes = true
-        incarnation.pointee.needsAttention = true
+    /// Lets the actor receive the unstashed messages next. Called after a handler, with the scheduling right.
+    ///
+    /// If other messages stay in the stash, the unstashed ones wait outside the mailbox until their turn. A restart
+    /// then puts both kinds back in the order in which they were stashed.
+    func restoreUnstashed() {
+        guard let relations, !relations.unstashed.isEmpty else { return }
+        if relations.stash.isEmpty { putInFront(&relations.unstashed) } else { putInFront(UnstashSignal(self)) }
     }
 
-    /// Puts stashed messages in front of the mailbox. Called outside the mailbox loop, with the scheduling right.
+    /// Puts all stashed messages in front of the mailbox, at the end of an incarnation.
     func restoreStash() {
         guard let relations else { return }
-        relations.unstashes = false
         putInFront(&relations.stash)
+        putInFront(&relations.unstashed)
     }
 
-    /// Queues a self-send from `started` ahead of other messages. Returns false if these sends already fill the
-    /// mailbox. All later ones, including signals, then go to the mailbox too, and so stay in order.
-    func sendAhead(_ node: NodePointer) -> Bool {
-        let relations = require()
-        if let lane, relations.sentAhead.count >= lane.capacity { return false }
-        relations.sentAhead.append(node)
-        incarnation.pointee.needsAttention = true
-        return true
-    }
-
-    /// Like `restoreStash`, for the answers to asks that held the mailbox.
-    func restoreAnswers() { if let relations { putInFront(&relations.heldAnswers) } }
-
-    /// Like `restoreStash`, for `CellRelations.sentAhead`.
-    func restoreSentAhead() { if let relations { putInFront(&relations.sentAhead) } }
-
-    private func putInFront(_ chain: inout NodeChain) {
-        header.pointee.head = chain.prepend(to: header.pointee.head.unsafelyUnwrapped)
+    /// The handler has thrown the `StashFull` of this actor.
+    func refuseExcessOfStash() {
+        failDroppedAsks(with: .mailboxFull)
+        publishDeadLetter(sender: nil, .mailboxFull(.rejectNewest))
     }
 }

@@ -7,7 +7,9 @@ extension ActorCell {
         let state: ActorSnapshot.State
         switch life.phase {
         // Relaxed: the caller has the scheduling right.
-        case .starting, .running: state = isStarting.load(ordering: .relaxed) ? .starting : .receiving
+        case .starting where isStarting.load(ordering: .relaxed), .running where isStarting.load(ordering: .relaxed):
+            state = .starting
+        case .starting, .running: state = isWaitingInHandler ? .handling : .receiving
         case .ending: state = .ending
         case .suspended: state = .suspended
         case .terminated: return inquiry.answer(.ended)
@@ -20,17 +22,21 @@ extension ActorCell {
             monitoring: relations?.monitoring.all.map(\.target.path) ?? [],
             links: relations?.links.all.compactMap { $0.first(where: \.isActive)?.other(than: self).path } ?? [],
             messageCount: incarnation.pointee.messageCount,
-            awaitedHandler: incarnation.pointee.isAwaiting ? incarnation.pointee.awaitCount : nil
+            awaitedHandler: isWaitingInHandler ? incarnation.pointee.awaitCount : nil
         )
-        inquiry.answer(.alive(describe(state, details: details)))
+        let current = state == .handling ? currentMessage(age: relations?.waitWatch?.age ?? 0) : nil
+        inquiry.answer(.alive(describe(state, current: current, details: details)))
     }
 
     /// Describes an actor that did not answer in time. Reads only constants and what is atomic or has its own lock.
     func describeFromOutside(isRunning: Bool, since age: UInt64) -> ActorSnapshot {
         if isStarting.load(ordering: .relaxed) { return describe(.starting) }
         guard isRunning else { return describe(.waitingForWorker) }
-        let age = Duration.nanoseconds(Int64(clamping: age))
-        return describe(.handling, current: .init(type: header.pointee.runtime.messageType, age: age))
+        return describe(.handling, current: currentMessage(age: age))
+    }
+
+    private func currentMessage(age: UInt64) -> ActorSnapshot.CurrentMessage {
+        .init(type: header.pointee.runtime.messageType, age: .nanoseconds(Int64(clamping: age)))
     }
 
     /// Only the holder of the scheduling right has `details`, and may walk the mailbox.
@@ -45,7 +51,7 @@ extension ActorCell {
             messageType: header.pointee.runtime.messageType,
             state: state,
             current: current,
-            mailboxDepth: lane?.counts.waiting ?? (details == nil ? nil : countMailbox()),
+            mailboxDepth: details == nil ? lane?.counts.waiting : countWaitingMail(),
             mailboxCapacity: lane?.capacity == .max ? nil : lane?.capacity,
             overflowCount: lane?.counts.overflows ?? 0,
             details: details,
@@ -54,8 +60,9 @@ extension ActorCell {
         )
     }
 
-    /// Walks the mailbox to count its messages, so that sending and receiving need not update a counter.
-    private func countMailbox() -> Int {
+    /// Walks an unbounded mailbox, so that sending and receiving need not update a counter.
+    func countWaitingMail() -> Int {
+        if let lane { return lane.counts.waiting }
         let waiting = header.pointee.nodes.lazy.filter { $0.pointee.kind != .hollow }
         return waiting.prefix(ActorSnapshot.countLimit).count { _ in true }
     }

@@ -21,11 +21,14 @@ final class Link: @unchecked Sendable {
     func end() -> Bool { !isOver.exchange(true, ordering: .relaxed) }
     var isActive: Bool { !isOver.load(ordering: .relaxed) }
 
-    /// Notifies `receiver` that the other end has ended, after everything that the other end sent.
+    /// Notifies `receiver` that the other end has ended.
+    ///
+    /// The exit follows everything that the other end sent. A failure that the receiver does not trap overtakes it.
     func deliverExit(_ reason: ExitReason, to receiver: ActorCell) {
         if let proxy = receiver.proxy {
             return proxy.outlet.exit(LinkHandle(self, at: receiver), of: ActorHandle(other(than: receiver)), reason)
         }
+        if !reason.isNormal { receiver.header.post(.linkFailed(self, reason)) }
         receiver.deliver { self.receiveExit(reason, by: receiver, at: $0) }
     }
 
@@ -33,10 +36,7 @@ final class Link: @unchecked Sendable {
         -> Bool
     {
         let other = other(than: receiver)
-        // Ignored if this end has unlinked, or if the link belonged to an earlier incarnation.
-        guard let relations = receiver.relations,
-            relations.links[ObjectIdentifier(other)]?.contains(where: { $0 === self }) == true
-        else { return false }
+        guard receiver.has(self), let relations = receiver.relations else { return false }
         // Keeps an active link to the other actor's next incarnation.
         relations.removeLinks(to: other) { !$0.isActive }
         if let trap = relations.exitTrap {
@@ -65,9 +65,12 @@ public struct Exit: Sendable {
 extension Context {
     /// Links this actor and `other`, so that when one ends, the other ends with the same reason.
     ///
-    /// An actor that traps exits receives a message instead. The reason `normal` does not end the other. Two actors
-    /// have at most one link. The exit comes after everything that the other actor sent. A link is between
-    /// incarnations, so a restart counts as an end. If `other` had already ended, the exit has the reason `noProcess`.
+    /// A failure or a kill ends the other actor ahead of its waiting messages, whatever its options. The reason
+    /// `shutdown` ends it after the messages that wait by then, and `normal` does not end it. An actor that traps exits
+    /// receives a message instead, after everything that the other actor sent.
+    ///
+    /// Two actors have at most one link. A link is between incarnations, so a restart counts as an end. If `other` had
+    /// already ended, that counts as a failure with the reason `noProcess`.
     public func link<Other>(_ other: ActorRef<Other>) {
         call { cell in
             let other = other.cell.resolved
@@ -101,6 +104,18 @@ extension Context {
 }
 
 extension ActorCell {
+    /// False if this actor has unlinked, or if the link belonged to an earlier incarnation.
+    fileprivate func has(_ link: Link) -> Bool {
+        relations?.links[ObjectIdentifier(link.other(than: self))]?.contains { $0 === link } == true
+    }
+
+    /// Ends this incarnation ahead of its waiting messages, unless it traps exits.
+    func endWithFailedPartner(of link: Link, _ reason: ExitReason) {
+        guard life.phase == .running, relations?.exitTrap == nil, has(link) else { return }
+        life.requestEnd(reason)
+        beginEnding()
+    }
+
     func accept(_ link: Link) {
         if exitReason != nil {
             if link.end() { link.deliverExit(.noProcess, to: link.other(than: self)) }

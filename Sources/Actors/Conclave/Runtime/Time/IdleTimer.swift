@@ -1,7 +1,8 @@
 extension Context {
     /// Sends this actor a message once it has been idle for `delay`, restarting the wait with each new message.
     ///
-    /// Only messages sent to the actor count, not timers, replies, DOWNs or this message. A second call replaces the
+    /// Only messages sent to the actor restart the wait, not timers, replies, DOWNs or this message. The actor is not
+    /// idle while a handler or hook runs or awaits, or while an ask holds its mailbox. A second call replaces the
     /// first. The timeout ends with the incarnation.
     public func receiveTimeout(after delay: Duration, send message: @escaping () -> Message) {
         call { cell in
@@ -10,6 +11,7 @@ extension Context {
             cell.require().idleTimer = timer
             incarnation.pointee.notesActivity = true
             timer.noteActivity()
+            timer.pause()
         }
     }
 
@@ -24,6 +26,8 @@ final class IdleTimer: TimerEntry, @unchecked Sendable {
     private let delay: UInt64
     private var write: MessageWriter<Void>?
     private var idleAt: UInt64 = 0
+    /// When the actor became busy; nil while it is idle.
+    private var pausedAt: UInt64?
     /// Whether the timer is in the heap, or its signal in the mailbox.
     private var isArmed = false
 
@@ -38,8 +42,18 @@ final class IdleTimer: TimerEntry, @unchecked Sendable {
     override func fire() { target.deliver(receive) }
 
     func noteActivity() {
-        idleAt = target.system.timers.now.addingWithoutOverflow(delay)
+        let now = target.now
+        idleAt = now.addingWithoutOverflow(delay)
+        pausedAt = target.isInHold ? now : nil
         if !exchange(&isArmed, with: true) { target.system.timers.add(self, deadline: idleAt) }
+    }
+
+    func pause() { if pausedAt == nil { pausedAt = target.now } }
+
+    /// Extends the wait by the time for which the actor was busy, unless a hold keeps it busy.
+    func resume() {
+        guard !target.isInHold, let start = pausedAt.take() else { return }
+        idleAt = idleAt.addingWithoutOverflow(target.now - start)
     }
 
     /// Requires that this is the actor's current timer.
@@ -51,6 +65,7 @@ final class IdleTimer: TimerEntry, @unchecked Sendable {
 
     private func receive(at destination: UnsafeMutableRawPointer) -> Bool {
         guard target.relations?.idleTimer === self, let write else { return false }
+        resume()
         guard target.system.timers.now >= idleAt else {
             target.system.timers.add(self, deadline: idleAt)
             return false
@@ -72,4 +87,18 @@ extension IncarnationPointer {
 
     @usableFromInline @inline(never)
     func tellIdleTimer() { pointee.cell.relations?.idleTimer?.noteActivity() }
+
+    /// Called before code that may not restart the idle timer's wait, and whose time is not idle time.
+    @inlinable @inline(__always)
+    func pauseIdleTimer() { if pointee.notesActivity { tellIdleTimer(isBusy: true) } }
+
+    /// Called after such code has returned.
+    @inlinable @inline(__always)
+    func resumeIdleTimer() { if pointee.notesActivity { tellIdleTimer(isBusy: false) } }
+
+    @usableFromInline @inline(never)
+    func tellIdleTimer(isBusy: Bool) {
+        guard let timer = pointee.cell.relations?.idleTimer else { return }
+        if isBusy { timer.pause() } else { timer.resume() }
+    }
 }

@@ -1,0 +1,43 @@
+/// The mapped references in a topic or a group, indexed so that a restarted actor's mappings replace its earlier ones.
+///
+/// Its owner guards it.
+struct MappedMembers {
+    /// The mappings retain both actors, so their identifiers are not reused.
+    private struct Origin: Hashable {
+        let original: ObjectIdentifier
+        let maker: ObjectIdentifier
+    }
+
+    /// By the incarnation that made them. Invariant: no dictionary or list is empty.
+    private var members: [Origin: [UInt32: OrderedEntries<ActorCell>]] = [:]
+
+    /// Nil unless an actor has made the reference with `mapping`.
+    private static func place(of cell: ActorCell) -> (origin: Origin, incarnation: UInt32)? {
+        guard let mapping = cell.mapping, let maker = mapping.maker else { return nil }
+        let origin = Origin(original: ObjectIdentifier(mapping.original), maker: ObjectIdentifier(maker.cell))
+        return (origin, maker.incarnation)
+    }
+
+    /// Adds a member. Removes and returns those that it replaces.
+    mutating func add(_ cell: ActorCell) -> [ActorCell] {
+        guard let (origin, incarnation) = Self.place(of: cell) else { return [] }
+        let replaced = removeOlder(than: cell)
+        _ = members[origin, default: [:]][incarnation, default: OrderedEntries()].set(cell, for: ObjectIdentifier(cell))
+        return replaced
+    }
+
+    mutating func remove(_ cell: ActorCell) {
+        guard let (origin, incarnation) = Self.place(of: cell) else { return }
+        _ = members[origin]?[incarnation]?.remove(ObjectIdentifier(cell))
+        if members[origin]?[incarnation]?.count == 0 { members[origin]?[incarnation] = nil }
+        if members[origin]?.isEmpty == true { members[origin] = nil }
+    }
+
+    /// Removes and returns the mappings of the same actor from earlier incarnations of the same maker, oldest first.
+    mutating func removeOlder(than cell: ActorCell) -> [ActorCell] {
+        guard let (origin, incarnation) = Self.place(of: cell), let made = members[origin] else { return [] }
+        let older = made.filter { $0.key < incarnation }.sorted { $0.key < $1.key }.flatMap { $0.value.all }
+        for cell in older { remove(cell) }
+        return older
+    }
+}

@@ -1,0 +1,80 @@
+/// Measures how long a handler awaits or an ask holds the mailbox, and warns if messages wait for it.
+///
+/// The watchdog does the same for a handler that keeps its thread.
+final class WaitWatch: TimerEntry, @unchecked Sendable {
+    // SAFETY: the actor's scheduling right guards the variables. `fire` uses none of them.
+
+    /// Nanoseconds until the first check. Later checks come at twice the age of the wait, at most five minutes apart.
+    private static var patience: UInt64 { 10_000_000_000 }
+    private static var longestInterval: UInt64 { 300_000_000_000 }
+
+    private let cell: ActorCell
+    /// The `Incarnation.awaitCount` of the latest wait, and when it began.
+    @exclusivity(unchecked) private var number: Int?
+    @exclusivity(unchecked) private var start: UInt64 = 0
+    @exclusivity(unchecked) private var due: UInt64 = 0
+    /// Nil unless the timer was started.
+    @exclusivity(unchecked) private var timerShard: UInt8?
+
+    fileprivate init(_ cell: ActorCell) { self.cell = cell }
+
+    /// Nanoseconds since the current handler began to wait.
+    var age: UInt64 { number == cell.incarnation.pointee.awaitCount ? cell.now - start : 0 }
+
+    fileprivate func noteWait() {
+        let current = cell.incarnation.pointee.awaitCount
+        guard number != current else { return }
+        number = current
+        start = cell.now
+        // An earlier timer will do, because its check starts another.
+        if timerShard != nil, due <= start + Self.patience { return }
+        end()
+        startTimer(deadline: start + Self.patience)
+    }
+
+    /// Called when the actor no longer waits.
+    func end() {
+        guard let shard = timerShard.take() else { return }
+        cell.owningSystem._withUnsafeGuaranteedRef { $0.timers.cancelTimeout(self, in: shard) }
+    }
+
+    override func fire() { cell.header.post(.checkWait) }
+
+    func check() {
+        end()
+        guard cell.life.phase == .running, cell.isWaitingInHandler else { return }
+        let age = age
+        guard age >= Self.patience else { return startTimer(deadline: cell.now + Self.patience - age) }
+        let waiting = cell.countWaitingMail()
+        if waiting > 0 { return warn(seconds: age / 1_000_000_000, waiting) }
+        // In virtual time, these timers alone must not keep a stalled simulation running.
+        let timers = cell.system.timers
+        guard timers.isReal || timers.all.contains(where: { !($0 is WaitWatch) }) else { return }
+        startTimer(deadline: cell.now + min(age, Self.longestInterval))
+    }
+
+    private func startTimer(deadline: UInt64) {
+        due = deadline
+        timerShard = cell.owningSystem._withUnsafeGuaranteedRef { system in
+            let shard = system.timers.shardOfCaller
+            system.timers.addTimeout(self, deadline: deadline, in: shard)
+            return shard
+        }
+    }
+
+    private func warn(seconds: UInt64, _ waiting: Int) {
+        let path = cell.path
+        let text = "\(path) has been busy with one message for \(seconds) s, and has \(waiting) in its mailbox"
+        let fields = ["actor": path, "count": "\(waiting)", "milliseconds": "\(seconds * 1000)"]
+        cell.system.logLines.publish(LogLine(.warning, text, event: "actorBusy", fields))
+    }
+}
+
+extension ActorCell {
+    /// Called before an actor that `isWaitingInHandler` is parked.
+    func watchWait() {
+        let relations = require()
+        if relations.waitWatch == nil { relations.waitWatch = WaitWatch(self) }
+        relations.waitWatch?.noteWait()
+    }
+}
