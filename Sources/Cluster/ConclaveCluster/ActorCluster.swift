@@ -76,7 +76,7 @@ public final class ActorCluster: Sendable {
     /// Adds a server to the running cluster. Start it first, with `ActorClusterOptions(joiningAs:)`.
     ///
     /// A cluster has at most nine servers. Up to five vote: the leader promotes running servers, and demotes those that
-    /// have been silent for five leases. No name and no singleton moves when a server joins.
+    /// have been silent for five leases (10 s by default). No name and no singleton moves when a server joins.
     ///
     /// - Parameters:
     ///   - server: an id that is not in use.
@@ -143,9 +143,16 @@ public final class ActorCluster: Sendable {
     /// Hands this server's singletons over at once, stops its named actors, and stops the server. A shutdown of the
     /// system does the same.
     ///
-    /// A named actor that has not ended after half a lease is killed. Messages for singletons that cannot be passed on
-    /// in time become dead letters. A shutdown ends the routers first, so call this before it if singletons send to
-    /// each other. Accepted messages for durable actors are finished first: see <doc:DurableActors>.
+    /// A named actor that has not ended after half a lease (1 s by default) is killed. Messages for singletons that
+    /// cannot be passed on in time become dead letters. A shutdown ends the routers first, so call this before it if
+    /// singletons send to each other.
+    ///
+    /// The server first waits for the messages for durable actors that it has accepted:
+    ///
+    /// - This call, or a shutdown without a time limit, gives up when no message has finished for 30 s.
+    /// - A shutdown with a time limit reserves its last two leases (4 s by default) for the rest of the stop, but at
+    ///   most a quarter of its time. So the messages get 26 s of 30 s, and 6 s of 8 s.
+    /// - Without a majority, the server gives up after one lease (2 s by default), except in `shutdownAfterMail`.
     ///
     /// The server stays a member, and rejoins when it is started again. Its ports are free when this value is released.
     /// Do not await this in a handler of a singleton or a named actor, which would wait for itself until it is killed.

@@ -53,11 +53,24 @@ public struct ActorClusterOptions: Sendable {
     public var publishedActorPort: UInt16?
     /// How long this server keeps its names and singletons without a majority: 0.5 to 120 s, and 2 s by default.
     ///
-    /// A failed server's singletons move within two leases. Raft's heartbeat is a twentieth of the lease, and a round
-    /// trip may take at most two heartbeats, or four thirds of one with more than three servers. Use the same value on
-    /// all servers.
+    /// Use the same value on all servers. These times change in proportion to it:
     ///
-    /// References to a silent server end after one and a half leases, but not before 3 s.
+    /// | what | by default |
+    /// |---|---|
+    /// | Raft's heartbeat | 100 ms |
+    /// | the longest round trip that works | 200 ms, or 133 ms with more than three servers |
+    /// | a singleton that cannot start moves | after 1 s |
+    /// | a named actor is killed in a stop, or a job stops waiting for its cancelled task | after 1 s |
+    /// | a failed server's durable actors move | within 2 s |
+    /// | a watch ends without a majority, or the log reports a long turn | after 2 s |
+    /// | references to a silent server end | after 3 s, also with a shorter lease |
+    /// | a failed server's singletons move | within 4 s |
+    /// | inbox messages wait for their failed server | up to 4 s, or 30 s after a second crash |
+    /// | `register` waits for a silent server's name | up to 6 s |
+    /// | a crashed server's jobs run again | after about 8 s, or 34 s after a second crash |
+    /// | a silent server loses its vote | after 10 s |
+    /// | the log reports a full inbox, or repeats a warning about turns or jobs | after 30 s |
+    /// | an idle durable actor is passivated | after 30 to 60 s |
     public var lease = Duration.seconds(2)
     /// The largest encoded message or reply, from 64 KiB to 256 MiB; 16 MiB by default. Use the same on all servers.
     public var messageLimitBytes: Int {
@@ -74,6 +87,10 @@ public struct ActorClusterOptions: Sendable {
     ///
     /// A retry is safe if it begins within this time of the first attempt. Each id takes memory on every server. Use
     /// the same value on all servers.
+    ///
+    /// A retry that is delayed until its id may have expired fails with `outcomeUnknown`. To allow for delays, ids stay
+    /// a tenth longer than this time, and at least 7 s longer. So a retry may be delayed by 53 s by default, and by 5 s
+    /// with the shortest retention.
     public var requestIDRetention = Duration.seconds(600)
 
     /// Observes this server's turns and jobs, for metrics and traces; nil by default.

@@ -15,9 +15,20 @@ extension ActorCluster {
     /// One key takes at most 10,000 waiting asks and 20,000 waiting sends, and further ones fail with `limit`. A caller
     /// of `sendWhenRoom` waits for its key instead.
     ///
+    /// A server limits its calls in flight, so that one slow key or kind cannot stop the others. Each call counts as
+    /// its size plus 4 KiB. Further calls wait on that server:
+    ///
+    /// | for | in flight | waiting |
+    /// |---|---|---|
+    /// | one key | 2 MB, or 500 small calls | as above, with at most 128 MiB |
+    /// | one kind | may always have 2.5 MB, or 625 small calls | 10,000 |
+    /// | all keys | about 40 MB, or 10,000 small calls | 384 MiB |
+    ///
     /// An ask throws `RemoteError` if the handler threw, and `ClusterError` if the cluster refused the turn. After
     /// `AskError.timeout` or `outcomeUnknown`, the message may have taken effect. A failed `send` is a dead letter.
-    /// An ask that has timed out before its turn has started is never started.
+    /// An ask that has timed out before its turn has started is not started later. Between two servers, it may still
+    /// start up to a second after its timeout, plus the difference of their clocks. Without this margin, unequal clocks
+    /// could expire an ask early.
     ///
     /// - Throws: `ClusterError`, with `nameTaken` if this server uses another type with the same kind.
     public func host<Actor: DurableBehavior>(_ type: Actor.Type) throws -> ActorRef<KeyedMessage<String, Actor.Message>>

@@ -15,6 +15,22 @@
 /// The encoded value is the actor's whole state, of at most 256 KiB. It may be decoded again before any turn. Neither
 /// state nor messages can hold an `ActorRef`, and only a caller's message can hold a `Reply`. See
 /// <doc:DurableActors>.
+///
+/// ## Fields of other builds
+///
+/// A field is *unknown* to a build that neither reads nor writes it. The build preserves such a field until a turn
+/// removes the struct, dictionary entry, enum case or element that holds it, or calls ``Turn/delete()``. To remove a
+/// field from stored state, raise ``version``.
+///
+/// A build refuses a turn that could lose data. The turn fails with `incompatible` if:
+///
+/// - The state has a higher version, or cannot be decoded.
+/// - A field seems renamed: the state has an unknown field, and this build has a field that the state's writer did not
+///   know.
+/// - `init(from:)` has caught an error in decoding a value, and the turn would overwrite that value.
+/// - Elements of an array or set have unknown fields, and the turn changes such an element, or removes one and adds
+///   another. The same holds if it removes one of several elements that differ only in unknown fields.
+/// - The message sets an unknown field. A stored message then waits for a build that knows the field.
 public protocol DurableBehavior: Codable, SendableMetatype {
     /// The messages that this actor takes. Each has at most 1 MiB.
     associatedtype Message: Codable & Sendable
@@ -26,8 +42,14 @@ public protocol DurableBehavior: Codable, SendableMetatype {
 
     /// The version of the state; 0 by default. Raise it when you remove a field or change its meaning.
     ///
-    /// State of a lower version loses the fields that no build of this version has had. State of a higher version is
-    /// refused and kept. Adding a field needs no new version.
+    /// Adding a field needs no new version. State of a higher version is refused and kept.
+    ///
+    /// State of a lower version loses the fields that this build does not know. There is one exception, which protects
+    /// a rollback within a version. The cluster records the fields of every build that has hosted this version, and a
+    /// recorded field is kept.
+    ///
+    /// The recorded fields are those of the value of `init()`, including nil optionals. Fields inside an empty
+    /// collection or a nil are not among them. So if you rename such an optional field, older state loses its value.
     static var version: Int { get }
 
     /// Whether a request id that comes again with other arguments is refused with `invalid`; false by default.

@@ -34,6 +34,10 @@ public struct DurableDirectory: Sendable {
     }
 
     /// A send or a timer that failed too often. It stays until `retry` or `discard`.
+    ///
+    /// The pauses between the attempts of a send normally count from its first failure. When a send is set aside, up to
+    /// 100 sends that wait behind it count their pauses from their own commits instead. So the time that they have
+    /// already waited counts, and a run of failing sends delays the inbox only once.
     public struct SetAsideMessage: Hashable, Sendable {
         /// Unique in the cluster.
         public let id: UInt64

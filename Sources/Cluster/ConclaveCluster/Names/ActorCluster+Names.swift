@@ -12,7 +12,7 @@ extension ActorCluster {
     /// Registering an actor that has the name changes nothing, so an actor can register itself at each start.
     ///
     /// If the name's actor has ended, the call waits until the name is free. If that actor's server does not answer,
-    /// it waits up to three leases for the server's eviction.
+    /// it waits up to three leases (6 s by default) for the server's eviction.
     ///
     /// A cluster holds at most 1,000,000 names.
     ///

@@ -13,9 +13,9 @@ extension ActorCluster {
     /// rule `suspendSender`.
     ///
     /// Each message arrives at most once. A failure loses those on their way. A graceful stop loses none that were sent
-    /// before it or from other servers, if they reach the instance's mailbox within half a lease. The stop waits for
-    /// the instance's whole backlog, but kills an instance that takes more than 5 s for one message. A `shutdown` in
-    /// `options` replaces this rule, and its timeout includes the backlog.
+    /// before it or from other servers, if they reach the instance's mailbox within half a lease (1 s by default). The
+    /// stop waits for the instance's whole backlog, but kills an instance that takes more than 5 s for one message. A
+    /// `shutdown` in `options` replaces this rule, and its timeout includes the backlog.
     ///
     /// - Parameters:
     ///   - name: 1 to 255 bytes.

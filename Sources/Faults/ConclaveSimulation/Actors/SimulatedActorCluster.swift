@@ -91,6 +91,9 @@ public final class SimulatedActorCluster<Program: Sendable>: Sendable {
     /// is damaged. Clocks drift. Links are cut, thin or lossy. Most faults hit the leader or a server with a singleton,
     /// and many outlast its lease. A repair of the network also repairs the links that you have cut.
     ///
+    /// Up to 4.5 leases (9 s by default) pass between two faults or repairs. If `duration` is under eight leases, these
+    /// gaps shrink in proportion.
+    ///
     /// `Simulation.explore` removes the faults that a failure does not need, and reports the others.
     public func injectFaults(for duration: Duration) {
         let weights = FaultKind.survivable.merging([.stop: 3], uniquingKeysWith: +)

@@ -182,6 +182,8 @@ extension SimulatedCluster {
     /// drift. Links are cut, thin or lossy. Most faults hit the leader. A repair of the network also repairs the links
     /// that you have cut.
     ///
+    /// Up to 4.5 s pass between two faults or repairs. If `duration` is under 8 s, these gaps shrink in proportion.
+    ///
     /// `Simulation.explore` removes the faults that a failure does not need, and reports the others.
     public func injectFaults(for duration: Duration) {
         // The options may promise a smaller drift than that of the faults.

@@ -15,6 +15,10 @@ extension ActorCluster {
     /// timeout, by ``Turn/cancel(_:)``, and when this server stops or loses its lease. The parameters are not stored,
     /// so they also apply to jobs that were started earlier.
     ///
+    /// The job waits half a lease (1 s by default) for a cancelled task. A task that still runs then counts toward
+    /// `limit` until it returns, and its value or trap may still end the job. While a job has two such tasks on its
+    /// server, its further attempts fail at once.
+    ///
     /// - Parameters:
     ///   - type: takes one of the cluster's 256 durable kinds.
     ///   - limit: how many of these jobs this server runs at the same time, 1 to 10,000.

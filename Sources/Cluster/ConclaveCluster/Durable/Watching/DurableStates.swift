@@ -66,11 +66,13 @@ extension ActorCluster {
 ///
 /// | error | when |
 /// |---|---|
-/// | `ClusterError` with `noMajority` | this server has not reached a majority for one lease, or five at the start |
-/// | `timeout` | the first state has not arrived after five leases, although this server reaches a majority |
+/// | `ClusterError` with `noMajority` | this server has not reached a majority for 2 s, or 10 s at the start |
+/// | `timeout` | the first state has not arrived after 10 s, although this server reaches a majority |
 /// | `incompatible` | this build cannot use the state |
 /// | `invalid`, `limit`, `stopped` | the key is invalid; this server has too many watches; it has stopped |
 /// | `CancellationError` | the task is cancelled |
+///
+/// These times change in proportion to ``ActorClusterOptions/lease``.
 public struct DurableStates<Actor: DurableBehavior & Sendable>: AsyncSequence, Sendable {
     fileprivate let cluster: ActorCluster
     fileprivate let key: String
