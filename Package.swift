@@ -43,6 +43,8 @@ let package = Package(
         .target(name: "ConclaveText", path: "Sources/Support/ConclaveText"),
         // The byte reader, varints and the hash that all binary formats share.
         .target(name: "ConclaveBytes", path: "Sources/Support/ConclaveBytes"),
+        // The places in production code where a simulation may cause a fault, and the list of planted bugs.
+        .target(name: "ConclaveFaultSites", path: "Sources/Support/FaultSites"),
 
         // MARK: Actors
 
@@ -73,7 +75,9 @@ let package = Package(
 
         .target(
             name: "ConclaveKeyValue",
-            dependencies: ["Conclave", "ConclaveBytes", "ConclaveNet", "ConclaveRaft", "RaftCore"],
+            dependencies: [
+                "Conclave", "ConclaveBytes", "ConclaveFaultSites", "ConclaveNet", "ConclaveRaft", "RaftCore",
+            ],
             path: "Sources/Store/KeyValue"
         ),
 
@@ -87,14 +91,16 @@ let package = Package(
         ),
         .target(
             name: "ConclaveRemote",
-            dependencies: ["Conclave", "ConclaveBytes", "ConclaveCoding", "ConclaveNet", "RaftCore"],
+            dependencies: [
+                "Conclave", "ConclaveBytes", "ConclaveCoding", "ConclaveFaultSites", "ConclaveNet", "RaftCore",
+            ],
             path: "Sources/Cluster/ConclaveRemote"
         ),
         .target(
             name: "ConclaveCluster",
             dependencies: [
-                "Conclave", "ConclaveBytes", "ConclaveCoding", "ConclaveNet", "ConclaveRaft", "ConclaveRaftLog",
-                "ConclaveRemote", "ConclaveText", "RaftCore",
+                "Conclave", "ConclaveBytes", "ConclaveCoding", "ConclaveFaultSites", "ConclaveNet", "ConclaveRaft",
+                "ConclaveRaftLog", "ConclaveRemote", "ConclaveText", "RaftCore",
             ],
             path: "Sources/Cluster/ConclaveCluster"
         ),
@@ -115,7 +121,8 @@ let package = Package(
         .target(
             name: "ConclaveActorSimulation",
             dependencies: [
-                "Conclave", "ConclaveBytes", "ConclaveSeededRandom", "ConclaveSimulationPlatform", "ConclaveText",
+                "Conclave", "ConclaveBytes", "ConclaveFaultSites", "ConclaveSeededRandom", "ConclaveSimulationPlatform",
+                "ConclaveText",
             ],
             path: "Sources/Faults/ConclaveActorSimulation"
         ),
@@ -135,8 +142,12 @@ let package = Package(
             ],
             path: "Sources/Faults/ConclaveSimulation"
         ),
-        // Known bugs that `conclave sim --planted` and the tests inject.
-        .target(name: "ConclavePlantedBugs", dependencies: ["RaftCore"], path: "Sources/Faults/PlantedBugs"),
+        // What each planted bug does, for `conclave sim --planted` and the tests.
+        .target(
+            name: "ConclavePlantedBugs",
+            dependencies: ["ConclaveFaultSites", "RaftCore"],
+            path: "Sources/Faults/PlantedBugs"
+        ),
 
         // MARK: Commands
 
@@ -368,7 +379,7 @@ let package = Package(
         .testTarget(
             name: "ConclaveSimulationTests",
             dependencies: [
-                "ClockTestSupport", "Conclave", "ConclaveActorSimulation", "ConclaveKeyValue",
+                "ClockTestSupport", "Conclave", "ConclaveActorSimulation", "ConclaveFaultSites", "ConclaveKeyValue",
                 "ConclaveLinearizability", "ConclaveNet", "ConclavePlantedBugs", "ConclaveRaft", "ConclaveRaftLog",
                 "ConclaveSimulation", "ConclaveSimulator", "ConclaveTestSupport", "ConclaveText", "RaftCore",
             ],
@@ -378,8 +389,9 @@ let package = Package(
             name: "ConclaveClusterTests",
             dependencies: [
                 "Conclave", "ConclaveActorSimulation", "ConclaveBytes", "ConclaveCluster", "ConclaveCoding",
-                "ConclaveDistributed", "ConclaveNet", "ConclaveRaft", "ConclaveRemote", "ConclaveSimulation",
-                "ConclaveSimulator", "ConclaveTestSupport", "RaftCore", "SocketTestSupport",
+                "ConclaveDistributed", "ConclaveFaultSites", "ConclaveNet", "ConclavePlantedBugs", "ConclaveRaft",
+                "ConclaveRemote", "ConclaveSimulation", "ConclaveSimulator", "ConclaveTestSupport", "RaftCore",
+                "SocketTestSupport",
             ],
             path: "Tests/Cluster/ConclaveClusterTests"
         ),

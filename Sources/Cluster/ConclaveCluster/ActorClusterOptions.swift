@@ -112,8 +112,6 @@ public struct ActorClusterOptions: Sendable {
     package var durable = DurableOptions()
     /// See `RaftStorage.restoreTime`.
     var restoreTime: UInt64?
-    /// Plants a bug: the leader evicts a suspended server without waiting for its lease.
-    package var evictsEarly = false
     private var isFounder = true
 
     /// Settings for a founder. The cluster is founded when all `peers` run for the first time.

@@ -21,7 +21,6 @@ final class ClusterParts: Sendable {
     let id: NodeID
     let process: UInt64
     let times: LeaseTimes
-    let evictsEarly: Bool
     let mayVote: Bool
     private let restoreTime: UInt64?
     let unconfirmedFounders: Set<NodeID>?
@@ -56,7 +55,8 @@ final class ClusterParts: Sendable {
         process: UInt64,
         in system: ActorSystem
     ) throws {
-        (id, times, evictsEarly) = (options.id, options.times, options.evictsEarly)
+        id = options.id
+        times = options.times
         (self.process, self.system, self.server, self.replicaView) = (process, system, server, replicaView)
         (durable, requestRetention) = (options.durable.fitting(options.remote), options.requestRetention)
         errors = options.remote.errors

@@ -14,17 +14,6 @@ package struct RemoteOptions: Sendable {
     /// An association ends if the peer is silent for this long.
     package var patience = Duration.seconds(3)
     package var errors = DeclaredErrors()
-    package var plantedBug: PlantedBug?
-
-    /// Known bugs that the simulation's checkers must catch.
-    package enum PlantedBug: String, CaseIterable, Sendable {
-        /// The last messages of an association are sent again in the next one.
-        case twiceAfterReconnect
-        /// The end of an association does not end its proxies.
-        case lostMonitor
-        /// Frames after a lost one are accepted.
-        case ignoredGap
-    }
 
     package init() {}
 

@@ -37,8 +37,9 @@ enum ToolRequest: Equatable {
         if let warning { StandardStreams.warn(warning) }
         switch self {
         case .simulate(let options):
-            if options.plantsBugs, options.workload.isActorCluster { return runPlantedBugs(of: options.workload) }
-            if options.plantsBugs { return try await runPlantedBugs(scenarios: options.scenarioDirectory) }
+            if options.plantsBugs {
+                return try await runPlantedBugs(of: options.workload, scenarios: options.scenarioDirectory)
+            }
             if let file = options.scenario { return try playScenario(file) }
             return try await runSimulation(options)
         case .torture(let options):

@@ -17,7 +17,7 @@ extension ClusterScenario {
     /// The scenario file's contents, with comments on its origin and format.
     func fileText(foundBy command: String, file: String) -> String {
         var head = ["found by: \(command)", "to play it again: conclave sim --scenario \(file)"]
-        if let bug { head.append("planted: \(bug.rawValue) (rule \(bug.rule)). \(bug.summary)") }
+        if let bug, let rule = bug.rule { head.append("planted: \(bug.rawValue) (rule \(rule)). \(bug.summary)") }
         head.append(
             "cluster: number of servers, seed, how long clients work. at: milliseconds since the"
         )

@@ -6,17 +6,18 @@ enum PlantedTable {
 
     static func line(_ trial: PlantedTrial, _ outcome: PlantedTrial.Outcome) -> String? {
         let bound = "\(trial.seedBound)"
+        let rule = trial.bug.rule ?? "-"
         switch outcome {
         case .stopped: return nil
-        case .missed: return line(trial.bug.rawValue, trial.bug.rule, "-", bound, "-", "NOT CAUGHT")
+        case .missed: return line(trial.bug.rawValue, rule, "-", bound, "-", "NOT CAUGHT")
         case .caught(let found):
             return line(
                 trial.bug.rawValue,
-                trial.bug.rule,
+                rule,
                 "\(found.seeds)",
                 bound,
-                "\(found.lines)",
-                found.failure.checker + (found.isReplayed ? "" : ", BUT NOT PLAYED AGAIN")
+                found.shrunk.map { "\($0.lines)" } ?? "-",
+                found.failure.checker + (found.shrunk?.isReplayed == false ? ", BUT NOT PLAYED AGAIN" : "")
             )
         }
     }

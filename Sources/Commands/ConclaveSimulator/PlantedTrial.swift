@@ -21,10 +21,15 @@ struct PlantedTrial: Sendable {
 
     struct Catch: Sendable {
         let failure: RaftRunFailure
+        let seeds: UInt64
+        /// Nil for an actor cluster, whose runs take too long to repeat them hundreds of times.
+        let shrunk: Shrunk?
+    }
+
+    struct Shrunk: Sendable {
         /// The smallest scenario that still fails.
         let scenario: ClusterScenario
         let isReplayed: Bool
-        let seeds: UInt64
         var lines: Int { scenario.description.split(separator: "\n").count }
         var isShort: Bool { isReplayed && lines <= PlantedTrial.longestScenario }
     }
@@ -36,11 +41,14 @@ struct PlantedTrial: Sendable {
 
     static let all: [PlantedTrial] = PlantedBug.allCases.filter { !forBareCores.contains($0) }.map { PlantedTrial($0) }
 
+    /// The trials of `conclave sim --planted --workload`. The bugs of Raft and of the store run together.
+    static func trials(of workload: WorkloadKind) -> [PlantedTrial] { all.filter { $0.bug.isListed(under: workload) } }
+
     init(_ bug: PlantedBug) {
         self.bug = bug
         options.faultInjection = bug.faultInjection
-        options.faultPhase = .seconds(20)
-        if bug.isInStore { options.use(.store) }
+        options.use(bug.workload)
+        if !bug.workload.isActorCluster { options.faultPhase = .seconds(20) }
         switch bug {
         case .changesTooEarly:
             // Frequent changes of leader while operators replace servers.
@@ -111,11 +119,18 @@ struct PlantedTrial: Sendable {
             onStep(.runs(seed: seed))
             let options = options(seed)
             do throws(RaftRunFailure) { _ = try RaftSimulation.run(seed: seed, options) } catch {
-                // A failure of the simulation itself does not count as caught.
-                if error.kind != .broken { return .caught(shrink(error, options, number + 1, goesOn, onStep)) }
+                guard isCatch(error) else { continue }
+                let shrunk = bug.workload.isActorCluster ? nil : shrink(error, options, goesOn, onStep)
+                return .caught(Catch(failure: error, seeds: number + 1, shrunk: shrunk))
             }
         }
         return .missed
+    }
+
+    /// A failure of the simulation itself does not count, and neither does a side effect of the bug.
+    private func isCatch(_ failure: RaftRunFailure) -> Bool {
+        guard failure.kind != .broken else { return false }
+        return bug.symptom.map { failure.complaint.contains($0) } ?? true
     }
 
     private func options(_ seed: UInt64) -> RaftRunOptions {
@@ -134,12 +149,11 @@ struct PlantedTrial: Sendable {
     private func shrink(
         _ failure: RaftRunFailure,
         _ options: RaftRunOptions,
-        _ seeds: UInt64,
         _ goesOn: @escaping () -> Bool,
         _ onStep: @escaping (Step) -> Void
-    ) -> Catch {
+    ) -> Shrunk {
         var options = options
-        var found: Catch
+        var found: Shrunk
         var budgets = Self.shrinkingBudgets[...]
         repeat {
             let scenario = ClusterScenario.shrunk(
@@ -152,9 +166,45 @@ struct PlantedTrial: Sendable {
             )
             // Parse the text, to check that the file will work.
             let read = try? ClusterScenario(text: scenario.description)
-            found = Catch(failure: failure, scenario: scenario, isReplayed: read?.isConfirmed == true, seeds: seeds)
+            found = Shrunk(scenario: scenario, isReplayed: read?.isConfirmed == true)
             options.plan = scenario.plan
         } while !found.isShort && !budgets.isEmpty && goesOn()
         return found
+    }
+}
+
+extension PlantedBug {
+    /// The workload whose checkers must catch the bug.
+    var workload: WorkloadKind {
+        switch part {
+        case .raft: .register
+        case .store: .store
+        case .actors: .actors
+        case .durable: .durable
+        }
+    }
+
+    func isListed(under other: WorkloadKind) -> Bool {
+        workload == other || !workload.isActorCluster && !other.isActorCluster
+    }
+
+    /// A part of the complaint that shows this bug. Nil if any complaint does.
+    fileprivate var symptom: String? {
+        switch self {
+        case .twiceAfterReconnect: "at most once"
+        case .lostMonitor: "a monitor of"
+        case .earlyEviction: "one owner"
+        case .ignoredGap: "no gap"
+        case .noEpochCheck, .earlyReply, .uncheckedRead: "linearizability"
+        case .sendOutsideCommit: "in all, not"
+        case .lateCall: "late calls"
+        case .ownClock: "fired early"
+        case .timerFirst: "overtook"
+        case .sharedRoom: "while another key hangs"
+        case .earlyJob: "before its commit"
+        case .secondOutcome: "must have one outcome"
+        case .staleWatch: "lacks the last state"
+        default: nil
+        }
     }
 }

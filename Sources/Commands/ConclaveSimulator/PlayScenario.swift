@@ -8,10 +8,10 @@ import ConclaveText
 package func playScenario(_ file: String) throws -> ExitCode {
     let input = InputFile(file)
     let scenario = try input.parse(.faults, ClusterScenario.init)
-    if let planted = scenario.planted, scenario.bug == nil, scenario.actorBug == nil {
+    if let planted = scenario.planted, scenario.bug == nil {
         throw CommandFailure(code: .dataError, message: "\(input.name): there is no bug \(planted.excerpt) to plant")
     }
-    if let bug = scenario.bug, bug.isInStore, scenario.workload != .store {
+    if let bug = scenario.bug, bug.part == .store, scenario.workload != .store {
         throw CommandFailure(code: .dataError, message: "\(input.name): \(bug.rawValue) needs '> workload store'")
     }
     let failure = CrashNotice.during("seed \(scenario.seed). To repeat it: conclave sim --scenario \(file)") {
@@ -44,7 +44,9 @@ struct PlayReport {
                 + "\n"
         }
         var text = "seed \(scenario.seed) failed: \(failure.complaint)\n\n"
-        if let bug = scenario.bug { text += "planted:   \(bug.rawValue), rule \(bug.rule). \(bug.summary)\n" }
+        if let bug = scenario.bug, let rule = bug.rule {
+            text += "planted:   \(bug.rawValue), rule \(rule). \(bug.summary)\n"
+        }
         if let verdict = scenario.verdict {
             text +=
                 "verdict:   " + (failure.verdict == verdict ? "the scenario's" : "not the scenario's: \(verdict)")
@@ -59,12 +61,10 @@ struct PlayReport {
 }
 
 extension ClusterScenario {
-    /// Nil if the scenario names no planted bug, or an unknown one.
-    var bug: PlantedBug? { workload.isActorCluster ? nil : planted.flatMap { PlantedBug(rawValue: $0) } }
-
-    /// Nil unless the scenario names a planted bug of its workload, and that runs on an actor cluster.
-    var actorBug: ActorBug? {
-        ActorBug.allCases.first { $0.workload == workload && $0.rawValue.folded == planted?.folded }
+    /// Nil if the scenario names no planted bug, an unknown one, or one of another kind of cluster.
+    var bug: PlantedBug? {
+        guard let bug = planted.flatMap({ PlantedBug(rawValue: $0) }), bug.isListed(under: workload) else { return nil }
+        return bug
     }
 
     /// Runs the scenario. Returns nil if it does not fail.
@@ -72,7 +72,6 @@ extension ClusterScenario {
         var options = options
         options.use(workload)
         options.traceCapacity = traceCapacity
-        options.actorBug = actorBug?.rawValue
         if let bug { options.faultInjection = bug.faultInjection }
         do throws(RaftRunFailure) {
             _ = try RaftSimulation.run(seed: seed, options)

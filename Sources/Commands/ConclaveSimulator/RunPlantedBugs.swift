@@ -1,23 +1,24 @@
 import Conclave
 import ConclavePlantedBugs
 package import ConclaveProgram
-import ConclaveSimulation
+package import ConclaveSimulation
 import Dispatch
 import Synchronization
 
-/// Plants each known bug in the servers of a simulated cluster. Prints how many seeds it took to catch it, which
+/// Plants each known bug of a workload in a simulated cluster. Prints how many seeds it took to catch it, which
 /// checker caught it, and the length of its scenario. Writes each scenario to a file when it is found.
-/// - Parameter directory: for the scenarios.
+/// - Parameter directory: for the scenarios. The bugs of an actor cluster get none.
 /// - Returns: `success` if all bugs are caught within their bounds and have short scenarios that reproduce them. After
 ///   Ctrl-C, only the finished bugs count. `ioError` if a scenario cannot be written, else `violation`.
-package func runPlantedBugs(scenarios directory: String) async throws -> ExitCode {
-    let folder = try ScenarioFolder(directory)
+package func runPlantedBugs(of workload: WorkloadKind, scenarios directory: String) async throws -> ExitCode {
+    let folder = workload.isActorCluster ? nil : try ScenarioFolder(directory)
+    let command = "conclave sim --planted" + (workload.isActorCluster ? " --workload \(workload)" : "")
     let stop = StopFlag()
     let signals = StopSignals()
     let watching = stop.raise(on: signals.received)
     defer { withExtendedLifetime(signals) { watching.cancel() } }
     let (results, found) = AsyncStream.makeStream(of: TrialEvent.self)
-    let trials = PlantedTrial.all
+    let trials = PlantedTrial.trials(of: workload)
     // The longest runs start first, so that no processor waits for them at the end.
     let queue = TrialQueue(trials.indices.sorted { trials[$0].faultPhase > trials[$1].faultPhase })
     for worker in 0..<min(ActorSystem.processorCount, trials.count) {
@@ -25,7 +26,7 @@ package func runPlantedBugs(scenarios directory: String) async throws -> ExitCod
         DispatchQueue(label: "conclave.planted.\(worker)").async {
             while let place = queue.next() {
                 let bug = trials[place].bug.rawValue
-                let outcome = CrashNotice.during("planted bug \(bug). To repeat it: conclave sim --planted") {
+                let outcome = CrashNotice.during("planted bug \(bug). To repeat it: \(command)") {
                     trials[place].run(goesOn: { !stop.isUp }, onStep: { found.yield(.step(place, $0)) })
                 }
                 found.yield(.outcome(place, outcome))
@@ -56,7 +57,7 @@ private final class TrialQueue: Sendable {
 
 private struct PlantedRecord {
     let trials: [PlantedTrial]
-    let folder: ScenarioFolder
+    let folder: ScenarioFolder?
     private var outcomes: [Int: PlantedTrial.Outcome] = [:]
     private var steps: [Int: PlantedTrial.Step] = [:]
     /// The number of trials in the printed table. A line is printed when all earlier trials are finished.
@@ -64,7 +65,7 @@ private struct PlantedRecord {
     private var progress = ProgressLine()
     private var failure: CommandFailure?
 
-    init(trials: [PlantedTrial], folder: ScenarioFolder) {
+    init(trials: [PlantedTrial], folder: ScenarioFolder?) {
         self.trials = trials
         self.folder = folder
     }
@@ -77,7 +78,7 @@ private struct PlantedRecord {
         case .outcome(let place, let outcome):
             steps[place] = nil
             outcomes[place] = outcome
-            do { try folder.keep(outcome, of: trials[place]) } catch {
+            do { try folder?.keep(outcome, of: trials[place]) } catch {
                 failure = failure ?? error
             }
             while let outcome = outcomes[printed] {
@@ -113,12 +114,13 @@ private struct PlantedRecord {
             case .missed: wanting.append(trial.bug.rawValue)
             case .caught(let found):
                 caught.append(trial)
-                let isShown = isStopped ? found.isReplayed : found.isShort
+                guard let shrunk = found.shrunk else { continue }
+                let isShown = isStopped ? shrunk.isReplayed : shrunk.isShort
                 if !isShown { wanting.append(trial.bug.rawValue) }
             }
         }
         StandardStreams.writeOutput("\n\(isStopped ? "stopped: " : "")\(caught.count) of \(trials.count) bugs caught\n")
-        if let example = caught.first {
+        if let folder, let example = caught.first {
             StandardStreams.writeOutput(
                 "their scenarios: \(folder.path)/BUG.scenario\n"
                     + "to play one:     conclave sim --scenario \(folder.file(of: example))\n"

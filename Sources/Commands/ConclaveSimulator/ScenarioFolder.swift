@@ -27,7 +27,8 @@ struct ScenarioFolder {
         let file = file(of: trial)
         switch outcome {
         case .caught(let found):
-            let text = found.scenario.fileText(
+            guard let scenario = found.shrunk?.scenario else { return }
+            let text = scenario.fileText(
                 foundBy: "conclave sim --planted, with seed \(found.failure.seed)",
                 file: file
             )

@@ -1,3 +1,4 @@
+package import ConclaveFaultSites
 package import RaftCore
 
 /// Plants a bug by altering a core's incoming messages, its state or its stored data. Works for bare cores
@@ -23,8 +24,8 @@ package struct FaultInjection: Sendable {
     package var forgetsEffect: @Sendable (NodeID, _ place: Int) -> Bool = { _, _ in false }
     /// Changes the first configuration that a server is started with.
     package var firstConfiguration: @Sendable (NodeID, Configuration) -> Configuration = { $1 }
-    /// A bug for which `isInStore` is true. The simulated store plants it.
-    package var storeBug: PlantedBug?
+    /// A bug that is not in Raft, and so has a `FaultSite`. Servers only.
+    package var bugAtSite: PlantedBug?
 
     /// Plants nothing.
     package init() {}

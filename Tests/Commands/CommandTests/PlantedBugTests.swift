@@ -20,7 +20,8 @@ import Testing
             return
         }
         #expect(caught.failure.checker == "committed on a quorum")
-        #expect(caught.isShort && caught.scenario.bug == .countsTooFew && caught.scenario.isConfirmed)
+        let shrunk = try #require(caught.shrunk)
+        #expect(shrunk.isShort && shrunk.scenario.bug == .countsTooFew && shrunk.scenario.isConfirmed)
         let line = try #require(PlantedTable.line(trial, outcome))
         #expect(line.contains("P5") && line.hasSuffix("committed on a quorum") && !line.contains("NOT"))
 
@@ -34,9 +35,15 @@ import Testing
         #expect(
             text.contains("# planted: countsTooFew (rule P5). A leader commits with one server fewer than a majority")
         )
-        #expect(try ClusterScenario(text: text) == caught.scenario)
+        #expect(try ClusterScenario(text: text) == shrunk.scenario)
         #expect(try playScenario(file) == .violation)
         #expect(try !String(contentsOfFile: "\(folder.path)/countsTooFew.trace", encoding: .utf8).isEmpty)
+    }
+
+    @Test("each workload has its own trials, but Raft and the store share theirs")
+    func trialsByWorkload() {
+        let counts = [WorkloadKind.store, .register, .actors, .durable].map { PlantedTrial.trials(of: $0).count }
+        #expect(counts == [23, 23, 4, 11])
     }
 
     @Test("a stopped trial ends, with the scenario that it has found so far")
@@ -54,7 +61,8 @@ import Testing
             Issue.record("what it had is lost: \(outcome)")
             return
         }
-        #expect(caught.isReplayed && caught.scenario.isConfirmed)
+        let shrunk = try #require(caught.shrunk)
+        #expect(shrunk.isReplayed && shrunk.scenario.isConfirmed)
     }
 
     @Test("the table has missed bugs, but not trials that were stopped")
@@ -125,7 +133,7 @@ import Testing
 
     @Test("the planted bugs break P1, P2, P4 to P8, P10, P17, P22, P28 and P34")
     func rules() {
-        let rules = Set(PlantedTrial.all.map(\.bug.rule))
+        let rules = Set(PlantedTrial.all.compactMap(\.bug.rule))
         for number in [1, 2, 4, 5, 6, 7, 8, 10, 17, 22, 28, 34] { #expect(rules.contains("P\(number)")) }
     }
 

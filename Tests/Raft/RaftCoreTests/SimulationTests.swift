@@ -72,7 +72,7 @@ import Testing
 
     @Test(
         "the checker detects a planted bug",
-        arguments: PlantedBug.allCases.filter { !takesMore.contains($0) && !$0.isInStore }
+        arguments: PlantedBug.allCases.filter { !takesMore.contains($0) && $0.part == .raft }
     )
     func catches(bug: PlantedBug) {
         let first = Self.catchingSeeds[bug] ?? 1

@@ -3,35 +3,8 @@ import ConclaveRemote
 
 /// The settings of durable actors that are not public.
 package struct DurableOptions: Sendable {
-    /// Known bugs that the simulation's checkers must catch.
-    package enum PlantedBug: String, CaseIterable, Sendable {
-        /// The table accepts the commits of an owner that has lost its shard.
-        case noEpochCheck
-        /// Replies leave before the commit.
-        case earlyReply
-        /// A turn that changes nothing is answered from the local replica.
-        case uncheckedRead
-        /// Sends are committed after the state.
-        case sendOutsideCommit
-        /// A call that has timed out is still sent and started, however old it is.
-        case lateCall
-        /// Timers fire by the owner's own clock.
-        case ownClock
-        /// A due timer overtakes earlier sends.
-        case timerFirst
-        /// One key can take all of a router's room.
-        case sharedRoom
-        /// A slow reader keeps the oldest state that it has not taken, not the latest.
-        case staleWatch
-        /// A job's work begins before its turn is committed.
-        case earlyJob
-        /// The turn that sends a job's outcome does not delete the job.
-        case secondOutcome
-    }
-
     static let defaultRouterLimit = 10_000
 
-    package var plantedBug: PlantedBug?
     /// Called with the actor's name if a handler sends a message without its `Turn`. Works only in a simulation.
     package var onDirectSend: (@Sendable (String) -> Void)?
     /// An actor stays decoded for one to two times this many ticks after its last turn.

@@ -1,3 +1,5 @@
+import ConclaveFaultSites
+
 /// How long request ids are kept, and which calls that makes safe.
 ///
 /// A call may be a retry of any request that was done up to `retention` before the call began. So it runs only while
@@ -15,13 +17,13 @@ extension ClusterParts {
     ///
     /// - Parameter forgottenThrough: the time of the latest such id, or 0.
     func isTooOld(_ request: Call.Request, forgottenThrough: Microseconds) -> Bool {
-        forgottenThrough > 0 && durable.plantedBug != .lateCall
+        forgottenThrough > 0 && !PlantedBug.lateCall.fires
             && forgottenThrough + requestRetention.retention + DurableLimit.clockSkew >= agreedStart(of: request)
     }
 
     /// From this time on, the log refuses the request's turn: the id of a retry that began later may have expired.
     func commitDeadline(of request: Call.Request) -> Microseconds {
-        guard durable.plantedBug != .lateCall else { return 0 }
+        guard !PlantedBug.lateCall.fires else { return 0 }
         return min(agreedStart(of: request) + requestRetention.keptFor, DurableLimit.number)
     }
 

@@ -1,3 +1,4 @@
+import ConclaveFaultSites
 import RaftCore
 
 /// Decides which memberships the leader suspends and evicts. A pure value; times are this server's nanoseconds.
@@ -6,7 +7,6 @@ import RaftCore
 struct LeaderWatch {
     private let id: NodeID
     private let times: LeaseTimes
-    private let evictsEarly: Bool
     /// When this process first saw each suspension applied, by epoch. The commit was earlier, whichever server led.
     private var suspendedAt: [UInt64: UInt64] = [:]
     /// The reports that have arrived without a gap. After an election or a pause, earlier silence proves nothing.
@@ -14,11 +14,9 @@ struct LeaderWatch {
     /// The latest time at which the previous leader may have been in contact.
     private var formerLeader: (id: NodeID, heardAt: UInt64)?
 
-    /// `evictsEarly` plants a bug.
-    init(id: NodeID, times: LeaseTimes, evictsEarly: Bool = false) {
+    init(id: NodeID, times: LeaseTimes) {
         self.id = id
         self.times = times
-        self.evictsEarly = evictsEarly
     }
 
     /// `leader` has confirmed a renewal.
@@ -51,7 +49,7 @@ struct LeaderWatch {
             let since = suspendedAt[membership.epoch] ?? now
             seen[membership.epoch] = since
             let wait = membership.leaseNanoseconds + LeaseTimes(lease: membership.leaseNanoseconds).margin
-            if evictsEarly || now >= since + wait {
+            if now >= since + wait || PlantedBug.earlyEviction.fires {
                 due.append(membership.epoch)
             } else {
                 next = min(next ?? .max, since + wait)

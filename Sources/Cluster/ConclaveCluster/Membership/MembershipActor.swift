@@ -65,7 +65,7 @@ struct MembershipActor: Behavior {
         self.parts = parts
         self.names = names
         singletons = Singletons(parts)
-        watch = LeaderWatch(id: parts.id, times: parts.times, evictsEarly: parts.evictsEarly)
+        watch = LeaderWatch(id: parts.id, times: parts.times)
         voters = VoterPlan(leader: parts.id, times: parts.times)
         log = ClusterLog(parts)
         raft = parts.server.status.current

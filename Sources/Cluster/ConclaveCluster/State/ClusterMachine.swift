@@ -20,8 +20,7 @@ package struct ClusterMachine: StateMachine, CommandStamper {
         self.init(clock: clock)
         durable.settings = DurableTable.Settings(
             requests: options.requestRetention,
-            inboxLimit: options.durable.inboxLimit,
-            plantedBug: options.durable.plantedBug
+            inboxLimit: options.durable.inboxLimit
         )
     }
 

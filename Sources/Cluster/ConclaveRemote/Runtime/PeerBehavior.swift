@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveFaultSites
 import RaftCore
 
 /// Sends and receives the frames of one peer.
@@ -121,9 +122,7 @@ struct PeerBehavior: Behavior {
             hasMore = session.takeRecords(into: &records)
             if records.isEmpty { break }
             sentBytes += send(records)
-            if options.plantedBug == .twiceAfterReconnect, records.count < 4096 {
-                resent = resent.suffix(15) + [records]
-            }
+            if PlantedBug.twiceAfterReconnect.fires, records.count < 4096 { resent = resent.suffix(15) + [records] }
         }
         if association.isFrameDue { _ = send([]) }
         let (received, partialBytes) = (messagesReceived, pieces.sizeBytes)

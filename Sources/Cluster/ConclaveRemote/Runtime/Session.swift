@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveFaultSites
 import RaftCore
 
 /// Everything that lasts as long as one association: its queue, proxies, replies and links.
@@ -172,7 +173,7 @@ final class Session: Sendable {
         // The latest first. The receivers go on, and must not get a message after an earlier one was withdrawn.
         for message in waiting.inOrder.reversed() { message.withdraw() }
         for (relay, _) in ended.relays.inOrder { relay.expire() }
-        if directory.options.plantedBug != .lostMonitor {
+        if !PlantedBug.lostMonitor.fires {
             // Before the asks fail, so that an asker that looks again finds no such proxy in a group or registry.
             for proxy in ended.proxies.inOrder.joined() { proxy.actor.endProxy(.noConnection) }
         }

@@ -18,7 +18,7 @@ extension ActorWorkload {
 
     static func run(_ simulation: Simulation, _ plan: FaultPlan, _ options: RaftRunOptions) throws -> RaftRunReport {
         let runState = RunState(simulation)
-        let workload = Self(runState, bug: options.actorBug.flatMap(ActorBug.init))
+        let workload = Self(runState)
         do { return try workload.surround { try workload.play(plan, runState, options) } } catch {
             let (kind, complaint): (RaftRunFailure.Kind, String) =
                 switch error {

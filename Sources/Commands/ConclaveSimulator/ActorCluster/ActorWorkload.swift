@@ -1,5 +1,5 @@
 import ConclaveCluster
-import ConclaveSimulation
+package import ConclaveSimulation
 
 /// A program for each server of a simulated `ActorCluster`, with its load and its checkers.
 ///
@@ -13,7 +13,7 @@ protocol ActorWorkload: SeededWorkload {
     /// How long a new cluster runs without load and faults.
     static var startUpTime: Duration { get }
 
-    init(_ runState: RunState, bug: ActorBug?)
+    init(_ runState: RunState)
     func configure(_ options: inout ActorClusterOptions)
     /// Calls `body`, which is the whole run, with the task-local values that the actors need.
     func surround(_ body: () throws -> RaftRunReport) rethrows -> RaftRunReport
@@ -25,6 +25,13 @@ protocol ActorWorkload: SeededWorkload {
     /// Throws unless everything works and nothing is left over. Called after each repair, until it returns.
     /// - Parameter programs: of all members, which are up and connected.
     func verify(_ programs: [Program]) async throws
+}
+
+extension WorkloadKind {
+    /// Nil for the store and the registers.
+    package var actorWorkload: (any SeededWorkload.Type)? {
+        self == .actors ? RemoteWorkload.self : self == .durable ? DurableWorkload.self : nil
+    }
 }
 
 /// A broken guarantee: the checker's name, and what it found.

@@ -1,7 +1,6 @@
 package import Conclave
 package import ConclaveActorSimulation
 package import ConclaveKeyValue
-internal import ConclavePlantedBugs
 package import ConclaveRaft
 package import ConclaveSimulation
 package import RaftCore
@@ -43,7 +42,7 @@ package final class StoreWorkload: ClusterWorkload {
     package func makeMachine(for id: NodeID) -> KeyValueMachine {
         let board = StoreBoard(
             clock: setting.clock(of: id, epoch: StoreWatch.epoch * 1000),
-            probe: WatchedStore(watch, setting.replica(id), bug: setting.options.faultInjection.storeBug)
+            probe: WatchedStore(watch, setting.replica(id))
         )
         state.withLock { $0.boards[id] = board }
         return KeyValueMachine(board: board)

@@ -7,25 +7,24 @@ internal import Synchronization
 final class WatchedStore: StoreProbe {
     /// The version and the stamp of a batch.
     private static let headerBytes = WriteBatch().bytes.count
+    private static let bugsInBatches: [PlantedBug] = [.tearsTransactions, .losesWatches, .revivesExpiredKeys]
 
     private let watch: StoreWatch
     private let replica: ReplicaReporter
-    private let bug: PlantedBug?
     /// The values that have expired, by key. Only for `revivesExpiredKeys`.
     private let expired = Mutex<[Bytes: Bytes]>([:])
 
-    init(_ watch: StoreWatch, _ replica: ReplicaReporter, bug: PlantedBug?) {
+    init(_ watch: StoreWatch, _ replica: ReplicaReporter) {
         self.watch = watch
         self.replica = replica
-        self.bug = bug
     }
 
     func apply(_ batch: Bytes, to store: inout KeyValueStore, wantsReplies: Bool) throws -> [RESPReply] {
         let steps = try WriteBatchReader.all(batch)
         let stamp = try WriteBatchReader(batch).time ?? 0
         var applied = batch
-        if bug != nil {
-            let changed = WriteBatch(plantBug(in: steps, at: stamp, store))
+        if let bug = Self.bugsInBatches.first(where: \.fires) {
+            let changed = WriteBatch(plant(bug, in: steps, at: stamp, store))
             applied = batch.prefix(Self.headerBytes) + changed.bytes.dropFirst(Self.headerBytes)
         }
         let replies = try store.apply(batch: applied, wantsReplies: wantsReplies)
@@ -44,14 +43,7 @@ final class WatchedStore: StoreProbe {
 
     // MARK: Planted bugs
 
-    var reportsSkippedEvents: Bool { bug != .skipsMessages }
-
-    func answer(_ query: [KeyValueRead], from store: KeyValueStore, now: UnixMilliseconds) -> [RESPReply]? {
-        guard bug == .expiresByOwnClock, case .get(let key) = query.first else { return nil }
-        return store.isOverdue(key, at: now) ? [.null] : nil
-    }
-
-    private func plantBug(in steps: [KeyValueWrite], at time: UnixMilliseconds, _ store: KeyValueStore)
+    private func plant(_ bug: PlantedBug, in steps: [KeyValueWrite], at time: UnixMilliseconds, _ store: KeyValueStore)
         -> [KeyValueWrite]
     {
         switch (bug, steps.first) {

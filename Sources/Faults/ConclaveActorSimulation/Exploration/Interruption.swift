@@ -5,6 +5,7 @@
 //     helper thread:                 | step B, step C, resumes A and ends
 
 internal import Conclave
+internal import ConclaveFaultSites
 internal import Dispatch
 
 #if canImport(Glibc)
@@ -65,8 +66,10 @@ extension SimulatedWorld {
         var (seen, timeout) = locked { ($0.stepCount, $0.explored?.stepTimeoutMilliseconds ?? 0) }
         noteEscape()
         helpers.enter()
+        let probe = FaultProbe.current
         startThread { [self] in
-            onHelperThread { runWhileInterrupted() }?.resume()
+            let next = FaultProbe.using(probe) { onHelperThread { runWhileInterrupted() } }
+            next?.resume()
             helpers.leave()
         }
         while step.gate.wait(timeout: .now() + .milliseconds(timeout)) == .timedOut {

@@ -49,8 +49,6 @@ package struct RaftRunOptions: Sendable {
     package var traceCapacity = 0
     package var wrapDisk: @Sendable (any Disk) -> any Disk = { $0 }
     package var faultInjection = FaultInjection()
-    /// The name of a bug to plant in an actor cluster.
-    package var actorBug: String?
 
     package init() {}
 }

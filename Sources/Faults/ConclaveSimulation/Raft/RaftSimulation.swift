@@ -1,6 +1,7 @@
 internal import Conclave
 package import ConclaveActorSimulation
 internal import ConclaveNet
+internal import ConclavePlantedBugs
 internal import ConclaveRaft
 internal import RaftCore
 
@@ -39,7 +40,9 @@ package enum RaftSimulation {
         configuration.messagesPerBatch = seed.isMultiple(of: period) ? 1 : 16
         let simulation = Simulation(seed: seed, configuration)
         do {
-            return try options.workload.run(simulation, options.plan ?? plan(seed: seed, options), options)
+            return try PlantedBug.planting(options.faultInjection.bugAtSite) {
+                try options.workload.run(simulation, options.plan ?? plan(seed: seed, options), options)
+            }
         } catch let failure as RaftRunFailure {
             throw failure
         } catch {

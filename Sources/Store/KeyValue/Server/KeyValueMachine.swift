@@ -1,3 +1,4 @@
+import ConclaveFaultSites
 package import ConclaveRaft
 import Dispatch
 import Synchronization
@@ -93,7 +94,7 @@ package struct KeyValueMachine: StateMachine, CommandStamper {
         try read { try reader.take($0) }
         store = try reader.finish()
         board.probe?.restored(store)
-        if board.probe?.reportsSkippedEvents != false { board.listener?.eventsWereSkipped() }
+        if !PlantedBug.skipsMessages.fires { board.listener?.eventsWereSkipped() }
         board.publish(store)
     }
 
@@ -134,10 +135,12 @@ package struct KeyValueMachine: StateMachine, CommandStamper {
         answers.reserveCapacity(query.count)
         var sizeBytes = 0
         let now = store.pairs.deadlines.count == 0 ? nil : board.clock.now
-        if let now, let planted = board.probe?.answer(query, from: store, now: now) { return planted }
         store.prefetch(for: query)
         for read in query {
-            if let now, store.dependsOnExpiry(read, now: now) { break }
+            if let now, store.dependsOnExpiry(read, now: now) {
+                if PlantedBug.expiresByOwnClock.fires, answers.isEmpty, case .get = read { return [.null] }
+                break
+            }
             let answer = store.answer(read, now: now ?? 0)
             let memoryBytes = answer.memoryBytes
             let isTooLong = memoryBytes > ClientLimits.replyBytes && !answer.holds(atMost: ClientLimits.replyBytes)

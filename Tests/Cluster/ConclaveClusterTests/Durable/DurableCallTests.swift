@@ -1,3 +1,4 @@
+import ConclaveFaultSites
 import ConclaveSimulation
 import ConclaveTestSupport
 import Synchronization
@@ -51,18 +52,20 @@ private struct Lobby: DurableBehavior {
     @Test(
         "a write that has timed out does not run after a cut",
         .proves("durable-5"),
-        arguments: [nil, DurableOptions.PlantedBug.lateCall]
+        arguments: [nil, PlantedBug.lateCall]
     )
-    func timedOutWrite(bug: DurableOptions.PlantedBug?) throws {
-        let world = try DurableWorld { $0.durable.plantedBug = bug }
-        let key = try world.key(on: Self.second)
-        world.servers.partition([Self.first])
-        try world.simulation.advance(by: .seconds(4))
-        #expect(throws: AskError.self) { try world.ask(key, .append(1), through: Self.first) }
-        try world.ask(key, .append(2), through: Self.second)
-        world.servers.heal()
-        try world.simulation.advance(by: .seconds(8))
-        #expect(try world.ask(key, through: Self.second) == (bug == nil ? [2] : [2, 1]))
+    func timedOutWrite(bug: PlantedBug?) throws {
+        try PlantedBug.planting(bug) {
+            let world = try DurableWorld()
+            let key = try world.key(on: Self.second)
+            world.servers.partition([Self.first])
+            try world.simulation.advance(by: .seconds(4))
+            #expect(throws: AskError.self) { try world.ask(key, .append(1), through: Self.first) }
+            try world.ask(key, .append(2), through: Self.second)
+            world.servers.heal()
+            try world.simulation.advance(by: .seconds(8))
+            #expect(try world.ask(key, through: Self.second) == (bug == nil ? [2] : [2, 1]))
+        }
     }
 
     @Test("an ask that times out behind a slow turn never starts", .proves("durable-5"), arguments: [first, second])

@@ -1,3 +1,4 @@
+import ConclaveFaultSites
 import ConclaveSimulation
 import ConclaveTestSupport
 import Synchronization
@@ -11,51 +12,57 @@ import Testing
     @Test(
         "no reply leaves before the commit",
         .proves("durable-2"),
-        arguments: [nil, DurableOptions.PlantedBug.earlyReply]
+        arguments: [nil, PlantedBug.earlyReply]
     )
-    func gate(bug: DurableOptions.PlantedBug?) throws {
-        let world = try DurableWorld { $0.durable.plantedBug = bug }
-        let key = try world.key(on: Self.first)
-        for server in world.running { world.servers.machine(of: server).hangDisk(for: .milliseconds(600)) }
-        let start = world.simulation.time
-        try world.ask(key, .append(1))
-        let hasWaited = world.simulation.time - start > .milliseconds(500)
-        #expect(hasWaited == (bug == nil))
+    func gate(bug: PlantedBug?) throws {
+        try PlantedBug.planting(bug) {
+            let world = try DurableWorld()
+            let key = try world.key(on: Self.first)
+            for server in world.running { world.servers.machine(of: server).hangDisk(for: .milliseconds(600)) }
+            let start = world.simulation.time
+            try world.ask(key, .append(1))
+            let hasWaited = world.simulation.time - start > .milliseconds(500)
+            #expect(hasWaited == (bug == nil))
+        }
     }
 
     @Test(
         "a stale owner answers no read",
         .proves("durable-1"),
-        arguments: [nil, DurableOptions.PlantedBug.uncheckedRead]
+        arguments: [nil, PlantedBug.uncheckedRead]
     )
-    func staleRead(bug: DurableOptions.PlantedBug?) throws {
-        let world = try DurableWorld { $0.durable.plantedBug = bug }
-        let key = try world.key(on: Self.first)
-        world.servers.partition([Self.first])
-        try world.wait(.seconds(3)) { try world.owner(of: key, seenBy: NodeID(2)) != Self.first }
-        try world.ask(key, .append(1), through: NodeID(2))
-        let read = try? world.ask(key, through: Self.first, timeout: .seconds(1))
-        #expect(read == (bug == nil ? nil : []))
+    func staleRead(bug: PlantedBug?) throws {
+        try PlantedBug.planting(bug) {
+            let world = try DurableWorld()
+            let key = try world.key(on: Self.first)
+            world.servers.partition([Self.first])
+            try world.wait(.seconds(3)) { try world.owner(of: key, seenBy: NodeID(2)) != Self.first }
+            try world.ask(key, .append(1), through: NodeID(2))
+            let read = try? world.ask(key, through: Self.first, timeout: .seconds(1))
+            #expect(read == (bug == nil ? nil : []))
+        }
     }
 
     @Test(
         "a stale owner's commit is refused",
         .proves("durable-1"),
-        arguments: [nil, DurableOptions.PlantedBug.noEpochCheck]
+        arguments: [nil, PlantedBug.noEpochCheck]
     )
-    func staleCommit(bug: DurableOptions.PlantedBug?) throws {
-        let world = try DurableWorld { $0.durable.plantedBug = bug }
-        let leader = try #require(world.cluster(Self.first).status.leader)
-        let stale = world.others(than: leader)[0]
-        let key = try world.key(on: stale)
-        world.servers.partition([stale])
-        try world.send(key, .append(1), through: stale)
-        try world.wait(.seconds(3)) { try world.owner(of: key, seenBy: leader) != stale }
-        try world.ask(key, .append(2), through: leader)
-        world.servers.heal()
-        try world.simulation.advance(by: .seconds(3))
-        let keepsTheWrite = try world.ask(key, through: leader).first == 2
-        #expect(keepsTheWrite == (bug == nil))
+    func staleCommit(bug: PlantedBug?) throws {
+        try PlantedBug.planting(bug) {
+            let world = try DurableWorld()
+            let leader = try #require(world.cluster(Self.first).status.leader)
+            let stale = world.others(than: leader)[0]
+            let key = try world.key(on: stale)
+            world.servers.partition([stale])
+            try world.send(key, .append(1), through: stale)
+            try world.wait(.seconds(3)) { try world.owner(of: key, seenBy: leader) != stale }
+            try world.ask(key, .append(2), through: leader)
+            world.servers.heal()
+            try world.simulation.advance(by: .seconds(3))
+            let keepsTheWrite = try world.ask(key, through: leader).first == 2
+            #expect(keepsTheWrite == (bug == nil))
+        }
     }
 
     @Test("first messages for one key at all servers at once make one history", .proves("durable-1"))
@@ -227,19 +234,21 @@ import Testing
     }
 
     /// Cuts the power of all servers after each 2 ms of a turn that saves and sends. Returns the outcomes.
-    private func crashesDuringSend(bug: DurableOptions.PlantedBug?) throws -> Set<[Int]> {
-        let world = try DurableWorld { $0.durable.plantedBug = bug }
-        for server in world.running { world.servers.machine(of: server).slowDisk(by: .milliseconds(4)) }
-        // Each pair of keys begins at another time, so one crash hits each at another step.
-        for step in 0..<30 {
-            try world.send("from\(step)", .append(1), .send([.append(1)], to: "to\(step)"))
-            try world.simulation.advance(by: .milliseconds(2))
+    private func crashesDuringSend(bug: PlantedBug?) throws -> Set<[Int]> {
+        try PlantedBug.planting(bug) {
+            let world = try DurableWorld()
+            for server in world.running { world.servers.machine(of: server).slowDisk(by: .milliseconds(4)) }
+            // Each pair of keys begins at another time, so one crash hits each at another step.
+            for step in 0..<30 {
+                try world.send("from\(step)", .append(1), .send([.append(1)], to: "to\(step)"))
+                try world.simulation.advance(by: .milliseconds(2))
+            }
+            for server in world.running { world.servers.cutPower(server) }
+            for server in world.servers.servers { try world.servers.restart(server) }
+            try world.settle()
+            try world.wait(.seconds(10)) { try world.directory { try await $0.kinds() }[0].waitingMessages == 0 }
+            return Set(try (0..<30).map { [try world.ask("from\($0)").count, try world.ask("to\($0)").count] })
         }
-        for server in world.running { world.servers.cutPower(server) }
-        for server in world.servers.servers { try world.servers.restart(server) }
-        try world.settle()
-        try world.wait(.seconds(10)) { try world.directory { try await $0.kinds() }[0].waitingMessages == 0 }
-        return Set(try (0..<30).map { [try world.ask("from\($0)").count, try world.ask("to\($0)").count] })
     }
 
     @Test("after a crash at every step of a save and a send, the send takes effect once", .proves("durable-3"))

@@ -1,3 +1,4 @@
+import ConclaveFaultSites
 import ConclaveSimulation
 import ConclaveTestSupport
 import Synchronization
@@ -19,9 +20,9 @@ private struct Spinner: DurableBehavior {
     private static let first = NodeID(1)
 
     /// The keys that start with "hung" take 100 s for each job. A key's window is 5 messages.
-    private func makeWorld(_ bug: DurableOptions.PlantedBug? = nil) throws -> DurableWorld {
+    private func makeWorld() throws -> DurableWorld {
         try DurableWorld(servers: 1) {
-            ($0.durable.routerLimit, $0.durable.plantedBug) = (100, bug)
+            $0.durable.routerLimit = 100
             $0.durable.jobDelay = { _, key in key.hasPrefix("hung") ? .seconds(100) : nil }
         }
     }
@@ -29,14 +30,16 @@ private struct Spinner: DurableBehavior {
     @Test(
         "a hung key stops no other, and is logged",
         .proves("durable-10"),
-        arguments: [nil, DurableOptions.PlantedBug.sharedRoom]
+        arguments: [nil, PlantedBug.sharedRoom]
     )
-    func hungKey(bug: DurableOptions.PlantedBug?) throws {
-        let world = try makeWorld(bug)
-        for number in 0..<150 { try world.send("hung", .append(number)) }
-        try world.simulation.advance(by: .seconds(3))
-        #expect((try? world.ask("other", .append(1))) == (bug == nil ? [1] : nil))
-        #expect(world.ledger.now.lines.count { $0.contains(#""journal" "hung" has been in one turn"#) } == 1)
+    func hungKey(bug: PlantedBug?) throws {
+        try PlantedBug.planting(bug) {
+            let world = try makeWorld()
+            for number in 0..<150 { try world.send("hung", .append(number)) }
+            try world.simulation.advance(by: .seconds(3))
+            #expect((try? world.ask("other", .append(1))) == (bug == nil ? [1] : nil))
+            #expect(world.ledger.now.lines.count { $0.contains(#""journal" "hung" has been in one turn"#) } == 1)
+        }
     }
 
     @Test("asks beyond a key's limit are refused, and those that time out free their room")

@@ -1,3 +1,4 @@
+import ConclaveFaultSites
 import ConclaveSimulation
 import ConclaveTestSupport
 import Synchronization
@@ -20,19 +21,21 @@ import Testing
     @Test(
         "after a crash, sends and timers keep their order",
         .proves("durable-7"),
-        arguments: [nil, DurableOptions.PlantedBug.timerFirst]
+        arguments: [nil, PlantedBug.timerFirst]
     )
-    func orderAfterCrash(bug: DurableOptions.PlantedBug?) throws {
-        let world = try DurableWorld { $0.durable.plantedBug = bug }
-        let leader = try #require(world.cluster(Self.first).status.leader)
-        let victim = world.others(than: leader)[0]
-        let (order, till) = try (world.key(on: victim), world.key(on: leader))
-        try world.ask(order, timer("early", 300, .append(1)), timer("deadline", 2000, .append(3)))
-        world.servers.kill(victim)
-        try world.simulation.advance(by: .milliseconds(600))
-        try world.ask(till, .send([.append(2)], to: order))
-        try world.simulation.advance(by: .seconds(8))
-        #expect(try world.ask(order) == (bug == nil ? [1, 2, 3] : [1, 3, 2]))
+    func orderAfterCrash(bug: PlantedBug?) throws {
+        try PlantedBug.planting(bug) {
+            let world = try DurableWorld()
+            let leader = try #require(world.cluster(Self.first).status.leader)
+            let victim = world.others(than: leader)[0]
+            let (order, till) = try (world.key(on: victim), world.key(on: leader))
+            try world.ask(order, timer("early", 300, .append(1)), timer("deadline", 2000, .append(3)))
+            world.servers.kill(victim)
+            try world.simulation.advance(by: .milliseconds(600))
+            try world.ask(till, .send([.append(2)], to: order))
+            try world.simulation.advance(by: .seconds(8))
+            #expect(try world.ask(order) == (bug == nil ? [1, 2, 3] : [1, 3, 2]))
+        }
     }
 
     @Test("a timer waits for an earlier send whose turn has failed")

@@ -1,3 +1,4 @@
+import ConclaveFaultSites
 import ConclaveSimulation
 import ConclaveTestSupport
 import Synchronization
@@ -67,11 +68,13 @@ import Testing
 
     @Test("an early eviction lets two instances run, which is found", .proves("unique-6"))
     func earlyEviction() throws {
-        let world = try CounterCluster { $0.evictsEarly = true }
-        let token = world.token
-        world.servers.partition([world.host])
-        try world.wait(.seconds(4)) { world.token > token }
-        #expect(world.ledger.now.overlaps == 1)
+        try PlantedBug.planting(.earlyEviction) {
+            let world = try CounterCluster()
+            let token = world.token
+            world.servers.partition([world.host])
+            try world.wait(.seconds(4)) { world.token > token }
+            #expect(world.ledger.now.overlaps == 1)
+        }
     }
 
     @Test("a new leader evicts no earlier than the old one would have", .proves("unique-6"))

@@ -1,4 +1,5 @@
 import ConclaveActorSimulation
+import ConclaveFaultSites
 import ConclaveNet
 import ConclaveRaft
 import ConclaveTestSupport
@@ -11,11 +12,9 @@ import Testing
     typealias Message = RemoteDesk.Message
 
     /// Sends rising numbers through a network that loses and repeats frames. Returns the first broken promise.
-    private static func violation(seed: UInt64, _ bug: RemoteOptions.PlantedBug?) throws -> String? {
-        var options = RemoteOptions()
-        options.plantedBug = bug
+    private static func violation(seed: UInt64) throws -> String? {
         let found = Mutex<String?>(nil)
-        try RemoteWorld.run(seed: seed, options: options) { world in
+        try RemoteWorld.run(seed: seed) { world in
             let random = Mutex(TestRandom(seed: seed))
             let original = try world.system(2).spawn { RemoteDesk(log: world.log) }
             world.tamper { frame, _, _ in
@@ -44,11 +43,15 @@ import Testing
         .proves("remote-7"),
         arguments: UInt64(1)...5
     )
-    func atMostOnce(seed: UInt64) throws { #expect(try Self.violation(seed: seed, nil) == nil) }
+    func atMostOnce(seed: UInt64) throws { #expect(try Self.violation(seed: seed) == nil) }
 
-    @Test("each planted bug of the wire is caught", arguments: RemoteOptions.PlantedBug.allCases)
-    func plantedBugs(bug: RemoteOptions.PlantedBug) throws {
-        let violation = try #require(try Self.violation(seed: 1, bug))
+    @Test(
+        "each planted bug of the wire is caught",
+        arguments: [PlantedBug.twiceAfterReconnect, .lostMonitor, .ignoredGap]
+    )
+    func plantedBugs(bug: PlantedBug) throws {
+        let found = try PlantedBug.planting(bug) { try Self.violation(seed: 1) }
+        let violation = try #require(found)
         #expect(violation.contains(bug == .lostMonitor ? "has not ended" : "after"))
     }
 

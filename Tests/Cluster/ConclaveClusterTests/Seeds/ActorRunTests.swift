@@ -1,3 +1,4 @@
+import ConclavePlantedBugs
 import ConclaveSimulation
 import ConclaveSimulator
 import ConclaveTestSupport
@@ -63,7 +64,7 @@ private let workloads = WorkloadKind.allCases.filter(\.isActorCluster)
     @Test("a failed run shrinks to a scenario that repeats it")
     func shrinking() throws {
         var options = try options(.actors, seconds: 8)
-        options.actorBug = ActorBug.earlyEviction.rawValue
+        options.faultInjection = PlantedBug.earlyEviction.faultInjection
         options.plan = try FaultPlan(text: "500 ms slow-disk 1 1 ms\n1500 ms isolate holder\n7000 ms kill 2")
         let failure = try #require(throws: RaftRunFailure.self) { try RaftSimulation.run(seed: 1, options) }
         let scenario = try ClusterScenario(text: "\(ClusterScenario.shrunk(from: failure, options, budget: 5))")

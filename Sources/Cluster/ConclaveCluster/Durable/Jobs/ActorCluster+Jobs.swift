@@ -1,4 +1,5 @@
 public import Conclave
+import ConclaveFaultSites
 import Synchronization
 
 extension ActorCluster {
@@ -40,8 +41,7 @@ extension ActorCluster {
         let jobs = try host(JobActor<Job>.self)
         let isFirst = jobKinds.withLock { kinds in
             guard !kinds.contains(where: { $0.name == kind }) else { return false }
-            let isPlanted = parts.durable.plantedBug == .earlyJob
-            kinds.append(RunningJobKind(name: kind, work: isPlanted ? JobWork<Job>(run: work) : nil))
+            kinds.append(RunningJobKind(name: kind, work: PlantedBug.earlyJob.fires ? JobWork<Job>(run: work) : nil))
             return true
         }
         guard isFirst else { throw ClusterError(.nameTaken, "this server already runs the jobs \(kind)") }
@@ -66,21 +66,12 @@ extension ActorCluster {
         for supervisor in supervisors { supervisor.stop() }
         for supervisor in supervisors { _ = await supervisor.terminatedRegardless() }
     }
-
-    /// Plants a bug.
-    func startBeforeCommit<Job: DurableJob>(_ job: Job, _ id: JobID) {
-        for case let work as JobWork<Job> in jobKinds.withLock({ $0.compactMap(\.work) }) {
-            Task(executorPreference: system.taskExecutor) {
-                try? await work.run(job, JobAttempt(key: id.key, number: 1))
-            }
-        }
-    }
 }
 
 /// A kind of job that this server runs.
 struct RunningJobKind: Sendable {
     let name: ClusterName
-    /// A `JobWork`, only for the planted bug. The work may refer to the cluster, which must not keep it for ever.
+    /// A `JobWork`, only for `PlantedBug.earlyJob`. The work may refer to the cluster, which must not keep it for ever.
     let work: (any Sendable)?
     var supervisor: ActorRef<Never>?
 }

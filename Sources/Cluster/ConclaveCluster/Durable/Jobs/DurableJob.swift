@@ -1,3 +1,5 @@
+import ConclaveFaultSites
+
 /// Asynchronous work for the outside world that a durable actor starts, such as charging a card.
 ///
 ///     struct Charge: DurableJob {
@@ -80,7 +82,7 @@ extension Turn {
         let order = JobOrder(job: job, starterKind: Actor.kind, starterKey: key, trace: trace)
         let bytes = try encodeStored(JobActor<Job>.Message.start(order), as: "a job", limit: parts.jobLimitBytes)
         try add(.send(id.actor, bytes))
-        if parts.durable.plantedBug == .earlyJob { cluster.startBeforeCommit(job, id) }
+        if PlantedBug.earlyJob.fires { cluster.startBeforeCommit(job, id) }
         return id
     }
 

@@ -1,5 +1,6 @@
 import Conclave
 import ConclaveCoding
+import ConclaveFaultSites
 import ConclaveRemote
 import Synchronization
 
@@ -94,7 +95,7 @@ struct JobActor<Job: DurableJob>: DurableBehavior {
         } else {
             try turn.send(.deliver(order, end), to: Self.self, key: turn.key)
         }
-        if turn.cluster.parts.durable.plantedBug != .secondOutcome { turn.delete() }
+        if !PlantedBug.secondOutcome.fires { turn.delete() }
     }
 
     private static func deliver(_ end: JobStatus.End, of order: JobOrder<Job>, _ turn: inout Turn<Self>) throws {

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveFaultSites
 import ConclaveText
 
 // From held turns through the log to their release.
@@ -30,7 +31,7 @@ extension DurableOwner {
             slots.reserveCapacity(toCommit.count)
             while commits.bytes.count < Gate.commitBytes, let slot = toCommit.popFirst() {
                 var steps = gates[slot].beginCommit()
-                if parts.durable.plantedBug == .sendOutsideCommit { steps = deferringSends(steps, of: slot) }
+                if PlantedBug.sendOutsideCommit.fires { steps = deferringSends(steps, of: slot) }
                 if !isUpgraded { steps = steps.compactMap(\.beforeUpgrade) }
                 let id = gates.id(of: slot)
                 commits.put(Commit(actor: id.actor, epoch: id.epoch, steps: steps))
@@ -44,14 +45,6 @@ extension DurableOwner {
                 myself
             )
         }
-    }
-
-    /// Plants a bug: the sends follow in the next commit.
-    private mutating func deferringSends(_ steps: [CommitStep], of slot: Gates.Slot) -> [CommitStep] {
-        func isSend(_ step: CommitStep) -> Bool { step.receiver != nil }
-        guard steps.contains(where: isSend), steps.contains(where: \.changesState) else { return steps }
-        gates[slot].append([HeldTurn(steps: steps.filter(isSend))])
-        return steps.filter { !isSend($0) }
     }
 
     mutating func finishCommit(_ slot: Gates.Slot, _ result: CommitResult?) {

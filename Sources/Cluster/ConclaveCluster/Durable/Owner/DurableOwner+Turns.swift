@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveFaultSites
 import ConclaveRaft
 
 // From a gate with work to its held turns.
@@ -129,11 +130,7 @@ extension DurableOwner {
     mutating func hold(_ turns: [HeldTurn], in slot: Gates.Slot) {
         let isHeld = gates[slot].hold(turns)
         if !isHeld { gates.passivate(slot) }
-        if isHeld, parts.durable.plantedBug == .earlyReply {
-            for case (let call?, let outcome?) in turns.map({ ($0.call, $0.outcome) }) {
-                outboxes.add(outcome, of: call)
-            }
-        }
+        if isHeld, PlantedBug.earlyReply.fires { replyBeforeCommit(turns) }
         enqueue(slot)
     }
 }

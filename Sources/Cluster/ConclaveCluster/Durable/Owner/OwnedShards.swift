@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveFaultSites
 import ConclaveRaft
 import RaftCore
 
@@ -34,7 +35,7 @@ struct OwnedShards {
 
     /// The time by which inbox items are due. This server hosts nothing until it has compared its clock.
     var timeOfDay: Microseconds {
-        if parts.durable.plantedBug == .ownClock { return Microseconds(clamping: parts.replicaView.clock.timeOfDay()) }
+        if PlantedBug.ownClock.fires { return Microseconds(clamping: parts.replicaView.clock.timeOfDay()) }
         return parts.replicaView.timeOfDay
     }
 

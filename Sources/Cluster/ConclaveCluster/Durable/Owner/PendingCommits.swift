@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveFaultSites
 import ConclaveRaft
 
 /// The owner's commits in flight: batches for the log, and read-only checks. Each is repeated until it has a result.
@@ -104,7 +105,7 @@ struct PendingCommits {
         let number = checks[index].number
         checks[index].repeatsAt = parts.now + 2 * parts.times.tick
         let query = DurableQuery { owner.send(.checked(number, $0.map)) }
-        if parts.durable.plantedBug == .uncheckedRead { return parts.readReplica(query) }
+        if PlantedBug.uncheckedRead.fires { return parts.readReplica(query) }
         parts.server.read(QueryCompletion<ClusterMachine>(.durable(query)) { _ in })
     }
 }

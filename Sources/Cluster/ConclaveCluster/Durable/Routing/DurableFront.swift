@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveFaultSites
 import ConclaveRemote
 
 /// The actor behind the reference that `host` returns. Encodes each message and passes it to the router.
@@ -81,7 +82,7 @@ struct DurableFront<Actor: DurableBehavior>: Behavior {
 
     /// When the last of the asks times out, and how long that is from now.
     private func expiry(of replies: [any CallerReply]) -> (at: UInt64, remaining: UInt64) {
-        guard !replies.isEmpty, parts.durable.plantedBug != .lateCall else { return (.max, .max) }
+        guard !replies.isEmpty, !PlantedBug.lateCall.fires else { return (.max, .max) }
         let remaining = replies.reduce(0) { max($0, $1.remainingTime.nanoseconds) }
         return (remaining < Call.longestTime ? parts.now + remaining : .max, remaining)
     }

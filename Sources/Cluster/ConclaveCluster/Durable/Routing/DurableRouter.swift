@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveFaultSites
 import ConclaveRemote
 import RaftCore
 
@@ -310,7 +311,7 @@ struct DurableRouter: Behavior {
 extension ClusterParts {
     /// Whether the call must not be sent, or not again.
     fileprivate func abandons(_ pending: PendingCall, at now: @autoclosure () -> UInt64) -> Bool {
-        !pending.replies.isEmpty && pending.isAbandoned(at: now()) && durable.plantedBug != .lateCall
+        !pending.replies.isEmpty && pending.isAbandoned(at: now()) && !PlantedBug.lateCall.fires
     }
 }
 

@@ -1,3 +1,5 @@
+import ConclaveFaultSites
+
 /// Gives each key only a small window of a router's room. Its further calls wait here, apart from the other keys'.
 struct KeyQueues {
     enum Admission {
@@ -26,7 +28,8 @@ struct KeyQueues {
 
     init(_ options: DurableOptions) {
         let window = max(1, options.routerLimit / 20) * RouterRoom.usualWeight
-        (windowWeight, askLimit) = (options.plantedBug == .sharedRoom ? .max : window, options.routerLimit)
+        windowWeight = PlantedBug.sharedRoom.fires ? .max : window
+        askLimit = options.routerLimit
     }
 
     /// After `dispatched`, call `finish` once. After `waits`, call `append`.

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveFaultSites
 import Synchronization
 
 /// Numbers the calls of one server, and pauses the fronts while the router holds too many.
@@ -27,7 +28,7 @@ final class RouterRoom: Sendable {
 
     init(_ options: DurableOptions) {
         weightLimit = options.routerLimit * Self.usualWeight
-        shareWeight = options.plantedBug == .sharedRoom ? 0 : weightLimit / 16
+        shareWeight = PlantedBug.sharedRoom.fires ? 0 : weightLimit / 16
     }
 
     var hasPausedFronts: Bool { state.withLock { !$0.paused.isEmpty } }

@@ -1,3 +1,5 @@
+import ConclaveFaultSites
+
 /// The durable actors of a cluster. A pure value that every server replicates.
 ///
 /// It stores results, and never runs a handler. Each shard has its own dictionaries, so after a copy for a snapshot a
@@ -25,7 +27,6 @@ struct DurableTable: Sendable {
         var requests = RequestRetention()
         /// Only simulations change it, for all servers alike.
         var inboxLimit = DurableLimit.inboxItems
-        var plantedBug: DurableOptions.PlantedBug?
     }
 
     /// An actor's inbox has changed, and its next item is due at this time; `.max` if it has none.
@@ -57,7 +58,7 @@ struct DurableTable: Sendable {
 
     /// Call this after each change of the memberships.
     mutating func follow(_ ownership: Ownership) {
-        lanes = lanes.filter { ownership.membership(epoch: $0.key) != nil || settings.plantedBug == .noEpochCheck }
+        lanes = lanes.filter { ownership.membership(epoch: $0.key) != nil || PlantedBug.noEpochCheck.fires }
         map.follow(ownership, counter: &counter)
     }
 
@@ -110,7 +111,7 @@ struct DurableTable: Sendable {
         -> CommitResult
     {
         let actor = commit.actor
-        guard map[actor.shard].epoch == commit.epoch || settings.plantedBug == .noEpochCheck else { return .stale }
+        guard map[actor.shard].epoch == commit.epoch || PlantedBug.noEpochCheck.fires else { return .stale }
         // Most commits only save, and remember a request id. One pass without copies finds that.
         var (result, changesAnInbox) = (CommitResult.applied, false)
         for index in commit.steps.indices {
@@ -140,7 +141,7 @@ struct DurableTable: Sendable {
     /// The owner's clock may be wrong, and its replica may lack the latest sends. So the log decides.
     private func isInOrder(_ commit: Commit, at now: Microseconds) -> Bool {
         guard map.isUpgraded, let inbox = inbox(of: commit.actor), !inbox.timers.isEmpty else { return true }
-        return inbox.isInOrder(commit.steps, at: settings.plantedBug == .ownClock ? .max : now)
+        return inbox.isInOrder(commit.steps, at: PlantedBug.ownClock.fires ? .max : now)
     }
 
     private mutating func apply(_ step: CommitStep, to actor: ActorKey, at now: Microseconds, _ ownership: Ownership) {
@@ -243,7 +244,7 @@ struct DurableTable: Sendable {
 
     private mutating func makeSend(_ message: [UInt8], at now: Microseconds) -> InboxItem {
         var item = InboxItem(id: next(), message: message)
-        if map.isUpgraded, settings.plantedBug != .timerFirst { item.time = max(now, 1) }
+        if map.isUpgraded, !PlantedBug.timerFirst.fires { item.time = max(now, 1) }
         return item
     }
 

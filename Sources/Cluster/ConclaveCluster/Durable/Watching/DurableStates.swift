@@ -114,8 +114,7 @@ public struct DurableStates<Actor: DurableBehavior & Sendable>: AsyncSequence, S
     /// One linearizable query reads the first state and registers the reader, so no commit falls between the two.
     private func open(_ actor: ActorKey) async throws -> StateWatches.Stream {
         let (parts, watches) = (cluster.parts, cluster.parts.replicaView.watches)
-        let keepsOldest = parts.durable.plantedBug == .staleWatch
-        let (number, stream) = try watches.add(for: actor, on: parts.system.taskExecutor, keepsOldest: keepsOldest)
+        let (number, stream) = try watches.add(for: actor, on: parts.system.taskExecutor)
         let query = DurableQuery { watches.open(number, of: actor, in: $0, at: parts.now) }
         _ = try await cluster.query(.durable(query), timeout: .nanoseconds(5 * parts.times.lease))
         return stream

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveFaultSites
 
 /// The readers that follow durable actors in this server's replica. Any thread may use it.
 ///
@@ -50,11 +51,9 @@ final class StateWatches: Sendable {
     var count: Int { state.withLock { $0.count } }
 
     /// Adds a reader, which gets nothing until `open`. It is removed when its stream ends or is released.
-    func add(for actor: ActorKey, on executor: (any TaskExecutor)?, keepsOldest: Bool = false) throws(ClusterError) -> (
-        Number, Stream
-    ) {
+    func add(for actor: ActorKey, on executor: (any TaskExecutor)?) throws(ClusterError) -> (Number, Stream) {
         let (stream, continuation) = Stream.makeStream(
-            bufferingPolicy: keepsOldest ? .bufferingOldest(1) : .bufferingNewest(1)
+            bufferingPolicy: PlantedBug.staleWatch.fires ? .bufferingOldest(1) : .bufferingNewest(1)
         )
         let number = try state.withLock { (state) throws(ClusterError) -> Number in
             guard !state.isClosed else { throw .stopped }

@@ -55,19 +55,15 @@ struct RemoteWorkload: ActorWorkload {
     private static let timeout = Duration.seconds(3)
 
     private let runState: RunState
-    private let bug: ActorBug?
     private let deliveries: DeliveryLedger
     private let owners: OwnerLedger
 
-    init(_ runState: RunState, bug: ActorBug?) {
-        (self.runState, self.bug) = (runState, bug)
+    init(_ runState: RunState) {
+        self.runState = runState
         (deliveries, owners) = (DeliveryLedger(runState), OwnerLedger(runState))
     }
 
-    func configure(_ options: inout ActorClusterOptions) {
-        options.evictsEarly = bug == .earlyEviction
-        options.remote.plantedBug = bug.flatMap { RemoteOptions.PlantedBug(rawValue: $0.rawValue) }
-    }
+    func configure(_ options: inout ActorClusterOptions) {}
 
     func setUp(_ cluster: ActorCluster, in process: SimulatedProcess) throws -> Program {
         try Program(cluster, process, self)

@@ -14,7 +14,6 @@ final class DurableWorkload: ActorWorkload {
 
     private let handlerLog: HandlerLog
     private let runState: RunState
-    private let bug: ActorBug?
     private let limits: SmallLimits
     private let callers: Callers
     private let hangs: HungKeys
@@ -25,8 +24,8 @@ final class DurableWorkload: ActorWorkload {
     /// Whether a message has lost its place in an inbox since everything last worked.
     private let hasRetriedMail = Mutex(false)
 
-    init(_ runState: RunState, bug: ActorBug?) {
-        (self.runState, self.bug) = (runState, bug)
+    init(_ runState: RunState) {
+        self.runState = runState
         var random = runState.simulation.makeRandom()
         limits = SmallLimits(&random)
         (callers, hangs) = (Callers(runState, limits), HungKeys(runState.simulation))
@@ -44,7 +43,6 @@ final class DurableWorkload: ActorWorkload {
         options.durable.inboxLimit = limits.inbox
         options.durable.routerLimit = limits.router
         options.durable.jobDelay = { [hangs] in hangs.remainingTime(of: $1, kind: $0) }
-        options.durable.plantedBug = bug.flatMap { DurableOptions.PlantedBug(rawValue: $0.rawValue) }
     }
 
     func surround(_ body: () throws -> RaftRunReport) rethrows -> RaftRunReport {
