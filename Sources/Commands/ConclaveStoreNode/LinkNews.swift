@@ -1,3 +1,4 @@
+import Conclave
 import ConclaveNet
 import ConclaveRaft
 import RaftCore
@@ -16,17 +17,17 @@ struct LinkNews {
     /// Failures are not logged during this grace period, because peers may still be starting.
     private static let startingTime = Duration.seconds(1)
     /// A flapping link is logged once per interval.
-    private static let unrest = Duration.seconds(10)
+    private static let unrest = Duration.seconds(10).nanoseconds
     /// A refusal or invalid frame is logged once per peer and interval.
-    private static let repetition = Duration.seconds(60)
+    private static let repetition = Duration.seconds(60).nanoseconds
     /// Maximum complaints logged per `repetition`, because a hostile program can connect under any id.
     static let complaintLimit = 20
 
     private let id: NodeID
     private var links: [NodeID: Standing] = [:]
-    private var losses: [NodeID: Duration] = [:]
-    /// When a refusal or invalid frame was last logged, by peer and kind. Invariant: at most `complaintLimit`.
-    private var complaints: [String: Duration] = [:]
+    private var losses: [NodeID: WarningLimit] = [:]
+    /// Recent refusals and invalid frames, by peer and kind. Invariant: at most `complaintLimit`.
+    private var complaints: [String: WarningLimit] = [:]
 
     init(of id: NodeID) { self.id = id }
 
@@ -74,11 +75,11 @@ struct LinkNews {
         }
         switch before {
         case .linked:
-            if let last = losses[peer], now - last < Self.unrest {
+            guard losses[peer, default: WarningLimit()].allows(at: now.nanoseconds, every: Self.unrest) else {
                 links[peer] = .awaited(since: now)
                 return nil
             }
-            (links[peer], losses[peer]) = (.lost, now)
+            links[peer] = .lost
             return "\(own) has lost its link to server \(peer.rawValue) and tries again: \(failure)"
         case .awaited(let since):
             guard now - since >= Self.startingTime else {
@@ -118,10 +119,9 @@ struct LinkNews {
     }
 
     private mutating func complain(_ key: String, _ text: String, _ now: Duration) -> String? {
-        complaints = complaints.filter { now - $0.value < Self.repetition }
-        guard complaints[key] == nil, complaints.count < Self.complaintLimit else { return nil }
-        complaints[key] = now
-        return text
+        complaints = complaints.filter { $0.value.isQuiet(at: now.nanoseconds) }
+        guard complaints.count < Self.complaintLimit else { return nil }
+        return complaints[key, default: WarningLimit()].allows(at: now.nanoseconds, every: Self.repetition) ? text : nil
     }
 
     // MARK: Texts

@@ -24,8 +24,7 @@ struct NodeReporter: Behavior {
     private var standing: MemberStanding?
     /// Messages that are logged only once.
     private var told: Set<String> = []
-    /// When each kind of client problem was last logged, in nanoseconds of the actor's clock.
-    private var toldAt: [ClientTrouble.Kind: UInt64] = [:]
+    private var warnings: [ClientTrouble.Kind: WarningLimit] = [:]
     private var links: LinkNews
 
     private let write: @Sendable (NodeEvent) -> Void
@@ -103,8 +102,7 @@ struct NodeReporter: Behavior {
 
     /// Logs each kind at most once a minute, because a client can cause any number of these events.
     private mutating func tell(_ trouble: ClientTrouble, now: UInt64) {
-        if let last = toldAt[trouble.kind], now - last < 60_000_000_000 { return }
-        toldAt[trouble.kind] = now
+        guard warnings[trouble.kind, default: WarningLimit()].allows(at: now, every: 60_000_000_000) else { return }
         StandardStreams.log("server \(id.rawValue) \(trouble.text)")
     }
 

@@ -34,7 +34,7 @@ extension Simulation {
         defer { world.locked { $0.isFair = false } }
         let (limit, firstStep) = (timeWithoutLateness + time, world.steps)
         try run(deadline: time + .seconds(3600)) { [self] in
-            var pause = Duration.milliseconds(1)
+            var backoff = Backoff(minimum: .milliseconds(1), maximum: max(time / 20, .milliseconds(1)))
             while true {
                 var detail = ""
                 do { if try await condition() { return } } catch { detail = ": \(error)" }
@@ -43,8 +43,7 @@ extension Simulation {
                     $0.explored?.givesUp(on: name, after: firstStep..<$0.stepCount, isOverdue: left <= .zero)
                 }
                 if givesUp ?? (left <= .zero) { return fail("\"\(name)\" does not hold within \(time)\(detail)") }
-                await sleep(for: min(pause, left))
-                pause = min(pause * 2, max(time / 20, .milliseconds(1)))
+                await sleep(for: min(backoff.next(), left))
             }
         }
     }

@@ -7,12 +7,8 @@ import Testing
 
 #if canImport(Glibc)
     import Glibc
-
-    private let streamSocketType = Int32(SOCK_STREAM.rawValue)
 #else
     import Darwin
-
-    private let streamSocketType = SOCK_STREAM
 #endif
 
 /// Sends back what it receives, with the package interface.

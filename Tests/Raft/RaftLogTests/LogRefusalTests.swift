@@ -144,7 +144,7 @@ struct LogRefusalTests {
             let disk = try PosixDisk(directory: directory.path, createIfMissing: true)
             let (log, _) = try open(disk)
             var index = 0
-            await withDescriptorsLeft(0) {
+            await withNoDescriptorsLeft {
                 let refusal = #expect(throws: LogError.self) {
                     while index < 1_000 {
                         index += 1

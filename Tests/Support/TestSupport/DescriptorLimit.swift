@@ -23,12 +23,12 @@ package var descriptorLimit: (soft: Int, hard: Int) {
     }
 }
 
-/// Lets the process open only `count` more files while `body` runs.
-package func withDescriptorsLeft<Result>(_ count: Int, _ body: () async throws -> Result) async rethrows -> Result {
+/// Lets the process open no more files while `body` runs.
+package func withNoDescriptorsLeft<Result>(_ body: () async throws -> Result) async rethrows -> Result {
     let lowestFree = open("/dev/null", O_RDONLY)
     close(lowestFree)
     let before = descriptorLimit.soft
-    descriptorLimit.soft = Int(lowestFree) + count
+    descriptorLimit.soft = Int(lowestFree)
     defer { descriptorLimit.soft = before }
     return try await body()
 }

@@ -24,6 +24,11 @@ package struct Backoff: Equatable, Sendable {
     package mutating func next(afterLifetime lifetime: Duration = .zero, random: UInt64 = 0) -> Duration {
         if let quietTime, lifetime >= quietTime { reset() }
         defer { failures += 1 }
+        return delay(afterFailures: failures, random: random)
+    }
+
+    /// What `next` returns after this many earlier failures, for a caller that counts them itself.
+    package func delay(afterFailures failures: Int, random: UInt64 = 0) -> Duration {
         let least = minimum.nanoseconds
         let doubled = failures < least.leadingZeroBitCount ? least << failures : .max
         let delay = min(maximum.nanoseconds, doubled)

@@ -265,7 +265,8 @@ package struct PeerLink: Behavior {
         _ context: borrowing Context<Message>
     ) {
         context.cancel(deadline)
-        let patience = configuration.patience / 2 * (1 << min(lateAnswers, 3))
+        let backoff = Backoff(minimum: configuration.patience / 2, maximum: configuration.patience * 4)
+        let patience = backoff.delay(afterFailures: lateAnswers)
         state = .introducing(io, deadline: context.after(patience, send: .timeout))
     }
 

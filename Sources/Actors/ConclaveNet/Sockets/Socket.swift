@@ -7,6 +7,15 @@ import Synchronization
     import Darwin
 #endif
 
+/// `SOCK_STREAM` is an enumeration in Glibc and a number in Darwin.
+package var streamSocketType: Int32 {
+    #if canImport(Glibc)
+        Int32(SOCK_STREAM.rawValue)
+    #else
+        SOCK_STREAM
+    #endif
+}
+
 package enum Transfer: Equatable, Sendable {
     /// The number of bytes, at least one.
     case bytes(Int)
@@ -261,9 +270,9 @@ extension Socket {
     private static func open(_ address: SocketAddress) throws(SocketError) -> Socket {
         let family = address.family == .ipv4 ? AF_INET : AF_INET6
         #if canImport(Glibc)
-            let kind = Int32(SOCK_STREAM.rawValue | SOCK_NONBLOCK.rawValue | SOCK_CLOEXEC.rawValue)
+            let kind = streamSocketType | Int32(SOCK_NONBLOCK.rawValue | SOCK_CLOEXEC.rawValue)
         #else
-            let kind = SOCK_STREAM
+            let kind = streamSocketType
         #endif
         let descriptor = socket(family, kind, 0)
         guard descriptor >= 0 else { throw .last(.open, address) }

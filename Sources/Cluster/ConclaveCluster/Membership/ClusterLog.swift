@@ -18,7 +18,7 @@ struct ClusterLog {
     private var reportedMessages: [NodeID: Int] = [:]
     private var reportedNames = 0
     private var missing = MissingConnections()
-    private var warnsOfJoinAt: UInt64?
+    private var joinWarnings = WarningLimit()
 
     init(_ parts: ClusterParts) {
         self.parts = parts
@@ -113,9 +113,7 @@ struct ClusterLog {
 
     /// Stays silent for a lease, because the members may not have reported their versions yet.
     mutating func joinNotAdmitted(_ gap: VersionGap, at now: UInt64) {
-        guard let due = warnsOfJoinAt else { return warnsOfJoinAt = now + parts.times.lease }
-        guard now >= due else { return }
-        warnsOfJoinAt = now + 30 * parts.times.lease
+        guard joinWarnings.allows(at: now, every: 30 * parts.times.lease, grace: parts.times.lease) else { return }
         parts.log(.warning, "this server has no vote, and cannot become active yet: \(gap)")
     }
 

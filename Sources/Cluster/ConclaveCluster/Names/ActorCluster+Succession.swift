@@ -13,7 +13,7 @@ extension ActorCluster {
     func becomesFree(_ name: ClusterName, within timeout: Duration) async throws -> Bool {
         let (start, tick) = (system.clock.now, Duration.nanoseconds(parts.times.tick))
         var waited: Duration { start.duration(to: system.clock.now) }
-        var pause = Duration.milliseconds(2)
+        var backoff = Backoff(minimum: .milliseconds(2), maximum: tick)
         while waited < timeout {
             let answer: ClusterAnswer
             do {
@@ -27,9 +27,9 @@ extension ActorCluster {
             case .unknown where waited >= .nanoseconds(3 * parts.times.lease): return false
             case .unknown, .ended: break
             }
+            let pause = backoff.next()
             guard waited + pause < timeout else { break }
             do { try await system.clock.sleep(for: pause) } catch { throw callError(timedOut: false) }
-            pause = min(pause * 2, tick)
         }
         return false
     }

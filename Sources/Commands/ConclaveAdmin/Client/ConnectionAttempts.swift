@@ -1,3 +1,5 @@
+import ConclaveNet
+
 #if canImport(Glibc)
     import Glibc
 #else

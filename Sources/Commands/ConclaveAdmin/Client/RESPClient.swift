@@ -170,12 +170,3 @@ extension CommandName {
         }
     }
 }
-
-/// `SOCK_STREAM` is an enumeration in Glibc and a number in Darwin.
-var streamSocketType: Int32 {
-    #if canImport(Glibc)
-        Int32(SOCK_STREAM.rawValue)
-    #else
-        SOCK_STREAM
-    #endif
-}

@@ -44,12 +44,13 @@ enum CommandLineRequest: Equatable {
     /// The exit code if some of the standard output is lost.
     func codeWithoutOutput(insteadOf code: ExitCode) -> ExitCode {
         switch self {
-        case .cluster, .node: code
-        // A script must still learn that a change was refused, or may have been made.
-        case .client, .admin: code == .success ? .ioError : code
-        case .tool(let arguments) where arguments.verb == .inspect: code == .success ? .ioError : code
-        default: .ioError
+        case .cluster, .node: return code
+        case .client, .admin: break
+        case .tool(let arguments) where arguments.verb == .inspect: break
+        default: return .ioError
         }
+        // A script must still learn that a change was refused, or may have been made.
+        return code == .success ? .ioError : code
     }
 
     private static func unknownVerb(_ word: String) -> UsageError {

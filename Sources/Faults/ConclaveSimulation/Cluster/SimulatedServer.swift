@@ -19,14 +19,9 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
         var starts = 0
         /// In nanoseconds.
         var startedAt: UInt64 = 0
-        /// How long the launcher waits before the next restart, in nanoseconds.
-        var wait = SimulatedServer.shortestWait
+        /// How long the launcher waits before each restart.
+        var backoff = Backoff(minimum: .milliseconds(500), maximum: .seconds(4), quietTime: .seconds(10))
     }
-
-    /// The launcher's wait doubles with each restart, until the server has run for `quietTime`.
-    private static var shortestWait: UInt64 { 500_000_000 }
-    private static var longestWait: UInt64 { 4_000_000_000 }
-    private static var quietTime: UInt64 { 10_000_000_000 }
 
     let id: NodeID
     let diskFaults = DiskFaults()
@@ -159,11 +154,7 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
 
     private func launchLater(start: Int) {
         let now = site.simulation.world.now
-        let wait = state.withLock { state in
-            if now - state.startedAt >= Self.quietTime { state.wait = Self.shortestWait }
-            defer { state.wait = min(2 * state.wait, Self.longestWait) }
-            return state.wait
-        }
+        let wait = state.withLock { $0.backoff.next(afterLifetime: .nanoseconds(now - $0.startedAt)).nanoseconds }
         site.simulation.world.at(now + wait) { [weak self] in
             guard let self, isUp, state.withLock({ $0.starts == start }) else { return }
             kill()

@@ -1,3 +1,4 @@
+import Conclave
 import RaftCore
 
 /// A membership change, retried until it succeeds, is permanently refused, or times out. A pure value. Retrying is
@@ -26,7 +27,7 @@ struct ChangeRequest {
     private var isUnderWay = false
     /// An attempt went unanswered, so the change may have been made.
     private var mayBeDone = false
-    private var misses = 0
+    private var backoff = Backoff.clients
     /// The outcome if no retry succeeds.
     private var last = Outcome.notDone(.noLeader)
 
@@ -56,8 +57,7 @@ struct ChangeRequest {
             }
         }
         node = (node + 1) % nodeCount
-        misses += 1
-        return .pause(milliseconds: min(10 << min(misses, 4), 100))
+        return .pause(milliseconds: Int(backoff.next() / .milliseconds(1)))
     }
 
     mutating func pauseOver() -> Step { begin() }

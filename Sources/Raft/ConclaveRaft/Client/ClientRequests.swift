@@ -1,3 +1,5 @@
+import Conclave
+
 /// The requests of one client, with one session at a time (Raft dissertation §6.3). A pure value.
 ///
 /// A command that may have been applied is retried with the same label, so that it is applied once. A command that was
@@ -59,8 +61,7 @@ struct ClientRequests {
     private var open: [UInt64] = []
     private var node = 0
     private var isPausing = false
-    /// Consecutive failed attempts.
-    private var failures = 0
+    private var backoff = Backoff.clients
 
     init(nodeCount: Int, window: UInt64 = SessionLimits().window) {
         precondition(nodeCount >= 1 && window >= 1, "a client needs a node and a window")
@@ -74,7 +75,7 @@ struct ClientRequests {
 
     /// Ends the requests that have their response, and adds new ones.
     mutating func advance(succeeded: [ID] = [], submitted: [(ID, Operation)] = []) -> [Step] {
-        if !succeeded.isEmpty { failures = 0 }
+        if !succeeded.isEmpty { backoff.reset() }
         for id in succeeded { end(id) }
         for (id, operation) in submitted {
             let old = requests.updateValue(Request(operation: operation), forKey: id)
@@ -90,7 +91,10 @@ struct ClientRequests {
         guard session == nil else { return [] }
         switch result {
         case .success(let id):
-            (session, nextSequence, open, failures) = (id, 1, [], 0)
+            session = id
+            nextSequence = 1
+            open = []
+            backoff.reset()
             return sendWaiting()
         case .failure: return retryAfterPause(leaving: node)
         }
@@ -181,10 +185,10 @@ struct ClientRequests {
     /// Moves on only once for all attempts that a node has failed. Otherwise they could lead back to that node.
     private mutating func retryAfterPause(leaving failed: Int) -> [Step] {
         if failed == node { node = (node + 1) % nodeCount }
-        failures += 1
+        let pause = backoff.next()
         guard !isPausing else { return [] }
         isPausing = true
-        return [.pause(milliseconds: min(10 << min(failures, 4), 100))]
+        return [.pause(milliseconds: Int(pause / .milliseconds(1)))]
     }
 
     private mutating func sendWaiting() -> [Step] {
@@ -227,4 +231,9 @@ struct ClientRequests {
         nextSequence += 1
         return label
     }
+}
+
+extension Backoff {
+    /// The pauses of a client between its attempts.
+    static let clients = Backoff(minimum: .milliseconds(20), maximum: .milliseconds(100))
 }

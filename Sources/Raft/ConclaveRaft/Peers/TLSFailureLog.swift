@@ -19,7 +19,7 @@ package final class TLSFailureLog: Sendable {
     private let clock: ActorClock
     private let lines: Topic<LogLine>
     /// Only peers that were dialled or have authenticated add entries.
-    private let quietUntil = Mutex<[Subject: ActorClock.Instant]>([:])
+    private let warnings = Mutex<[Subject: WarningLimit]>([:])
 
     /// - Parameter links: what the lines call a link, such as "the link".
     package init(_ id: NodeID, links: String, in system: ActorSystem) {
@@ -38,12 +38,9 @@ package final class TLSFailureLog: Sendable {
     }
 
     private func log(_ error: TLSError, of peer: NodeID, isInbound: Bool) {
-        let (subject, now) = (Subject(peer: peer, isInbound: isInbound, isUnanswered: error == .unanswered), clock.now)
-        let isNews = quietUntil.withLock { times in
-            if let time = times[subject], now < time { return false }
-            times[subject] = now.advanced(by: .seconds(60))
-            return true
-        }
+        let subject = Subject(peer: peer, isInbound: isInbound, isUnanswered: error == .unanswered)
+        let now = clock.now.nanoseconds
+        let isNews = warnings.withLock { $0[subject, default: WarningLimit()].allows(at: now, every: 60_000_000_000) }
         let text = "\(id): \(links) \(isInbound ? "from" : "to") \(peer) failed: \(error)"
         lines.publish(LogLine(isNews ? .warning : .debug, text, event: "raft", ["node": "\(id)"]))
     }

@@ -17,15 +17,13 @@ struct ReplicaWaiter: Behavior {
         case end(withError: Bool)
     }
 
-    private static let longestPause = Duration.milliseconds(100)
-
     private let server: RaftServer<KeyValueMachine>
     /// Nil after the reply.
     private var client: ClientAddress?
     private var wait: Command.Wait
     private var target: LogIndex?
     private var replicaCount: Int
-    private var pause = Duration.milliseconds(1)
+    private var backoff = Backoff(minimum: .milliseconds(1), maximum: .milliseconds(100))
 
     init(_ wait: Command.Wait, service: KeyValueService, client: ClientAddress) {
         self.wait = wait
@@ -51,8 +49,7 @@ struct ReplicaWaiter: Behavior {
                 replicaCount = progress.replicaCount(of: index)
             }
             guard replicaCount < wait.replicaCount else { return reply(.count(replicaCount), context) }
-            context.after(pause, send: .ask)
-            pause = min(pause * 2, Self.longestPause)
+            context.after(backoff.next(), send: .ask)
         case .inputEnded: wait.replicaCount = 0
         case .end(withError: false): reply(.count(replicaCount), context)
         case .end(withError: true): reply(.error("UNBLOCKED", "client unblocked via CLIENT UNBLOCK"), context)

@@ -106,10 +106,7 @@ struct JobPolicy: Sendable {
     func report(_ error: any Error, of job: ActorKey, after failures: Int) -> JobReport {
         let text = String(decoding: "\(error)".shortened, as: UTF8.self)
         guard !(error is JobFailure), failures + 1 < attempts ?? .max else { return .failed(text, pause: nil) }
-        var backoff = backoff
-        // 64 doublings reach any maximum.
-        for _ in 0..<min(failures, 64) { _ = backoff.next() }
         let random = (UInt64(job.key.tag) << 32 &+ UInt64(truncatingIfNeeded: failures)).mixed
-        return .failed(text, pause: backoff.next(random: random).microseconds)
+        return .failed(text, pause: backoff.delay(afterFailures: failures, random: random).microseconds)
     }
 }

@@ -79,7 +79,7 @@ struct JobRunner<Job: DurableJob>: Behavior {
     private var guardedSystem: ActorSystem?
     private var isDraining = false
     private var drained: Reply<Void>?
-    private var warnsAt: UInt64 = 0
+    private var warnings = WarningLimit()
 
     init(_ kind: ClusterName, _ policy: JobPolicy, _ work: JobWork<Job>, jobs: Jobs, _ parts: ClusterParts) {
         (self.kind, self.policy, self.work, self.jobs, self.parts) = (kind, policy, work, jobs, parts)
@@ -252,8 +252,7 @@ struct JobRunner<Job: DurableJob>: Behavior {
 
     /// An outage makes all jobs fail. So only one line in 15 leases is a warning.
     private mutating func warn(_ job: ActorKey, _ text: String) {
-        let level: LogLine.Level = parts.now >= warnsAt ? .warning : .debug
-        if level == .warning { warnsAt = parts.now + 15 * parts.times.lease }
+        let level: LogLine.Level = warnings.allows(at: parts.now, every: 15 * parts.times.lease) ? .warning : .debug
         let fields = ["kind": kind.text, "key": job.key.text]
         parts.log(level, "the job \(job) \(String(forLog: text.shortened))", fields)
     }

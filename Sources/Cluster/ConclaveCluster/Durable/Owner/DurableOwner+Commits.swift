@@ -173,9 +173,7 @@ extension DurableOwner {
     }
 
     private mutating func mayReport(_ trouble: Trouble) -> Bool {
-        guard parts.now >= reportsAt[trouble] ?? 0 else { return false }
-        reportsAt[trouble] = parts.now + 15 * parts.times.lease
-        return true
+        warnings[trouble, default: WarningLimit()].allows(at: parts.now, every: 15 * parts.times.lease)
     }
 }
 

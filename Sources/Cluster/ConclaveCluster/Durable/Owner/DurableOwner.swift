@@ -37,7 +37,7 @@ struct DurableOwner: Behavior {
 
     let parts: ClusterParts
     let noticeSender: ActorRef<Notice>
-    private var isFlushRequested = false
+    private var pendingFlush = PendingFlush()
     var kinds: [ClusterName: HostedKind] = [:]
     var owned: OwnedShards
     var pendingCommits: PendingCommits
@@ -45,8 +45,7 @@ struct DurableOwner: Behavior {
     var gates = Gates()
     var ready = ReadyQueue()
     var waits = WaitingTurns()
-    /// When the log may report each trouble again.
-    var reportsAt: [Trouble: UInt64] = [:]
+    var warnings: [Trouble: WarningLimit] = [:]
     /// Gates that wait for a commit. Each is listed once, and keeps its slot because it holds turns.
     var toCommit: ArraySlice<Gates.Slot> = []
     var toCheck: [Gates.Slot] = []
@@ -112,7 +111,7 @@ struct DurableOwner: Behavior {
         case .tick: tick(context.myself)
         case .alarm: alarmAt = nil
         case .flush:
-            isFlushRequested = false
+            pendingFlush.arrived()
             startCommits(context.myself)
             outboxes.pack()
         case .announceShutdown(let reply):
@@ -135,7 +134,7 @@ struct DurableOwner: Behavior {
         if outboxes.hasOutcomes || !toCommit.isEmpty && pendingCommits.canCommit
             || !toCheck.isEmpty && pendingCommits.canCheck
         {
-            if !exchange(&isFlushRequested, with: true) { context.myself.send(.flush) }
+            pendingFlush.request(.flush, context)
         }
         if shutdownWait?.routers.contains(where: { parts.reaches($0.server, process: $0.process) }) == false {
             shutdownWait.take()?.reply()

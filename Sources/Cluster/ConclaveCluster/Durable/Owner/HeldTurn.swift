@@ -1,3 +1,5 @@
+import Conclave
+
 /// What a turn handles.
 enum TurnInput: Sendable {
     case call(Call)
@@ -70,15 +72,17 @@ extension HeldTurn {
             case .failed(let error): error.description
             case .done, .moved: preconditionFailure("\(outcome) is no failure")
             }
-        let second: Microseconds = 1_000_000
         if failure == .obstacle {
-            steps = [.postpone(item.id, failures: 0, pause: 5 * second)]
+            steps = [.postpone(item.id, failures: 0, pause: Duration.seconds(5).microseconds)]
             warning = "has a message that must wait: " + reason
         } else if failure == .fatal || item.failures + 1 >= DurableLimit.failures {
             steps = [.setAside(item.id, reason: reason.shortened)]
             warning = "has set a message aside: " + reason
         } else {
-            steps = [.postpone(item.id, failures: 1, pause: (failure == .ordinary ? 1 : 60) * second << item.failures)]
+            // `DurableTable` relies on each pause being twice the previous one, so no pause may reach the maximum.
+            let backoff = Backoff(minimum: .seconds(failure == .ordinary ? 1 : 60), maximum: .seconds(86_400))
+            let pause = backoff.delay(afterFailures: Int(item.failures))
+            steps = [.postpone(item.id, failures: 1, pause: pause.microseconds)]
             warning = "will try a message again: " + reason
         }
     }

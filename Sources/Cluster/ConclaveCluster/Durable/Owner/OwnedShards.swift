@@ -21,8 +21,7 @@ struct OwnedShards {
     private var fields: [ClusterName: KindFields] = [:]
     /// The membership whose `host` command with fields was applied, by kind.
     private var recorded: [ClusterName: UInt64] = [:]
-    /// When to warn that the upgrade is still refused.
-    private var warnsAt: UInt64?
+    private var upgradeWarnings = WarningLimit()
     /// When each kind may be offered again.
     private var offersAt: [ClusterName: UInt64] = [:]
 
@@ -89,11 +88,9 @@ struct OwnedShards {
                 EntryCompletion { _ in }
             )
         }
-        if parts.now >= warnsAt ?? .max {
+        if upgradeWarnings.allows(at: parts.now, every: 300 * parts.times.lease, grace: 15 * parts.times.lease) {
             parts.log(.warning, "durable actors keep the format and the guarantees of release 0.2.0: \(gap)")
-            warnsAt = parts.now + 300 * parts.times.lease
         }
-        warnsAt = warnsAt ?? parts.now + 15 * parts.times.lease
     }
 
     private func isHost(of kind: ClusterName, _ memberEpoch: UInt64) -> Bool {

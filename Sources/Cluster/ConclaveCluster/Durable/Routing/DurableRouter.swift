@@ -34,7 +34,7 @@ struct DurableRouter: Behavior {
     private let parts: ClusterParts
     private let owner: ActorRef<DurableOwner.Message>
     private let room: RouterRoom
-    private var isFlushRequested = false
+    private var pendingFlush = PendingFlush()
     private var fronts: [ActorHandle] = []
     private var keys: KeyQueues
     /// The calls that have passed `keys`.
@@ -89,7 +89,7 @@ struct DurableRouter: Behavior {
             checkDrain(at: now)
             follow(context)
         case .flush:
-            isFlushRequested = false
+            pendingFlush.arrived()
             let time = content.shards.isUpgraded ? parts.packetTime(isWriting: true) : nil
             for index in links.indices where !links[index].calls.isEmpty && links[index].queue.receiver != parts.own {
                 links[index].queue.add(.calls(exchange(&links[index].calls, with: [])), parts, at: time)
@@ -216,8 +216,8 @@ struct DurableRouter: Behavior {
         if !links[index].calls.isEmpty {
             if server == parts.own {
                 owner.send(.calls(exchange(&links[index].calls, with: [])))
-            } else if !exchange(&isFlushRequested, with: true) {
-                context.myself.send(.flush)
+            } else {
+                pendingFlush.request(.flush, context)
             }
         }
         if links[index].owesSettled,
