@@ -16,7 +16,7 @@ package struct DurableOptions: Sendable {
     /// While this many actors have work, mail for further ones waits.
     var gateLimit = 4096
     /// Lets the next turns of an actor hang for a time. A handler cannot do that in a simulation.
-    package var jobDelay: (@Sendable (_ kind: String, _ key: String) -> Duration?)?
+    package var batchDelay: (@Sendable (_ kind: String, _ key: String) -> Duration?)?
     var instrument: (any DurableInstrument)?
     /// Of a caller's message, and of its answers.
     var messageLimitBytes = DurableLimit.messageBytes

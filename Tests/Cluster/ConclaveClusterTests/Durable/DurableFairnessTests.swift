@@ -19,11 +19,11 @@ private struct Spinner: DurableBehavior {
 @Suite struct DurableFairnessTests {
     private static let first = NodeID(1)
 
-    /// The keys that start with "hung" take 100 s for each job. A key's window is 5 messages.
+    /// The keys that start with "hung" take 100 s for each batch. A key's window is 5 messages.
     private func makeWorld() throws -> DurableWorld {
         try DurableWorld(servers: 1) {
             $0.durable.routerLimit = 100
-            $0.durable.jobDelay = { _, key in key.hasPrefix("hung") ? .seconds(100) : nil }
+            $0.durable.batchDelay = { _, key in key.hasPrefix("hung") ? .seconds(100) : nil }
         }
     }
 

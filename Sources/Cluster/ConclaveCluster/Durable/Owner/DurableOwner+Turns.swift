@@ -62,8 +62,8 @@ extension DurableOwner {
     ) {
         let (id, inputs) = (gates.id(of: slot), (0..<callCount).map { TurnInput.call(gates[slot].waiting[$0]) })
         let needsIsolation = owned.content.shards[id.actor.shard].mayRepeatCrash(inEpoch: id.epoch, owned.members)
-        let job = TurnJob(gate: slot, actor: id.actor, activation: activation, inputs: inputs)
-        runners.start(job, needsIsolation: needsIsolation, context)
+        let batch = TurnBatch(gate: slot, actor: id.actor, activation: activation, inputs: inputs)
+        runners.start(batch, needsIsolation: needsIsolation, context)
     }
 
     mutating func run(
@@ -111,9 +111,9 @@ extension DurableOwner {
                 if let id = call.request?.id { activation.requests?.insert(id) }
             }
         }
-        let job = TurnJob(gate: slot, actor: id.actor, activation: activation, inputs: plan.inputs)
+        let batch = TurnBatch(gate: slot, actor: id.actor, activation: activation, inputs: plan.inputs)
         let needsIsolation = loaded.mayRepeatCrash(inEpoch: id.epoch, owned.members)
-        runners.start(job, needsIsolation: needsIsolation, context)
+        runners.start(batch, needsIsolation: needsIsolation, context)
     }
 
     mutating func removeIsolatedRetry(_ id: GateID) {

@@ -170,7 +170,7 @@ struct DurableOwner: Behavior {
         for (call, epoch) in exchange(&early, with: []) { place(call, epoch) }
     }
 
-    /// Whether the shard has moved, and no commit will report that. A long job would outlast the routers' patience.
+    /// Whether the shard has moved, and no commit will report that. A long batch would outlast the routers' patience.
     func hasMoved(_ slot: Gates.Slot) -> Bool {
         guard gates[slot].held.isEmpty, !gates[slot].waiting.isEmpty else { return false }
         let id = gates.id(of: slot)

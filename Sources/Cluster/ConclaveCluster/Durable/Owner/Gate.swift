@@ -8,7 +8,7 @@
 /// a commit is read-only: it checks the epoch with a linearizable query.
 struct Gate: Sendable {
     static let heldLimit = 256
-    /// No further turns run while the held ones take this much memory, or while those of one job do.
+    /// No further turns run while the held ones take this much memory, or while those of one batch do.
     static let heldLimitBytes = 4 << 20
     /// A commit ends with the turn that reaches this size.
     static let commitBytes = 1 << 20

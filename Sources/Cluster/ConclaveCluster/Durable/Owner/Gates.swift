@@ -18,7 +18,7 @@ struct Gates {
     private struct Entry {
         var id: GateID
         var gate = Gate()
-        /// Has the state after the held turns. Nil before the first job, during a job, and after a refusal or a trap.
+        /// Has the state after the held turns. Nil before the first batch, during one, and after a refusal or a trap.
         var activation: Activation?
         /// 0 unless the gate rests.
         var restingBytes = 0

@@ -5,7 +5,7 @@ import ConclaveRemote
 /// Calls the user's code.
 final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
     // SAFETY: see `Activation`.
-    /// A job starts no further call after this time.
+    /// A batch starts no further call after this time.
     private static var callNanoseconds: UInt64 { 10_000_000 }
 
     private let cluster: ActorCluster

@@ -3,18 +3,18 @@ import ConclaveRemote
 import Synchronization
 
 /// Some turns of one actor.
-struct TurnJob: Sendable {
+struct TurnBatch: Sendable {
     let gate: Gates.Slot
     let actor: ActorKey
     let activation: Activation
     let inputs: [TurnInput]
 }
 
-/// The job of one runner, and its results. They are readable even if the handler traps.
+/// The batch of one runner, and its results. They are readable even if the handler traps.
 final class RunnerState: @unchecked Sendable {
     // SAFETY: only the runner uses `replies`.
     fileprivate struct Work {
-        var job: TurnJob?
+        var batch: TurnBatch?
         var turns: [HeldTurn] = []
         /// The input whose turn has begun and not ended.
         var running: Int?
@@ -49,33 +49,33 @@ final class RunnerState: @unchecked Sendable {
         work.withLock {
             guard let beganAt = $0.beganAt, beganAt <= time else { return nil }
             $0.beganAt = nil
-            return $0.job?.actor
+            return $0.batch?.actor
         }
     }
 
-    /// The turns that have run. If one has not returned, it fails with `reason`. Nil without a job.
+    /// The turns that have run. If one has not returned, it fails with `reason`. Nil without a batch.
     fileprivate func clear(after reason: ExitReason?) -> TurnRunners.Result? {
         let work = work.withLock { exchange(&$0, with: Work()) }
-        guard let job = work.job else { return nil }
+        guard let batch = work.batch else { return nil }
         let (turns, running) = (work.turns, work.running)
-        guard let reason else { return (job.gate, turns, job.activation) }
+        guard let reason else { return (batch.gate, turns, batch.activation) }
         // The handler of a runner that has ended may still be using the activation.
-        guard let running else { return (job.gate, turns, nil) }
+        guard let running else { return (batch.gate, turns, nil) }
         let error = RemoteError(typeName: "ActorTrap", text: "\(InboxItem.trapText): \(reason)")
-        return (job.gate, turns + [HeldTurn(job.inputs[running], failed: .thrown(error), .fatal)], nil)
+        return (batch.gate, turns + [HeldTurn(batch.inputs[running], failed: .thrown(error), .fatal)], nil)
     }
 }
 
-/// The actors that call the handlers. Each job has one to itself, so keys run in parallel and a trap ends only one job.
+/// The actors that call the handlers. Each batch has its own, so keys run in parallel and a trap ends only one batch.
 ///
-/// A job that may have ended another process runs with trap isolation, in a second system if this one has none.
+/// A batch that may have ended another process runs with trap isolation, in a second system if this one has none.
 struct TurnRunners {
     typealias Result = (gate: Gates.Slot, turns: [HeldTurn], activation: Activation?)
     private typealias Runner = (actor: ActorRef<Void>, runnerState: RunnerState)
 
     private struct Pool {
         var idle: [Runner] = []
-        /// The first `unusedCount` of `idle` have had no job since the last tick.
+        /// The first `unusedCount` of `idle` have had no batch since the last tick.
         var unusedCount = 0
 
         mutating func take() -> Runner? {
@@ -98,16 +98,16 @@ struct TurnRunners {
     private let parts: ClusterParts
     private var (own, guarded) = (Pool(), Pool())
     private var runnerStates: [ObjectIdentifier: RunnerState] = [:]
-    /// Made for the first suspect job. It ends with the owner.
+    /// Made for the first suspect batch. It ends with the owner.
     private var guardedSystem: ActorSystem?
 
     init(_ parts: ClusterParts) { self.parts = parts }
 
-    mutating func start(_ job: TurnJob, needsIsolation: Bool, _ context: borrowing Context<DurableOwner.Message>) {
+    mutating func start(_ batch: TurnBatch, needsIsolation: Bool, _ context: borrowing Context<DurableOwner.Message>) {
         let isGuarded = needsIsolation && context.system.forgoesTrapIsolation
         // Spawning fails only while this server stops.
         guard let runner = (isGuarded ? guarded.take() : own.take()) ?? (try? spawn(isGuarded, context)) else { return }
-        runner.runnerState.work.withLock { $0.job = job }
+        runner.runnerState.work.withLock { $0.batch = batch }
         runner.actor.send(())
     }
 
@@ -142,7 +142,7 @@ struct TurnRunners {
     private mutating func spawn(_ isGuarded: Bool, _ context: borrowing Context<DurableOwner.Message>) throws -> Runner
     {
         let (runnerState, owner) = (RunnerState(isGuarded: isGuarded, in: parts.root), context.myself)
-        let (options, delay) = (SpawnOptions(restart: .temporary), parts.durable.jobDelay)
+        let (options, delay) = (SpawnOptions(restart: .temporary), parts.durable.batchDelay)
         if isGuarded, guardedSystem == nil { guardedSystem = try context.startGuardedSystem(parts) }
         let runner =
             if isGuarded, let guardedSystem {
@@ -172,7 +172,7 @@ private struct TurnRunner: Behavior {
 
     private let runnerState: RunnerState
     private let owner: ActorRef<DurableOwner.Message>
-    /// See `DurableOptions.jobDelay`.
+    /// See `DurableOptions.batchDelay`.
     private let delay: Delay?
     private var isDelayed = false
 
@@ -181,16 +181,18 @@ private struct TurnRunner: Behavior {
     }
 
     mutating func receive(_ message: consuming Void, _ context: borrowing Context<Void>) {
-        guard let job = runnerState.work.withLock({ $0.job }) else { return }
-        if let delay, !exchange(&isDelayed, with: false), let time = delay(job.actor.kind.text, job.actor.key.text) {
+        guard let batch = runnerState.work.withLock({ $0.batch }) else { return }
+        if let delay, !exchange(&isDelayed, with: false),
+            let time = delay(batch.actor.kind.text, batch.actor.key.text)
+        {
             isDelayed = true
             runnerState.work.withLock { $0.beganAt = context.now.nanoseconds }
             context.after(time, send: ())
             return
         }
-        job.activation.run(job.inputs, with: runnerState)
+        batch.activation.run(batch.inputs, with: runnerState)
         // Its `deinit` may trap too.
-        if runnerState.isGuarded { job.activation.passivate() }
+        if runnerState.isGuarded { batch.activation.passivate() }
         owner.send(.ran(context.myself, runnerState))
     }
 }
