@@ -2,6 +2,7 @@
 ///
 /// Call `sent` for each message, put its number into the message, and call `received` at the other side. Use a checker
 /// in one simulation only, on its thread.
+@available(*, deprecated, message: "It tests the library itself. State your own properties with Simulation.always.")
 public struct DeliveryChecker: Sendable {
     private struct Pair: Hashable, Comparable {
         var sender: Int

@@ -1,6 +1,7 @@
 /// Checks that each incarnation of an actor starts once, and receives messages only between its start and its end.
 ///
 /// Methods return nil, or a description of the violation. Use a checker in one simulation only, on its thread.
+@available(*, deprecated, message: "It tests the library itself. State your own properties with Simulation.always.")
 public struct LifecycleChecker: Sendable {
     private enum Life {
         case running
