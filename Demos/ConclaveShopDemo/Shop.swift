@@ -26,7 +26,9 @@ struct Order: DurableBehavior {
             try turn.send(.reserve(order: turn.key), to: Stock.self, key: item)
             reply()
         case .reserved(false): step = .soldOut
-        case .reserved(true): (step, chargeKey) = (.charging, try turn.start(Charge(order: turn.key, cents: cents)).key)
+        case .reserved(true):
+            chargeKey = try turn.start(Charge(order: turn.key, cents: cents)).key
+            step = .charging
         case .charged(.done):
             step = .shipping
             try turn.start(Ship(order: turn.key))

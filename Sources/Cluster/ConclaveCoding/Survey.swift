@@ -76,7 +76,8 @@ struct Survey {
 
     /// The paths that `value` writes, including those of nil optionals. Its dictionaries are those of this survey.
     func paths(writtenBy value: some Encodable, context: AnyObject?, withPositions: Bool = true) throws -> Set<UInt64> {
-        var (listing, paths) = ([UInt8](), Set<UInt64>())
+        var listing = [UInt8]()
+        var paths = Set<UInt64>()
         try WireFormat.encode(value, into: &listing, context: context, for: .listingFields)
         func collect(_ offset: Int, _ path: UInt64, _ input: WireBytes) {
             let isDictionary = dictionaryPaths.contains(path)

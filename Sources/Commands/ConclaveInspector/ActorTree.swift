@@ -145,7 +145,8 @@ struct ActorTree: Scan {
         guard let index = selection.under.reduce(0, { parent, number in parent.flatMap { self[$0, number] } }) else {
             throw .notFound("This actor does not exist. It may have ended.")
         }
-        var (top, room) = (row(index), Question.maximumRows)
+        var top = row(index)
+        var room = Question.maximumRows
         let rest = nodes[index].children.dropFirst(selection.skipped)
         top.children = rest.prefix(selection.limit).map { branch($0, level: 1, selection, room: &room) }
         return TreeReport(

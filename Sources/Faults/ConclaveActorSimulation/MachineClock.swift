@@ -45,5 +45,9 @@ struct MachineClock {
         ownBase += nanoseconds
     }
 
-    private mutating func rebase(at world: UInt64) { (worldBase, ownBase) = (world, own(at: world)) }
+    private mutating func rebase(at world: UInt64) {
+        // `own` reads the old `worldBase`.
+        ownBase = own(at: world)
+        worldBase = world
+    }
 }

@@ -132,8 +132,13 @@ package struct ProposalHeader: Hashable, Sendable {
                 firstUnanswered: try number(3, payload)
             )
             guard command.sequence >= 1, command.firstUnanswered <= command.sequence else { throw .badSessions }
-            (purpose, stamp, start) = (.sessionCommand(command), try number(0, payload), maximumSizeBytes)
-        case 2: (purpose, stamp, start) = (.registerSession, try number(0, payload), stampOffset + 8)
+            purpose = .sessionCommand(command)
+            stamp = try number(0, payload)
+            start = maximumSizeBytes
+        case 2:
+            purpose = .registerSession
+            stamp = try number(0, payload)
+            start = stampOffset + 8
         case 3:
             purpose = .keepSessionAlive(SessionID(rawValue: try number(1, payload)))
             (stamp, start) = (try number(0, payload), stampOffset + 16)

@@ -110,7 +110,8 @@ extension RaftCore {
         // The votes take as long as the pre-votes did. A transfer has no pre-votes, and no rival to retry against.
         let roundTrip = min(now - preVoteSince, UInt64(timing.electionTicks.lowerBound))
         let patience = isTransfer ? random.ticks(in: timing.electionTicks) : retryTicks() + roundTrip
-        (hardState.term, hardState.vote) = (term.next, id)
+        hardState.term = term.next
+        hardState.vote = id
         hardStateChanged = true
         enter(RoleState(VoteTally(configuration), isPreVote: false))
         timeoutAt = now + patience

@@ -134,7 +134,8 @@ struct LinkSenderTests {
             }
             _ = stream.append(random.bytes(random.below(16)))
             copy.append(stream.bytes)
-            var (receiver, sender) = (LinkReceiver(), LinkSender(codec, patience: Self.patience))
+            var receiver = LinkReceiver()
+            var sender = LinkSender(codec, patience: Self.patience)
             do { _ = try receiver.read(&stream.queue, codec) { longest = max(longest, $0.count) } } catch {
                 refusals += 1
             }

@@ -30,7 +30,9 @@ import Testing
 
     /// How often a worker offers its processor within ten seconds, if it loses `lost` nanoseconds each time.
     private func offers(losing lost: UInt64) -> Int {
-        var (breather, now, offers) = (Breather(), UInt64(0), 0)
+        var breather = Breather()
+        var now = UInt64(0)
+        var offers = 0
         while now < 10_000_000_000 {
             now += 10_000
             guard breather.isDue(at: now) else { continue }

@@ -242,7 +242,8 @@ private func snapshot(at index: UInt64, term: UInt64 = 1, voters: [UInt64] = [1,
         var checker = ProgressChecker()
         #expect(checker.look(at: start, applied: applied) == nil && checker.look(at: start, applied: applied) == nil)
         func complains(_ applied: UInt64 = 3, _ change: (inout MadeUpCore) -> Void) -> Bool {
-            var (checker, core) = (checker, start)
+            var checker = checker
+            var core = start
             change(&core)
             return checker.look(at: core, applied: LogIndex(applied))?.hasPrefix("progress: ") == true
         }

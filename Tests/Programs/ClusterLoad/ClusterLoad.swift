@@ -44,7 +44,8 @@ struct Failure: Error, CustomStringConvertible {
             let load = try MachineLoad(id: NodeID(id), peers: peers, secret: secret, directory: words[1], in: system)
             try await serve(load.run)
         } else {
-            let (journal, cluster) = try await (Journal(words[1] + ".journal"), ActorCluster(options, in: system))
+            let journal = try Journal(words[1] + ".journal")
+            let cluster = try await ActorCluster(options, in: system)
             let bank = BankLoad(cluster: cluster, journal: journal)
             try await serve(ClusterLoad(cluster: cluster, directory: words[1], journal: journal, bank: bank).run)
         }

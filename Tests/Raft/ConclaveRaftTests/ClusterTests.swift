@@ -31,7 +31,8 @@ struct ClusterTests {
         let new = await cluster.leader(among: rest)
         #expect(new != old)
         #expect(await cluster.insist { await cluster.propose(3, on: new) } == .success(1))
-        let (lostResult, unreadResult) = await (lost, unread)
+        let lostResult = await lost
+        let unreadResult = await unread
         #expect(lostResult == .failure(.timeout) || lostResult == .failure(.noLeader))
         #expect(unreadResult == .failure(.noLeader))
         await cluster.board.wait { $0.leaders[old] == nil }

@@ -66,7 +66,8 @@ struct ForwardingTests {
             guard case .proposal(let proposal) = message, let id = ProposalHeader.id(of: proposal.payload) else {
                 return true
             }
-            var (otherProcess, otherTerm) = (id, proposal.term)
+            var otherProcess = id
+            var otherTerm = proposal.term
             otherProcess.process &+= 1
             otherTerm = Term(otherTerm.rawValue + 1)
             for refusal in [

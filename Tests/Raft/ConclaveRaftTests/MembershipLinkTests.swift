@@ -107,7 +107,8 @@ struct MembershipLinkTests {
 
     @Test("a non-member that has moved stays linked, one with a broken link is removed")
     func stranger() {
-        var (core, membership) = (leader(), membership(at: 8001))
+        var core = leader()
+        var membership = membership(at: 8001)
         membership.follow(core)
         for port in [9009, 9010] as [UInt16] {
             membership.receive(.introduced(record(n9, port, incarnation: 7)), &core, deadline: 0)

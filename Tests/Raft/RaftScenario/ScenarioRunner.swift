@@ -298,8 +298,12 @@ struct ScenarioRunner {
             guard let core = world[id].core else { throw words.failure("\(id) is down") }
             let what = try words.take()
             switch what {
-            case "commit": (found, wanted) = ("\(core.commitIndex)", "\(LogIndex(UInt64(try words.takeNumber())))")
-            case "last": (found, wanted) = ("\(core.lastIndex)", "\(LogIndex(UInt64(try words.takeNumber())))")
+            case "commit":
+                found = "\(core.commitIndex)"
+                wanted = "\(LogIndex(UInt64(try words.takeNumber())))"
+            case "last":
+                found = "\(core.lastIndex)"
+                wanted = "\(LogIndex(UInt64(try words.takeNumber())))"
             default: (found, wanted) = (core.role.traceText, what)
             }
         }

@@ -142,7 +142,8 @@ private struct MissingField: Error {}
 extension DurableBehavior {
     fileprivate static func readableState(_ stored: StoredState) -> String? {
         guard stored.version <= UInt64(clamping: version) else { return nil }
-        var (form, hasOtherFields) = (StoredForm<Self>(), false)
+        var form = StoredForm<Self>()
+        var hasOtherFields = false
         let value = try? form.open(stored.bytes) {
             // A default such as `UUID()` would look as if it were stored.
             throw MissingField()

@@ -118,7 +118,8 @@ private struct SurvivingServer {
     init(_ path: String) throws(CommandFailure) {
         do {
             let data = try Survivor(.directory(path))
-            (self.data, configuration) = (data, try data.configuration())
+            self.data = data
+            configuration = try data.configuration()
         } catch let error as Survivor.NoData {
             let lack =
                 error.hasLog

@@ -99,7 +99,8 @@ struct Story: Sendable {
     /// Nil if that is all of them, or if the chains are unknown, because they pass through actors of the library.
     private var related: [Line]? {
         guard !failedActors.isEmpty else { return nil }
-        var (known, isKept) = (failedActors, [Bool]())
+        var known = failedActors
+        var isKept = [Bool]()
         for line in lines.reversed() {
             if case .message(let sender, let receiver) = line.kind, known.contains(receiver) { known.insert(sender) }
             isKept.append(line.kind.subject.map(known.contains) ?? true)

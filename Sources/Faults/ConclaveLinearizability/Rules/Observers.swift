@@ -14,7 +14,10 @@ struct Observers {
 
     init(_ operations: [TextOperation], _ schedule: Schedule, isUnrepeatable: [Bool]) {
         let none = Array(repeating: -1, count: isUnrepeatable.count)
-        var (readers, returns, arrivals, unrepeatable) = (none, none, none, none)
+        var readers = none
+        var returns = none
+        var arrivals = none
+        var unrepeatable = none
         for (number, operation) in operations.enumerated() {
             guard let value = operation.observed, value != ObservedValues.absent else { continue }
             guard number < schedule.answered else {

@@ -178,7 +178,8 @@ extension FaultTarget {
             return "\(name(id)) can send, but receives nothing"
         case .shape(let shape, _):
             for network in networks { network.healLinks() }
-            let (places, start) = (places, places.firstIndex(of: id) ?? 0)
+            let places = places
+            let start = places.firstIndex(of: id) ?? 0
             let ordered = Array((places[start...] + places[..<start]).enumerated())
             var pairs: [String] = []
             for (one, from) in ordered {

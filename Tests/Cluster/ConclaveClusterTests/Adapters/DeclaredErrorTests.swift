@@ -74,7 +74,9 @@ distributed actor Kiosk {
 
     @Test("an error that cannot keep its type is a RemoteError", .proves("remote-3"))
     func fallbacks() {
-        var (sender, renamed, changed) = (DeclaredErrors(), DeclaredErrors(), DeclaredErrors())
+        var sender = DeclaredErrors()
+        var renamed = DeclaredErrors()
+        var changed = DeclaredErrors()
         sender.add(ShopError.self, as: "shop")
         sender.add(Wordy.self, as: "wordy")
         renamed.add(ShopError.self, as: "store")

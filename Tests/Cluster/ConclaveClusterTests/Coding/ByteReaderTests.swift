@@ -45,7 +45,8 @@ import Testing
 
     @Test("FNV-1a has its published values")
     func hash() {
-        var (generic, raw) = (FNV1a(), FNV1a())
+        var generic = FNV1a()
+        var raw = FNV1a()
         generic.add("foobar".utf8)
         Array("foobar".utf8).withUnsafeBytes { raw.add($0) }
         #expect([generic.value, raw.value] == [0x8594_4171_F739_67E8, 0x8594_4171_F739_67E8])

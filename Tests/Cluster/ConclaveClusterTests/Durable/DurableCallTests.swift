@@ -123,7 +123,8 @@ private struct Lobby: DurableBehavior {
     @Test("a call that waits out a long loss of the majority takes effect")
     func longWaitingCall() throws {
         let world = try DurableWorld()
-        let (journals, key) = try (world.journals(Self.first), world.key(on: Self.second))
+        let journals = try world.journals(Self.first)
+        let key = try world.key(on: Self.second)
         let entries = try world.simulation.run {
             world.servers.partition([Self.first])
             await world.simulation.sleep(for: .seconds(4))
@@ -184,7 +185,8 @@ private struct Lobby: DurableBehavior {
         }
         let world = try DurableWorld(servers: 1)
         let cluster = try world.cluster(Self.first)
-        let (lobbies, guest) = try (cluster.host(Lobby.self), cluster.system.spawn { Guest() })
+        let lobbies = try cluster.host(Lobby.self)
+        let guest = try cluster.system.spawn { Guest() }
         let reason = clusterFailure {
             try world.simulation.run {
                 try await lobbies.ask("a") { .init(guest: guest, replies: Array(repeating: nil, count: 2000) + [$0]) }
@@ -199,7 +201,8 @@ private struct Lobby: DurableBehavior {
             $0.durable.batchDelay = { _, _ in .milliseconds(600) }
             $0.durable.routerLimit = 200
         }
-        let (journals, system) = try (world.journals(), world.cluster(Self.first).system)
+        let journals = try world.journals()
+        let system = try world.cluster(Self.first).system
         // The window lets ten of them run at a time.
         try world.simulation.run {
             for number in 0..<100 { journals.send(.init(steps: [.append(number)]), to: "a") }

@@ -28,7 +28,8 @@ import Testing
 
         @discardableResult
         mutating func commit(_ key: String, at time: Microseconds, _ steps: CommitStep...) throws -> CommitResult? {
-            var (commits, actor) = (FieldWriter(), try DurableLogRuleTests.actor(key))
+            var commits = FieldWriter()
+            let actor = try DurableLogRuleTests.actor(key)
             commits.put(Commit(actor: actor, epoch: machine.durable.map[actor.shard].epoch, steps: steps))
             var batch = CommitBatch(
                 memberEpoch: 1,
@@ -161,7 +162,8 @@ import Testing
         }
         let sample = try Self.sample()
         for round in 0..<100 {
-            var (log, place) = (try Log(), 2 + round % (sample.commands.count - 2))
+            var log = try Log()
+            let place = 2 + round % (sample.commands.count - 2)
             for command in sample.commands[2..<place] { _ = try log.machine.apply(command[...], wantsResponse: true) }
             let command = damaged(sample.commands[place])
             let isApplied = (try? log.machine.apply(command[...], wantsResponse: true)) != nil

@@ -71,7 +71,8 @@ private struct Forgetful: DurableBehavior {
     func model(seed: Int) throws {
         // The log refuses a turn that sends two messages to one inbox.
         let world = try DurableWorld(seed: UInt64(seed), servers: 1) { $0.durable.inboxLimit = 1 }
-        var (random, model) = (TestRandom.seeded(), [Int]())
+        var random = TestRandom.seeded()
+        var model = [Int]()
         for number in 0..<100 {
             switch random.below(8) {
             case 0:

@@ -119,7 +119,8 @@ import Testing
     }
 
     private func call(_ message: [UInt8], from sender: ServerProcess) throws -> RoutedCall {
-        let (actor, request) = try (ActorKey(kind: "k", key: "d"), Call.Request(id: ClusterName("r"), askedAt: 0))
+        let actor = try ActorKey(kind: "k", key: "d")
+        let request = try Call.Request(id: ClusterName("r"), askedAt: 0)
         return (Call(for: actor, request: request, message: message, expiresAt: 9, from: sender, number: 1), 1)
     }
 
@@ -171,7 +172,8 @@ import Testing
             + Packet.calls([call]).encoded(from: sender, to: 1, at: Self.time)
         let value = try encodeDurable(["a": [1.5, .nan], "b": []])
         for round in 0..<500 {
-            var (machine, command) = (start, damaged(Self.storedCommands[1 + round % 4]))
+            var machine = start
+            var command = damaged(Self.storedCommands[1 + round % 4])
             let isApplied = (try? machine.apply(command[...], wantsResponse: true)) != nil
             #expect(isApplied == ClusterMachine.canApply(command[...]))
             command = damaged(packets[round % 3])
@@ -202,7 +204,9 @@ import Testing
 
     @Test("a request log finds its ids and last answers while it grows and shrinks")
     func requestLog() throws {
-        var (random, log, model) = (TestRandom.seeded(), RequestLog(), ArraySlice<Int>())
+        var random = TestRandom.seeded()
+        var log = RequestLog()
+        var model = ArraySlice<Int>()
         func name(_ id: Int) throws -> ClusterName { try ClusterName(String(repeating: "x", count: id % 30) + "\(id)") }
         func answer(_ id: Int) -> [UInt8] { [UInt8(id % 256)] }
         for id in 0..<2000 {
@@ -272,7 +276,9 @@ import Testing
 
     @Test("a due queue returns each actor once, at its earliest time")
     func dueQueue() throws {
-        var (random, dueQueue, earliest) = (TestRandom.seeded(), DueQueue(), [ActorKey: Microseconds]())
+        var random = TestRandom.seeded()
+        var dueQueue = DueQueue()
+        var earliest = [ActorKey: Microseconds]()
         for round in 0..<1000 {
             let actor = try ActorKey(kind: "k", key: "\(random.below(20))")
             let time = Microseconds(1000 - round + random.below(100))

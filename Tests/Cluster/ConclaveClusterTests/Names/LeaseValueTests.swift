@@ -38,7 +38,9 @@ import Testing
 
     @Test("another process's membership, a late answer and a surrender give no lease")
     func noLease() {
-        var (other, late, surrendered) = (Lease(process: 8), Lease(process: 7), Lease(process: 7))
+        var other = Lease(process: 8)
+        var late = Lease(process: 7)
+        var surrendered = Lease(process: 7)
         surrendered.surrender()
         other.renew(membership(1), askedAt: 0, now: 1)
         late.renew(membership(1), askedAt: 0, now: ms(2000))

@@ -9,7 +9,9 @@ import Testing
     /// Starts a server, and returns the tokens of a few names. Real sockets and files: the lease and the timeouts are
     /// long, so that a busy machine changes nothing.
     private func tokens(_ options: ActorClusterOptions, backupFirst path: String? = nil) async throws -> [UInt64] {
-        var (options, tokens, patience) = (options, [UInt64](), Duration.seconds(120))
+        var options = options
+        var tokens = [UInt64]()
+        let patience = Duration.seconds(120)
         options.lease = .seconds(10)
         let system = ActorSystem("tokens", workers: 2)
         let cluster = try await ActorCluster(options, in: system)

@@ -165,7 +165,8 @@ import Testing
         let join = ClusterCommand.join(NodeID(2), process: 7, leaseNanoseconds: times.lease, mayVote: false)
         #expect(join.encoded == command)
         #expect(ClusterMachine.requiredVersion(of: command[...]) == 1)
-        var (state, written) = (ClusterState(), [UInt8]())
+        var state = ClusterState()
+        var written = [UInt8]()
         _ = state.apply(try ClusterCommand(decoding: command[...]))
         state.write { written += $0 }
         #expect(written == snapshot)

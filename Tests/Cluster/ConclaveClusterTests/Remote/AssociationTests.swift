@@ -100,7 +100,8 @@ import Testing
     @Test("each sender's messages leave whole and in order, however large they are", .proves("remote-13"))
     func queueOrder() throws {
         var random = TestRandom.seeded()
-        var (queue, pieces) = (SendQueue<UInt64>(), Reassembly())
+        var queue = SendQueue<UInt64>()
+        var pieces = Reassembly()
         var (sent, received): ([UInt64: [Int]], [UInt64: [Int]]) = ([:], [:])
         func step() throws -> Bool {
             var frame: [UInt8] = []
@@ -146,7 +147,8 @@ import Testing
         var bytes: [UInt8] = []
         FrameRecord.piece(stream: 1, totalBytes: 1 << 40, sizeBytes: 1).write(to: &bytes)
         try bytes.withUnsafeBytes { bytes in
-            var (reader, pieces) = (RecordReader(bytes), Reassembly())
+            var reader = RecordReader(bytes)
+            var pieces = Reassembly()
             #expect(throws: AssociationEnd.self) { try reader.record(messageLimitBytes: 16 << 20) }
             for stream in 0..<WireLimit.streams { _ = try pieces.add(bytes, to: UInt64(stream), totalBytes: 10) }
             #expect(throws: AssociationEnd.self) { try pieces.add(bytes, to: 99, totalBytes: 10) }

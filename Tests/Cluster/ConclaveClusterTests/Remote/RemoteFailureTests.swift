@@ -22,7 +22,9 @@ import Testing
                 return dice == 0 ? [] : dice == 1 ? [frame, frame] : [frame]
             }
             // A new proxy starts at the next thousand, so a number must follow its predecessor or be such a start.
-            var (desk, next, proxies) = (world.view(original), 0, Group<Message>())
+            var desk = world.view(original)
+            var next = 0
+            let proxies = Group<Message>()
             for _ in 0..<150 {
                 if case let now = world.view(original), now != desk { (desk, next) = (now, next / 1000 * 1000 + 1000) }
                 proxies.join(desk)

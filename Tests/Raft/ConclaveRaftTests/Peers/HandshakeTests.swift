@@ -70,7 +70,8 @@ struct HandshakeTests {
             var other = Self.timing
             change(&other)
             #expect(refusal(Self.timing, other) == .timing && refusal(other, Self.timing) == .timing)
-            var (mine, theirs) = (Self.timing, other)
+            var mine = Self.timing
+            var theirs = other
             (mine.driftPercent, theirs.driftPercent) = (0, 0)
             #expect(refusal(mine, theirs) == nil)
         }

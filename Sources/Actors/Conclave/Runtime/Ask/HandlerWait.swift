@@ -110,7 +110,9 @@ final class HandlerWait: @unchecked Sendable {
         let cycle: [HandlerWait]? = table.withLock { table in
             guard promise.isPending, let first = promise.listedWait else { return nil }
             // A breadth-first search. `from` is the position of the wait that leads to this one.
-            var (found, seen, next) = ([(wait: first, from: -1)], Set<ObjectIdentifier>(), 0)
+            var found = [(wait: first, from: -1)]
+            var seen = Set<ObjectIdentifier>()
+            var next = 0
             while next < found.count, found[next].wait.target !== first.asker {
                 if let id = found[next].wait.target.map(ObjectIdentifier.init), seen.insert(id).inserted {
                     let waits = [table.ofHandlers[id]].compactMap(\.self) + (table.ofChildTasks[id]?.all ?? [])

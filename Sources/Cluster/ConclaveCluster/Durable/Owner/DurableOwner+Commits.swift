@@ -26,7 +26,8 @@ extension DurableOwner {
         }
         let isUpgraded = owned.content.shards.isUpgraded
         while !toCommit.isEmpty, pendingCommits.canCommit {
-            var (commits, slots) = (FieldWriter(), [Gates.Slot]())
+            var commits = FieldWriter()
+            var slots = [Gates.Slot]()
             commits.reserve(bytes: min(toCommit.count * FieldWriter.usualEntryBytes, Gate.commitBytes))
             slots.reserveCapacity(toCommit.count)
             while commits.bytes.count < Gate.commitBytes, let slot = toCommit.popFirst() {

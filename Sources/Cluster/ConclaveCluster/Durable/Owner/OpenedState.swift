@@ -30,7 +30,8 @@ final class OpenedState<Actor: DurableBehavior> {
         (self.actor, areFieldsDeclared) = (actor, !fieldsOfVersion.isEmpty)
         guard let stored else {
             let value = Actor()
-            (self.value, baseline) = (value, try Self.encode(value, limit: .max))
+            self.value = value
+            baseline = try Self.encode(value, limit: .max)
             defaults = baseline
             return
         }
@@ -38,7 +39,8 @@ final class OpenedState<Actor: DurableBehavior> {
             let text = "has version \(stored.version), and this build has \(Self.version)"
             throw Self.refusal(actor, text, "Upgrade this server")
         }
-        var (form, defaults) = (StoredForm<Actor>(), [UInt8]?.none)
+        var form = StoredForm<Actor>()
+        var defaults: [UInt8]?
         let value: Actor
         do {
             value = try form.open(stored.bytes) {

@@ -40,7 +40,8 @@ struct WaitingTurns {
 
     /// Removes and returns the waits that are over. Those that have only reached `retriesAt` keep the need that lacks.
     mutating func takeEnded(_ rooms: [ActorKey: InboxRoom], at now: UInt64) -> [Wait] {
-        var (rooms, ended) = (rooms, [Wait]())
+        var rooms = rooms
+        var ended = [Wait]()
         for var wait in exchange(&waits, with: []) {
             // Only the first full inbox counts, as in the table's search for cycles.
             if let lacking = wait.needs.first(where: { $0.count > rooms[$0.receiver]?.free ?? 0 }) {

@@ -131,7 +131,11 @@ extension FieldReader {
     )
         throws(UnreadableClusterData) -> RoutedCall
     {
-        let (actor, id, message, number, epoch) = try (actor(), optionalName(), blob(), short(), short())
+        let actor = try actor()
+        let id = try optionalName()
+        let message = try blob()
+        let number = try short()
+        let epoch = try short()
         let hasTimes = kind != .calls
         var (expiresAt, digest, waited) = (UInt64.max, MessageDigest(), transit * 1000)
         if hasTimes, case let remaining = try short(), remaining > 0 {
@@ -139,7 +143,10 @@ extension FieldReader {
             let certainTransit = (transit - min(transit, DurableLimit.clockSkew)) * 1000
             expiresAt = now + (remaining - 1) - min(remaining - 1, certainTransit)
         }
-        if hasTimes, id != nil { (digest, waited) = try (self.digest(), waited + short()) }
+        if hasTimes, id != nil {
+            digest = try self.digest()
+            waited += try short()
+        }
         let request = id.map { Call.Request(id: $0, digest: digest, askedAt: Int64(clamping: now) - Int64(waited)) }
         let trace = kind == .callsWithTraces ? try blob(atMost: DurableWork.traceLimitBytes) : []
         let call = Call(

@@ -64,7 +64,8 @@ struct CommitBatch: Equatable, Sendable {
         var (from, steps) = (FieldReader(commits), [CommitStep]())
         from.skipsBlobs = onlyChecks
         while !from.isAtEnd {
-            let (actor, epoch) = try (from.actor(), from.short())
+            let actor = try from.actor()
+            let epoch = try from.short()
             for _ in 0..<(try from.short()) {
                 let step = try from.step()
                 if !onlyChecks { steps.append(step) }
@@ -277,7 +278,9 @@ extension FieldReader {
 
     fileprivate mutating func batch(mustNotGrow: Bool, _ isUpgraded: Bool) throws(UnreadableClusterData) -> CommitBatch
     {
-        let (memberEpoch, lane, sequence) = try (short(), count(atMost: DurableLimit.lanes - 1), short())
+        let memberEpoch = try short()
+        let lane = try count(atMost: DurableLimit.lanes - 1)
+        let sequence = try short()
         var batch = CommitBatch(memberEpoch: memberEpoch, lane: lane, sequence: sequence, commits: rest())
         (batch.mustNotGrow, batch.isUpgraded) = (mustNotGrow, isUpgraded)
         return batch

@@ -94,7 +94,8 @@ extension DurableTable {
         switch try from.byte() {
         case 1: counter = try from.short()
         case 2:
-            var (name, kind) = (try from.name(), ShardMap.Kind())
+            let name = try from.name()
+            var kind = ShardMap.Kind()
             for _ in 0..<(try from.count(atMost: ClusterState.serverLimit)) { kind.hosts.append(try from.short()) }
             for index in kind.shards.indices {
                 kind.shards[index] = try .init(owner: from.short(), epoch: from.short(), suspectThrough: from.short())
@@ -111,15 +112,18 @@ extension DurableTable {
             let actor = try from.actor()
             setState(try from.state(), of: actor)
         case 5:
-            let (actor, item) = try (from.actor(), from.item(isUpgraded: map.isUpgraded))
+            let actor = try from.actor()
+            let item = try from.item(isUpgraded: map.isUpgraded)
             changeInbox(of: actor) { $0.add(item) }
         case 6:
-            var (actor, entry) = try (from.actor(), RequestLog.Entry(id: from.name(), time: from.short()))
+            let actor = try from.actor()
+            var entry = try RequestLog.Entry(id: from.name(), time: from.short())
             let answer = try from.blob(atMost: RequestLog.answerLimitBytes)
             if map.isUpgraded { entry.digest = try from.digest() }
             remember(entry, answer: answer, of: actor)
         case 7 where map.isUpgraded:
-            let (actor, delayedThrough) = try (from.actor(), from.short())
+            let actor = try from.actor()
+            let delayedThrough = try from.short()
             var waitsFor: ActorKey?
             if let kind = try from.optionalName() { waitsFor = ActorKey(kind: kind, key: try from.name()) }
             changeInbox(of: actor) { ($0.delayedThrough, $0.waitsFor) = (delayedThrough, waitsFor) }
@@ -127,7 +131,8 @@ extension DurableTable {
             let shard = try ShardID(kind: from.name(), index: from.count(atMost: ShardID.count - 1))
             noteForgotten(through: try from.short(), in: shard)
         case 9 where map.isUpgraded:
-            let (name, fields) = try (from.name(), from.fields())
+            let name = try from.name()
+            let fields = try from.fields()
             map.kinds[name]?.record(fields)
         default: throw UnreadableClusterData()
         }
@@ -192,11 +197,16 @@ extension FieldWriter {
 extension FieldReader {
     fileprivate mutating func item(isUpgraded: Bool) throws(UnreadableClusterData) -> InboxItem {
         var item = try InboxItem(id: short(), message: blob())
-        (item.timer, item.due, item.interval) = try (optionalName(), short(), short())
-        (item.failures, item.attempts, item.since) = try (short(), short(), short())
+        item.timer = try optionalName()
+        item.due = try short()
+        item.interval = try short()
+        item.failures = try short()
+        item.attempts = try short()
+        item.since = try short()
         item.reason = try blob(atMost: DurableLimit.reasonBytes)
         guard isUpgraded else { return item }
-        (item.time, item.failedOwners) = try (short(), processes(atMost: InboxItem.failedOwnerLimit))
+        item.time = try short()
+        item.failedOwners = try processes(atMost: InboxItem.failedOwnerLimit)
         return item
     }
 

@@ -50,7 +50,8 @@ extension DurableTable {
     }
 
     private func waits(_ first: ActorKey, for last: ActorKey) -> Bool {
-        var (actor, seen) = (first, Set<ActorKey>())
+        var actor = first
+        var seen = Set<ActorKey>()
         while let next = inbox(of: actor)?.waitsFor, seen.insert(next).inserted {
             if next == last { return true }
             actor = next
@@ -60,7 +61,9 @@ extension DurableTable {
 
     /// How many items the commit adds to each inbox, and how many of them are timers.
     private func additions(of commit: Commit) -> (added: [ActorKey: Int], newTimers: Int) {
-        var (added, started, newTimers) = ([ActorKey: Int](), Set<ClusterName>(), 0)
+        var added = [ActorKey: Int]()
+        var started = Set<ClusterName>()
+        var newTimers = 0
         for step in commit.steps {
             switch step {
             case .send(let receiver, _): added[receiver, default: 0] += 1

@@ -86,7 +86,9 @@ struct RequestLog: Sendable {
     mutating func removeSurplus(before time: Microseconds) -> Microseconds {
         var latest: Microseconds = 0
         while count > Self.keptCount, case (let first, let end) = entry(at: start), first.time < time {
-            (start, count, latest) = (end, count - 1, max(latest, first.time))
+            start = end
+            count -= 1
+            latest = max(latest, first.time)
             sizeBytes -= Self.overheadBytes + first.id.count
         }
         if start > records.bytes.count / 2 { compact() }
