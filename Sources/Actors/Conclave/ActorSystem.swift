@@ -54,7 +54,7 @@ public final class ActorSystem: @unchecked Sendable {
     package static let makeTimeSource = TaskLocal<@Sendable () -> any TimeSource>(wrappedValue: { DispatchTimeSource() }
     )
 
-    /// Makes a system whose actors run on worker threads.
+    /// Makes a system whose actors run on Dispatch's threads.
     ///
     /// - Parameters:
     ///   - name: a human-readable name.

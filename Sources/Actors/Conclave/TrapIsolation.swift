@@ -4,7 +4,7 @@
 /// overflow is a trap too. With isolation, the actor ends with `failed(ActorTrap.trapped)` and its supervisor decides.
 /// Other actors are not affected. Isolation works only on Linux.
 ///
-/// **The thread that trapped stops forever.** Dispatch has at most 255 threads, and each trap costs one of them. Also:
+/// **The thread that trapped stops forever.** Dispatch's threads are limited, and each trap costs one of them. Also:
 /// - What the thread's frames own is leaked, such as the message and the behaviour's values. Their `deinit` and the
 ///   `stopping` hook do not run.
 /// - Locks that the handler held stay locked, and other threads that need them wait forever.
@@ -19,7 +19,7 @@ public struct TrapIsolation: Sendable, Hashable {
     /// Every trap ends the process. <doc:SurvivingTraps> names one exception, for durable actors.
     public static let off = TrapIsolation(limit: 0)
 
-    /// The process survives the first `limit` traps (1 to 128) in the system's actors.
+    /// The process survives the first `limit` traps (1 to 128) in the system's actors, and 256 in all systems.
     public static func upTo(_ limit: Int) -> TrapIsolation {
         precondition((1...128).contains(limit), "the limit of trap isolation must be between 1 and 128")
         return TrapIsolation(limit: limit)

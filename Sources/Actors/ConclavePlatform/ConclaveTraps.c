@@ -14,6 +14,11 @@
 
 enum { ALTERNATE_STACK_BYTES = 64 * 1024 };
 
+// The most traps that all domains survive together. Each costs one of the 352 threads that actors may have.
+enum { PROCESS_LIMIT = 256 };
+// Atomic. Relaxed: no other data depends on the count.
+static int process_count;
+
 typedef struct {
     conclave_trap trap;
     int is_published;
@@ -83,7 +88,7 @@ static void on_trap(int signal, siginfo_t *info, void *context) {
         return;
     }
     int number = __atomic_fetch_add(&domain->count, 1, __ATOMIC_RELAXED);
-    if (number >= domain->limit) {
+    if (number >= domain->limit || __atomic_fetch_add(&process_count, 1, __ATOMIC_RELAXED) >= PROCESS_LIMIT) {
         pass_on(signal, info, context);
         return;
     }

@@ -40,7 +40,7 @@ private func currentThread() -> UInt { UInt(bitPattern: pthread_self().hashValue
         #expect(system.threadCount == 0)
     }
 
-    @Test("an idle system keeps only the thread that waits for events")
+    @Test("an idle system keeps no thread, and still receives events")
     func idle() async throws {
         let system = ActorSystem("idle", workers: 4)
         let events = PlannedEvents.make(for: system)
@@ -55,10 +55,12 @@ private func currentThread() -> UInt { UInt(bitPattern: pthread_self().hashValue
         }
         #expect(await begun.first(4).count == 4)
         for _ in actors { gate.signal() }
-        try await waitUntil { system.threadCount == 1 && system.awakeCount == 0 }
         let journal = Journal<Int>()
-        events.add { journal.note(1) }
-        #expect(await journal.first(1) == [1])
+        for round in 1...2 {
+            try await waitUntil { system.threadCount == 0 }
+            events.add { journal.note(round) }
+            #expect(await journal.first(round).last == round)
+        }
         await system.shutdown()
         #expect(system.threadCount == 0)
     }
@@ -200,10 +202,15 @@ private func currentThread() -> UInt { UInt(bitPattern: pthread_self().hashValue
         await system.shutdown()
     }
 
+    // In a separate process, because other tests share the limit of idle workers.
     @Test("if enough workers are awake, another one delivers events only once")
-    func surplus() async throws {
+    func surplus() async {
+        await #expect(processExitsWith: .success) { try await PollingTests.deliverAsSurplus() }
+    }
+
+    private static func deliverAsSurplus() async throws {
         let system = ActorSystem("surplus", workers: 1, watchdog: .seconds(1000))
-        let events = PlannedEvents.make(for: system)
+        let events = PlannedEvents.make(for: system, timesOut: false)
         let actor = try system.spawn { Puppet() }
         let journal = Journal<String>()
         actor.act { context in
@@ -228,18 +235,17 @@ private func currentThread() -> UInt { UInt(bitPattern: pthread_self().hashValue
     }
 
     // In a separate process, because other tests share the thread limit.
-    @Test("a system that waits for events counts as one blocked thread until it stops")
+    @Test("a system that waits for events takes nothing from the thread budget")
     func threadBudget() async {
         await #expect(processExitsWith: .success) {
             let (system, late) = (ActorSystem("budget"), ActorSystem("late"))
             _ = PlannedEvents.make(for: system)
-            #expect(ThreadBudget.inUse == 1)
+            #expect(ThreadBudget.inUse == 0)
             while ThreadBudget.take() {}
-            #expect(late.poller { PlannedEvents() } == nil)
-            await system.shutdown()
-            #expect(ThreadBudget.inUse == ThreadBudget.limit - 1)
-            #expect(system.poller { PlannedEvents() } == nil)
             #expect(late.poller { PlannedEvents() } != nil)
+            await system.shutdown()
+            #expect(ThreadBudget.inUse == ThreadBudget.limit)
+            #expect(system.poller { PlannedEvents() } == nil)
             await late.shutdown()
         }
     }

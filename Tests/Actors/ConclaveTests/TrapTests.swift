@@ -59,6 +59,16 @@
             await #expect(processExitsWith: .signal(trapSignal)) { try await trap(times: 4, limit: 3) }
         }
 
+        @Test("all systems together survive 256 traps, and the next one ends the process", .proves("worker-7"))
+        func processLimit() async {
+            await #expect(processExitsWith: .success) {
+                for _ in 0..<2 { try await trap(times: 128, limit: 128) }
+            }
+            await #expect(processExitsWith: .signal(trapSignal)) {
+                for times in [128, 128, 1] { try await trap(times: times, limit: 128) }
+            }
+        }
+
         @Test("a trapped thread counts once in the thread budget, with or without a standby")
         func budget() async {
             await #expect(processExitsWith: .success) {

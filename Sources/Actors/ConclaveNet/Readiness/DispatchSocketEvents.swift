@@ -15,7 +15,7 @@ package final class DispatchSocketEvents: SocketEvents {
         _ socket: Socket,
         for interest: Readiness,
         notify: @escaping @Sendable () -> Void
-    ) throws(SocketError) -> any SocketWatch {
+    ) -> any SocketWatch {
         let watch = DispatchWatch(socket, queue: queue, notify: notify)
         watch.rearm(for: interest)
         return watch

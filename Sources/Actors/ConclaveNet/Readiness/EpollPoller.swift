@@ -9,8 +9,8 @@
     /// Thousands of sockets may become ready at once, for example when all clients disconnect. Their owners are woken
     /// in groups, with other actors in between. Urgent sockets do not wait for the others.
     final class EpollPoller: ReadinessPoller, @unchecked Sendable {
-        // SAFETY: `events`, `found` and `isAlarmDue` are only accessed by the thread that may poll, see
-        // `ReadinessPoller`. Polling is never re-entered, so they need no exclusivity checks. The rest is constant.
+        // SAFETY: the variables are only accessed by the thread that may poll, see `ReadinessPoller`. Polling is never
+        // re-entered, so they need no exclusivity checks. The rest is constant.
 
         /// Tokens for events that do not come from a socket.
         private enum Token {
@@ -36,6 +36,8 @@
             count: Int(CONCLAVE_EPOLL_BATCH)
         )
         @exclusivity(unchecked) private var found: [(EpollWatch, Readiness)] = []
+        /// Dispatch's watch of the urgent set, which contains everything else. Made when it is first needed.
+        private var idleWatch: (any SocketWatch)?
 
         init() throws(SocketError) {
             urgent = try EpollSocketEvents()
@@ -49,9 +51,12 @@
             else { throw .last(.watch) }
         }
 
-        deinit { close(wakeUp) }
+        deinit {
+            idleWatch?.cancel()
+            close(wakeUp)
+        }
 
-        func wait() -> Bool { read(events.count, timeout: -1) }
+        func wait(milliseconds: Int) -> Bool { read(events.count, timeout: Int32(milliseconds)) }
 
         func look() -> Bool { read(Self.eventsPerLook, timeout: 0) }
 
@@ -81,6 +86,13 @@
             for (watch, readiness) in found { watch.deliver(readiness) }
             found.removeAll(keepingCapacity: true)
             if exchange(&isAlarmDue, with: false) { alarm.fire() }
+        }
+
+        func notifyOnce(_ handler: @escaping @Sendable () -> Void) {
+            let watch = idleWatch ?? DispatchSocketEvents.shared.watch(urgent.set, for: [], notify: handler)
+            idleWatch = watch
+            _ = watch.take()
+            watch.rearm(for: .readable)
         }
 
         /// The epoll set reports each signal only once, so the eventfd never needs to be read.

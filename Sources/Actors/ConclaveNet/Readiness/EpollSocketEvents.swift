@@ -13,15 +13,11 @@
             var lastToken = EpollPoller.lastOwnToken
         }
 
-        let epoll: Int32
+        let set: Socket
+        var epoll: Int32 { self.set.descriptor }
         private let watches = Guarded(Watches())
 
-        init() throws(SocketError) {
-            epoll = conclave_epoll_create()
-            guard epoll >= 0 else { throw .last(.watch) }
-        }
-
-        deinit { close(epoll) }
+        init() throws(SocketError) { set = try .epollSet() }
 
         package func watch(
             _ socket: Socket,

@@ -10,8 +10,8 @@ package enum SocketUrgency: Sendable {
 extension ActorSystem {
     /// The watcher for sockets whose owners are actors of this system. Lives as long as the system.
     ///
-    /// On Linux, the system's own workers wait for the sockets. Dispatch watches the sockets on other platforms, in
-    /// simulated systems, and when the process has no thread to spare.
+    /// On Linux, the system's own workers wait for the sockets. Dispatch watches the sockets on other platforms, and
+    /// in simulated systems.
     package func socketEvents(_ urgency: SocketUrgency = .ordinary) throws(SocketError) -> any SocketEvents {
         #if os(Linux)
             let poller = try poller { () throws(SocketError) in try EpollPoller() }

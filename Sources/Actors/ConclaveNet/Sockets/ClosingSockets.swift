@@ -48,10 +48,10 @@ final class ClosingSockets: @unchecked Sendable {
             guard closing.count < limit else { return }
             lastNumber += 1
             let number = lastNumber
-            let watch = try? DispatchSocketEvents.shared.watch(socket, for: .readable) { [self] in
+            let watch = DispatchSocketEvents.shared.watch(socket, for: .readable) { [self] in
                 queue.async { self.read(number) }
             }
-            closing[number] = watch.map { Entry(socket: socket, watch: $0) }
+            closing[number] = Entry(socket: socket, watch: watch)
             check(number, checksLeft: checks)
         }
     }

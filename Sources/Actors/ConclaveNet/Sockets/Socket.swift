@@ -42,6 +42,13 @@ public final class Socket: Sendable {
             let descriptor = conclave_eventfd_create()
             return descriptor < 0 ? nil : Socket(adopting: descriptor)
         }
+
+        /// An epoll set, which can be watched like a socket: it is readable while it has events.
+        static func epollSet() throws(SocketError) -> Socket {
+            let descriptor = conclave_epoll_create()
+            guard descriptor >= 0 else { throw .last(.watch) }
+            return Socket(adopting: descriptor)
+        }
     #endif
 
     deinit {

@@ -12,7 +12,6 @@
 #include "ConclaveMemory.h"
 #include "ConclaveOutput.h"
 #include "ConclaveTasks.h"
-#include "ConclaveThreads.h"
 #include "ConclaveTraps.h"
 #include "ConclaveWaiting.h"
 

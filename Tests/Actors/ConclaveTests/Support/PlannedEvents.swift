@@ -12,15 +12,27 @@ final class PlannedEvents: ReadinessPoller, @unchecked Sendable {
     private let waiting = Guarded<[Event]>([])
     private let signal = DispatchSemaphore(value: 0)
     private let looking: @Sendable () -> Void
+    private let timesOut: Bool
+    /// See `notifyOnce`.
+    private let handler = Guarded<[Event]>([])
     private var found: [Event] = []
 
-    /// - Parameter looking: called by each worker that looks for events between two batches.
-    init(looking: @escaping @Sendable () -> Void = {}) { self.looking = looking }
+    /// - Parameters:
+    ///   - timesOut: false keeps a worker that may wait at all until there is an event or an interrupt.
+    ///   - looking: called by each worker that looks for events between two batches.
+    init(timesOut: Bool = true, looking: @escaping @Sendable () -> Void = {}) {
+        self.timesOut = timesOut
+        self.looking = looking
+    }
 
     /// Makes a poller for `system`.
-    static func make(for system: ActorSystem, looking: @escaping @Sendable () -> Void = {}) -> PlannedEvents {
-        guard let events = system.poller({ PlannedEvents(looking: looking) }) else {
-            preconditionFailure("the system has no threads that could wait")
+    static func make(
+        for system: ActorSystem,
+        timesOut: Bool = true,
+        looking: @escaping @Sendable () -> Void = {}
+    ) -> PlannedEvents {
+        guard let events = system.poller({ PlannedEvents(timesOut: timesOut, looking: looking) }) else {
+            preconditionFailure("the system has stopped")
         }
         return events
     }
@@ -29,10 +41,20 @@ final class PlannedEvents: ReadinessPoller, @unchecked Sendable {
     func add(_ notify: @escaping Event) {
         waiting.withLock { $0.append(notify) }
         signal.signal()
+        callHandler()
     }
 
-    func wait() -> Bool {
-        signal.wait()
+    func notifyOnce(_ handler: @escaping Event) {
+        self.handler.withLock { $0 = [handler] }
+        if waiting.withLock({ !$0.isEmpty }) { callHandler() }
+    }
+
+    private func callHandler() {
+        if let handler = handler.withLock({ $0.popLast() }) { DispatchQueue(label: "events").async(execute: handler) }
+    }
+
+    func wait(milliseconds: Int) -> Bool {
+        _ = signal.wait(timeout: timesOut || milliseconds == 0 ? .now() + .milliseconds(milliseconds) : .distantFuture)
         return find()
     }
 

@@ -155,6 +155,15 @@ enum NodePool {
         MemoryReturn.noteFreed(bytes: magazineSize * SizeClass.nodeSizeBytes(sizeClass), thread)
     }
 
+    /// Moves all free nodes of the calling thread to the depot.
+    static func flushAll(_ thread: ThreadPointer) {
+        for (sizeClass, depot) in depots.enumerated() {
+            let list = thread.pointee.freeLists + sizeClass
+            let count = exchange(&list.pointee.count, with: 0)
+            if count > 0 { depot.push(UnsafeBufferPointer(start: list.pointee.nodes, count: count)) }
+        }
+    }
+
     /// Moves the nodes of a thread that ends to the depot, and frees its list.
     static func drain(_ sizeClass: UInt32, _ list: FreeList) {
         if list.count > 0 { depot(sizeClass).push(UnsafeBufferPointer(start: list.nodes, count: list.count)) }

@@ -9,8 +9,9 @@ extension DispatchScheduler {
     /// instead of on its semaphore. It keeps the right until it has delivered what it found. A worker that runs actors
     /// does not have the right, except briefly between two batches. So if all awake threads are stuck in handlers, no
     /// thread waits for events. Then `isPollingDue` wakes another worker.
+    ///
+    /// If the waiting thread returns to Dispatch, Dispatch watches the poller, and its next event sets `isPollingDue`.
     struct Polling {
-        /// Holds a reservation in `ThreadBudget`: one thread waits in the poller while the system is idle.
         var poller: (any ReadinessPoller)?
         /// The seat that has the right. If it is `parked`, its thread waits in the poller or is about to.
         var seat: Seat?
@@ -25,10 +26,10 @@ extension DispatchScheduler {
     var attachedPoller: (any ReadinessPoller)? { lock.withLock { polling.poller } }
 
     /// Returns the poller in use: `poller`, or the one that another thread attached first. Nil if the system has
-    /// stopped, or if the process has no thread left that could wait.
+    /// stopped.
     func attach(_ poller: any ReadinessPoller) -> (any ReadinessPoller)? {
         lock.lock()
-        if polling.poller == nil, !isStopping, ThreadBudget.take() {
+        if polling.poller == nil, !isStopping {
             polling.poller = poller
             hasPoller.store(true, ordering: .relaxed)
             requirePolling()
@@ -80,11 +81,35 @@ extension DispatchScheduler {
         if watchPeriod == nil { requirePolling() }
     }
 
+    /// Releases the right to poll for a thread that returns to Dispatch. The caller holds the lock, so the handler
+    /// cannot find the right still taken.
+    func handPollingToDispatch() {
+        polling.poller?.notifyOnce { [weak self] in self?.resumePolling() }
+        polling.seat = nil
+    }
+
+    private func resumePolling() {
+        lock.withLock {
+            visitors += 1  // a shutdown must also wait for a worker that starts now
+            requirePolling()
+        }
+        // Relaxed: a thread that has cleared the flag has taken the right to poll.
+        if isPollingDue.load(ordering: .relaxed) { notifyOfWork() }
+        visitorLeft()
+    }
+
     /// Waits for events or work. The seat is `parked` and has the right to poll. The result is that of `park`.
     func waitForEvents(_ seat: Seat, _ poller: any ReadinessPoller) -> Bool {
-        var hasEvents = false
-        // An interrupt may be stale: it was meant for the previous polling thread.
-        while !hasEvents, isParked(seat) { hasEvents = poller.wait() }
+        let hasEvents = Linger.allow { milliseconds in
+            let end = MonotonicClock.now + UInt64(milliseconds) * 1_000_000
+            // An interrupt may be stale: it was meant for the previous polling thread.
+            while isParked(seat) {
+                if poller.wait(milliseconds: milliseconds) { return true }
+                if MonotonicClock.now >= end { break }
+            }
+            return false
+        }
+        if !hasEvents, leave(seat) { return false }
         if unpark(seat) {
             searching.add(1, ordering: .sequentiallyConsistent)
         } else if isParked(seat) {

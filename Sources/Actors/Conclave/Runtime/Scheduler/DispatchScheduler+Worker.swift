@@ -3,12 +3,8 @@ internal import Dispatch
 internal import Synchronization
 
 extension DispatchScheduler {
-    /// How long an idle worker keeps its thread.
-    static var linger: DispatchTimeInterval { .milliseconds(200) }
-    /// How many idle workers of the process keep their thread. The others end at once.
-    package static let lingerLimit = 32 + ActorSystem.allowedProcessors
-    /// Relaxed: no other data depends on the count.
-    private static let lingering = Atomic<Int>(0)
+    /// Nanoseconds for which a busy worker keeps its thread while other code waits for one.
+    private static var timeSlice: UInt64 { 1_000_000 }
     private static var searchRounds: Int { 4 }
     /// The minimum time between two steals by one worker, in nanoseconds.
     ///
@@ -20,7 +16,12 @@ extension DispatchScheduler {
     /// Every N batches, the poller and the shared queue go first, so that busy workers cannot starve them.
     private static var sharedQueueInterval: UInt32 { 61 }
 
-    func run(_ seat: Seat) { traps.isolate { loop(seat) } }
+    /// Gives a `running` seat a thread. The queue is new, because the seat's last work item may never return.
+    func start(_ seat: Seat) {
+        DispatchThreads.run(on: DispatchQueue(label: "conclave.worker", qos: .default)) { [self] in
+            traps.isolate { loop(seat) }
+        }
+    }
 
     /// The worker counts as searching when the loop starts.
     private func loop(_ seat: Seat) {
@@ -29,7 +30,10 @@ extension DispatchScheduler {
         lock.withLock { seat.thread = thread }
         thread.pointee.worker = worker
         defer { thread.pointee.worker = nil }
+        let sliceEnd = MonotonicClock.now + Self.timeSlice
         var isSearching = true
+        // A worker that starts only to poll does not spin.
+        var hasWorked = false
         var batches = worker.pointee.batches.load(ordering: .relaxed)
         var nextSlotRuns = 0
         var lastSteal: UInt64?
@@ -44,10 +48,11 @@ extension DispatchScheduler {
             let next = urgent.take() ?? take(worker, batches, &nextSlotRuns)
             guard let item = next ?? search(worker, &isSearching, &lastSteal) else {
                 isSearching = true
-                if spin(worker, &spinBackoff) || park(seat) { continue } else { return }
+                if (hasWorked && spin(worker, &spinBackoff)) || park(seat) { continue } else { return }
             }
             if isSearching {
                 isSearching = false
+                hasWorked = true
                 // Other threads relied on this last searching worker, so wake another if there is more work.
                 if searching.subtract(1, ordering: .sequentiallyConsistent).newValue == 0, isWorkQueued {
                     notifyOfWork()
@@ -70,13 +75,24 @@ extension DispatchScheduler {
                 run(item.job, thread)
             }
             // Relaxed: the thread that sets the flag does not wait for a response.
-            guard worker.pointee.needsCheckIn.load(ordering: .relaxed) else { continue }
+            let needsCheckIn = worker.pointee.needsCheckIn.load(ordering: .relaxed)
+            guard needsCheckIn || (DispatchThreads.areWanted && MonotonicClock.now > sliceEnd) else { continue }
             if let item = urgent.take() { worker.queue(bits: item.bits) }
+            guard needsCheckIn else { return passThreadOn(seat) }
             if !checkIn(seat) {
                 isSearching = true
                 if waitParked(seat) { continue } else { return }
             }
         }
+    }
+
+    /// Puts a busy seat behind the code that waits for a thread. It stays `running`, and keeps its queues.
+    private func passThreadOn(_ seat: Seat) {
+        NodePool.flushAll(ThreadState.current)
+        lock.withLock { seat.thread = nil }
+        // Sequentially consistent: see `notifyOfWork`. The next loop takes this count over.
+        searching.add(1, ordering: .sequentiallyConsistent)
+        start(seat)
     }
 
     /// Moves work from the shared queue and the poller to the end of this worker's queue.
@@ -150,7 +166,7 @@ extension DispatchScheduler {
     // MARK: Parking
 
     /// Waits for work. Returns true if there may be some; the worker then counts as searching. Returns false if the
-    /// thread must end.
+    /// thread must return to Dispatch.
     private func park(_ seat: Seat) -> Bool {
         lock.lock()
         seat.worker.pointee.needsCheckIn.store(false, ordering: .relaxed)
@@ -169,15 +185,11 @@ extension DispatchScheduler {
 
     /// Like `park`, for a seat that is `parked` already.
     func waitParked(_ seat: Seat) -> Bool {
-        let mayLinger =
-            Self.lingering.add(1, ordering: .relaxed).newValue <= Self.lingerLimit && lock.withLock { !isStopping }
-        let isWoken = mayLinger && seat.wakeUp.wait(timeout: .now() + Self.linger) == .success
-        Self.lingering.subtract(1, ordering: .relaxed)
+        let isWoken =
+            lock.withLock { !isStopping }
+            && Linger.allow { $0 > 0 && seat.wakeUp.wait(timeout: .now() + .milliseconds($0)) == .success }
         if isWoken { return true }
-        if leave(seat) {
-            reportIfStopped()
-            return false
-        }
+        if leave(seat) { return false }
         seat.wakeUp.wait()  // the thread that removed us from the list signals at once
         return true
     }
@@ -192,13 +204,19 @@ extension DispatchScheduler {
         return runs
     }
 
-    /// Returns false if another thread is already waking the seat.
-    private func leave(_ seat: Seat) -> Bool {
-        lock.withLock {
+    /// Frees a `parked` seat, whose thread then returns to Dispatch. Returns false if another thread is already waking
+    /// the seat.
+    func leave(_ seat: Seat) -> Bool {
+        // Dispatch may keep the thread for good, and its nodes would keep their slabs from being freed.
+        NodePool.flushAll(ThreadState.current)
+        let hasLeft = lock.withLock {
             guard updateSeating({ $0.leave(seat.index) }) else { return false }
             seat.thread = nil
+            if polling.seat === seat { handPollingToDispatch() }
             return true
         }
+        if hasLeft { reportIfStopped() }
+        return hasLeft
     }
 
     /// Called after a blocking handler returns. Parks the seat and returns false if enough other workers are awake.

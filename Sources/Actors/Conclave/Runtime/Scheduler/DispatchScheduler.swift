@@ -1,7 +1,7 @@
 internal import Dispatch
 internal import Synchronization
 
-/// The production scheduler: runs actors on `workerCount` threads, which end when they are idle.
+/// The production scheduler: runs actors on `workerCount` work items of Dispatch, which return when they are idle.
 ///
 /// Internals/Runtime.md explains how workers wake each other, and how a blocked one is replaced.
 package final class DispatchScheduler: Scheduler, @unchecked Sendable {
@@ -182,7 +182,7 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
         } else if hasThread {
             seat.wakeUp.signal()
         } else {
-            seat.start()
+            start(seat)
         }
         if mustWatch { scheduleCheck() }
         return true
@@ -208,11 +208,11 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
         if mayBlock { runOnOwnThread(DispatchQueue(label: "conclave.code"), code) } else { scheduleAsTask(code) }
     }
 
-    /// - Parameter isCounted: false uses the threads that `ThreadBudget` keeps in reserve, and so never waits for it.
+    /// - Parameter isCounted: false takes nothing from `ThreadBudget`, and never waits for a thread.
     func runOnOwnThread(_ queue: DispatchQueue, isCounted: Bool = true, _ code: @escaping @Sendable () -> Void) {
         lock.withLock { updateSeating { $0.beginOwnThread() } }
         let start: @Sendable () -> Void = { [self] in
-            queue.async { [self] in
+            DispatchThreads.run(on: queue, mayWait: isCounted) { [self] in
                 let thread = ThreadState.current
                 thread.pointee.isInBudget = isCounted
                 traps.isolate(code)
@@ -258,7 +258,7 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
         let waiters = hasStopped ? exchange(&stopWaiters, with: []) : []
         let poller = hasStopped ? polling.poller.take() : nil
         lock.unlock()
-        if poller != nil { ThreadBudget.giveBack() }
+        _ = consume poller  // outside the lock, because it closes descriptors
         for waiter in waiters { waiter.resume() }
     }
 

@@ -81,7 +81,7 @@ struct Seating: Hashable {
         return true
     }
 
-    /// A parked thread wants to end. Returns false if another thread is already waking it.
+    /// A parked thread wants to return to Dispatch. Returns false if another thread is already waking it.
     mutating func leave(_ seat: Int) -> Bool {
         guard seats[seat] == .parked else { return false }
         move(seat, to: .absent)

@@ -2,7 +2,7 @@ internal import Dispatch
 
 /// Counts the threads that handlers keep (blocked, stuck, trapped, or an actor's own) across all systems.
 ///
-/// An actor's own thread comes from Dispatch, which creates at most 255. After that, nothing queued on it runs.
+/// The limit is below that of `DispatchThreads`, so that threads are left for the workers that run.
 /// At the limit, blocked workers wait for their replacement, and actors with their own thread wait for one.
 package enum ThreadBudget {
     typealias Ticket = UInt64
@@ -20,8 +20,8 @@ package enum ThreadBudget {
     }
     private static let state = Guarded(State())
 
-    /// Dispatch's limit, minus a thread per processor for tasks, and a reserve for timers, sockets and the host.
-    package static let limit = max(32, 255 - 31 - ActorSystem.allowedProcessors)
+    /// Leaves a worker for each processor, and 128 more for other systems and for standby threads.
+    package static let limit = max(32, ThreadShares.limit - 128 - ActorSystem.allowedProcessors)
 
     /// Reserves one thread. Returns false if none is left.
     package static func take() -> Bool {
