@@ -111,7 +111,7 @@ struct WorldState {
     /// When the last injected fault is repaired.
     var faultsEnd: UInt64 = 0
     var faultLanes = 0
-    /// Set while a `FaultLane` begins or repairs a fault. The lane then adds its own line to the story.
+    /// Set while a `FaultDriver` begins or repairs a fault. The driver then adds its own line to the story.
     var isInjecting = false
 
     /// The initial time in nanoseconds. It is not zero, so that a zero is never mistaken for a valid time.

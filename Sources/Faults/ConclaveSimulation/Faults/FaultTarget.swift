@@ -105,20 +105,17 @@ extension FaultTarget {
     /// - Parameter lease: the time after which the cluster replaces a silent server.
     func startFaults(_ weights: [FaultKind: Int], for duration: Duration, lease: Duration) {
         precondition(duration <= .seconds(86_400), "faults can last for at most a day, not \(duration)")
-        let (world, start) = (simulation.world, simulation.world.now)
-        let lane = world.addFaultLane(for: duration)
+        let driver = FaultDriver(in: simulation.world, for: duration)
         var random = simulation.makeRandom()
         let knobs = FaultKnobs(weights, lease: max(.milliseconds(10), min(lease, duration / 8)), using: &random)
-        let plan = FaultPlan(knobs, nodes: places, until: duration, using: &random)
-        for (number, step) in (plan.steps + [FaultPlan.Step(time: duration, fault: .repair)]).enumerated() {
-            world.at(world.timeOfFault(lane: lane, number: number, planned: start + step.time.nanoseconds)) {
-                // Repairs always happen, so that a fault keeps its length when `explore` leaves out others.
-                guard step.fault == .repair || world.admitsFault(lane: lane, number: number) else { return }
-                // Damage would restart a server that the test has killed.
-                if let victim = step.fault.places.first.flatMap(id), host(victim)?.isUp != true { return }
-                world.tellFault { inject(step.fault) }
-            }
+        var plan = FaultPlan(knobs, nodes: places, until: duration, using: &random)
+        plan.steps.append(FaultPlan.Step(time: duration, fault: .repair))
+        let faults = ClusterFaults(plan, from: simulation.world.now) { fault in
+            // Damage would restart a server that the test has killed.
+            if let victim = fault.places.first.flatMap(id), host(victim)?.isUp != true { return nil }
+            return inject(fault)
         }
+        driver.start(faults)
     }
 
     // MARK: Single faults

@@ -127,7 +127,7 @@ private struct ClusterRun<Workload: ClusterWorkload>: Sendable {
                 for (client, random) in clientRandoms.enumerated() {
                     group.addTask { await workload.work(as: client, on: servers, random, until: end) }
                 }
-                group.addTask { await injectFaults() }
+                group.addTask { await FaultDriver(in: simulation.world, for: options.faultPhase).run(faults) }
                 group.addTask {
                     var random = operatorRandom
                     while simulation.time < end {
@@ -196,12 +196,12 @@ private struct ClusterRun<Workload: ClusterWorkload>: Sendable {
         }
     }
 
-    private func injectFaults() async {
-        for step in plan.steps {
-            let wait = step.time - simulation.time
-            if wait > .zero { await simulation.sleep(for: wait) }
-            simulation.note("fault: \(step.fault)")
-            world.inject(step.fault)
+    private var faults: ClusterFaults {
+        ClusterFaults(plan, from: SimulatedWorld.start) { fault in
+            // The trace names each fault as a scenario file does.
+            simulation.note("fault: \(fault)")
+            world.inject(fault)
+            return nil
         }
     }
 
