@@ -348,6 +348,13 @@ let package = Package(
             dependencies: ["ClockTestSupport", "Conclave", "ConclaveNet"],
             path: "Tests/Support/SocketTestSupport"
         ),
+        .target(
+            name: "RaftTestSupport",
+            dependencies: [
+                "Conclave", "ConclaveNet", "ConclaveRaft", "ConclaveRaftLog", "RaftCore", "SocketTestSupport",
+            ],
+            path: "Tests/Support/RaftTestSupport"
+        ),
         // It runs `Trapping`, which `swift test` builds anyway. A dependency would make the largest module start last.
         .testTarget(
             name: "ConclaveTests",
@@ -373,7 +380,9 @@ let package = Package(
         ),
         .testTarget(
             name: "ConclaveRaftTests",
-            dependencies: ["ClockTestSupport", "ConclaveRaft", "ConclaveTestSupport", "SocketTestSupport"],
+            dependencies: [
+                "ClockTestSupport", "ConclaveRaft", "ConclaveTestSupport", "RaftTestSupport", "SocketTestSupport",
+            ],
             path: "Tests/Raft/ConclaveRaftTests"
         ),
         .testTarget(
@@ -407,7 +416,7 @@ let package = Package(
                 "ConclaveFaultProxy", "ConclaveInspector", "ConclaveKeyValue", "ConclaveLauncher", "ConclaveNet",
                 "ConclavePlantedBugs", "ConclaveProgram", "ConclaveRaft", "ConclaveRaftLog", "ConclaveSimulation",
                 "ConclaveSimulator", "ConclaveStoreNode", "ConclaveTestSupport", "ConclaveText", "ConclaveTorture",
-                "RaftCore", "SocketTestSupport",
+                "RaftCore", "RaftTestSupport", "SocketTestSupport",
             ],
             path: "Tests/Commands/CommandTests"
         ),

@@ -1,6 +1,7 @@
 import ConclaveNet
 import ConclaveRaftLog
 import Foundation
+import RaftTestSupport
 import Testing
 
 @testable import ConclaveCommand
@@ -72,7 +73,7 @@ import Testing
 
     @Test("a cluster without a secret refuses to add a server on another host", .timeLimit(.minutes(2)))
     func otherHost() async throws {
-        let cluster = try AdminCluster(1)
+        let cluster = try TestCluster.ofStore(1)
         #expect(await cluster.conclave("add", "2", "10.0.0.2:7101").error.contains("--cluster-secret-file"))
         #expect(await cluster.conclave("add", "2", "b.test:7101").error.contains("--cluster-secret-file"))
         await cluster.shutdown()

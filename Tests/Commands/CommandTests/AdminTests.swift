@@ -5,6 +5,7 @@ import ConclaveTestSupport
 import Dispatch
 import Foundation
 import RaftCore
+import RaftTestSupport
 import Testing
 
 @testable import ConclaveAdmin
@@ -14,7 +15,7 @@ import Testing
 @Suite("Verbs for operators", .timeLimit(.minutes(1)), .serialized)
 struct AdminTests {
     /// The objects of a verb's `--json` output, by the value of one member.
-    private func objects(_ outcome: AdminCluster.Outcome) throws -> [[String: String]] {
+    private func objects(_ outcome: VerbOutcome) throws -> [[String: String]] {
         try outcome.lines.map { line in
             let object = try JSONSerialization.jsonObject(with: Data(line.utf8)) as? [String: Any]
             return try #require(object).mapValues { "\($0)" }
@@ -23,8 +24,8 @@ struct AdminTests {
 
     @Test("status prints a row per server with etcdctl's columns, one of them the leader")
     func status() async throws {
-        let cluster = try AdminCluster(3)
-        let leader = await cluster.leader()
+        let cluster = try TestCluster.ofStore(3)
+        let leader = await cluster.settledLeader()
         let people = await cluster.conclave("status")
         #expect(people.code == .success && people.lines.count == 4)
         let titles = "ENDPOINT ID VERSION SIZE LEADER LEARNER TERM INDEX APPLIED ERRORS"
@@ -45,12 +46,12 @@ struct AdminTests {
 
     @Test("members, health, hash and snapshot succeed in both output formats")
     func questions() async throws {
-        let cluster = try AdminCluster(3)
-        _ = await cluster.leader()
+        let cluster = try TestCluster.ofStore(3)
+        _ = await cluster.settledLeader()
         let members = await cluster.conclave("members", "--json")
         let rows = try objects(members)
         #expect(members.code == .success && rows.map { $0["id"] } == ["1", "2", "3"])
-        for (row, id) in zip(rows, cluster.founders) {
+        for (row, id) in zip(rows, cluster.ids) {
             #expect(row["standing"] == "voter" && row["peer_address"] == cluster.peerAddress(id))
             #expect(row["client_address"] == cluster.clientAddress(id) && row["incarnation"]?.isEmpty == false)
         }
@@ -70,18 +71,18 @@ struct AdminTests {
 
     @Test("add, promote, transfer and remove work through a follower")
     func orders() async throws {
-        let cluster = try AdminCluster(3, others: 1)
-        let leader = await cluster.leader()
-        let follower = try #require(cluster.founders.first { $0 != leader })
+        let cluster = try TestCluster.ofStore(3, others: 1)
+        let leader = await cluster.settledLeader()
+        let follower = try #require(cluster.ids.first { $0 != leader })
         let endpoints = [cluster.clientAddress(follower)]
-        func order(_ words: String...) async -> AdminCluster.Outcome {
+        func order(_ words: String...) async -> VerbOutcome {
             // Another election must not fail this test.
             for _ in 0..<100 {
                 let outcome = await cluster.conclave(words: words, endpoints: endpoints)
                 let passing = ["not the leader", "in progress", "transferred", "CLUSTERDOWN"]
                 if !passing.contains(where: outcome.error.contains) { return outcome }
             }
-            return AdminCluster.Outcome(code: .software, error: "it never came to a leader")
+            return VerbOutcome(code: .software, error: "it never came to a leader")
         }
         let address = cluster.peerAddress(NodeID(4))
         #expect(await order("transfer", "4").error.contains("no member has this id"))
@@ -114,8 +115,8 @@ struct AdminTests {
 
     @Test("status reports a stopped server with code 1, and no servers with code 69")
     func unreachable() async throws {
-        let cluster = try AdminCluster(3)
-        _ = await cluster.leader()
+        let cluster = try TestCluster.ofStore(3)
+        _ = await cluster.settledLeader()
         // Port 1 is reserved, so no server listens there.
         let endpoints = [cluster.clientAddress(NodeID(1)), "127.0.0.1:1"]
         for verb in ["status", "health", "hash", "snapshot"] {
@@ -129,7 +130,7 @@ struct AdminTests {
             ["status"], ["members"], ["health"], ["hash"], ["snapshot"], ["add", "4", "127.0.0.1:9"], ["remove", "1"],
             ["promote", "1"], ["demote", "1"], ["change", "remove", "1"], ["transfer"],
         ] {
-            let outcome = AdminCluster.run(words + ["--endpoints", "127.0.0.1:1"])
+            let outcome = VerbOutcome.run(words + ["--endpoints", "127.0.0.1:1"])
             #expect(outcome.code == .unavailable && outcome.output.isEmpty, "\(words): \(outcome)")
             #expect(outcome.error.contains("127.0.0.1:1"))
         }
@@ -138,9 +139,9 @@ struct AdminTests {
 
     @Test("without a leader, status reports errors and changes are refused, with code 1")
     func noLeader() async throws {
-        let cluster = try AdminCluster(3)
-        let leader = await cluster.leader()
-        for id in cluster.founders where id != leader { await cluster.stop(id) }
+        let cluster = try TestCluster.ofStore(3)
+        let leader = await cluster.settledLeader()
+        for id in cluster.ids where id != leader { await cluster.stop(id) }
         while cluster.status(leader).leader != nil { await Task.yield() }
         let endpoints = [cluster.clientAddress(leader)]
         let health = await cluster.conclave("health", "--json", endpoints: endpoints)
@@ -170,12 +171,12 @@ struct AdminTests {
             ["add", "4", "127.0.0.1:9"], ["remove", "1"], ["promote", "1"], ["demote", "1"], ["change", "remove", "1"],
             ["transfer"],
         ] {
-            let outcome = AdminCluster.run(words + endpoints)
+            let outcome = VerbOutcome.run(words + endpoints)
             #expect(outcome.code == .unknownOutcome && outcome.output.isEmpty, "\(words): \(outcome)")
             #expect(outcome.error.contains("outcome is unknown") && outcome.error.contains("conclave status"))
         }
         #expect(next.heard.isEmpty)
-        _ = AdminCluster.run(["members"] + endpoints)
+        _ = VerbOutcome.run(["members"] + endpoints)
         #expect(odd.heard.count == 7 && next.heard.count == 1)
     }
 
@@ -183,7 +184,7 @@ struct AdminTests {
     func healthOfOldServer() throws {
         let old = try OddServer(answering: "-ERR unknown command\r\n")
         defer { old.stop() }
-        _ = AdminCluster.run(["health", "--endpoints", old.address])
+        _ = VerbOutcome.run(["health", "--endpoints", old.address])
         #expect(old.heard.map { $0.contains("RAFT.INFO") } == [false, true])
     }
 
@@ -196,7 +197,7 @@ struct AdminTests {
         defer { hanging.forEach { $0.shutdown() } }
         let endpoints = try hanging.map { "\(try #require($0.localAddress))" } + [good.address]
         let words = ["members", "--endpoints", endpoints.joined(separator: ",")]
-        let outcome = AdminCluster.run(words, patience: TestSettings.measures ? Patience() : .endless)
+        let outcome = VerbOutcome.run(words, patience: TestSettings.measures ? Patience() : .endless)
         #expect(outcome.code == .success && good.heard.count == 1, "\(outcome)")
         // The last of them is asked in the first half of the timeout.
         #expect(headStart(of: 15) == .milliseconds(100))
@@ -204,8 +205,8 @@ struct AdminTests {
 
     @Test("a verb connects to all servers before it waits for one", arguments: ["status", "snapshot"])
     func askedTogether(verb: String) async throws {
-        let cluster = try AdminCluster(1)
-        _ = await cluster.leader()
+        let cluster = try TestCluster.ofStore(1)
+        _ = await cluster.settledLeader()
         let silent = try (0..<4).map { _ in try Socket.listen(on: .loopback(port: 0)) }
         let endpoints = try silent.map { "\(try #require($0.localAddress))" } + [cluster.clientAddress(NodeID(1))]
         async let running = cluster.conclave(verb, endpoints: endpoints)
@@ -224,8 +225,8 @@ struct AdminTests {
 
     @Test("servers that hang share one timeout, and the others are shown")
     func hangingServers() async throws {
-        let cluster = try AdminCluster(1)
-        _ = await cluster.leader()
+        let cluster = try TestCluster.ofStore(1)
+        _ = await cluster.settledLeader()
         // The kernel accepts their connections, but no program reads from them.
         let hanging = try (0..<4).map { _ in try Socket.listen(on: .loopback(port: 0)) }
         defer { hanging.forEach { $0.shutdown() } }
@@ -239,7 +240,7 @@ struct AdminTests {
         async let members = cluster.conclave("members", endpoints: all, patience: patience)
         async let noStatus = cluster.conclave("status", endpoints: dead, patience: patience)
         for verb in testSize(quick: ["status"], full: ["status", "snapshot"]) {
-            var outcome = AdminCluster.Outcome(code: .success)
+            var outcome = VerbOutcome(code: .success)
             let time = await clock.measure {
                 outcome = await cluster.conclave(verb, endpoints: all, patience: patience)
             }
@@ -277,15 +278,15 @@ struct AdminTests {
         ]
     )
     func usage(line: String, expected: String) {
-        let outcome = AdminCluster.run(line.split(separator: " ").map(String.init))
+        let outcome = VerbOutcome.run(line.split(separator: " ").map(String.init))
         #expect(outcome.code == .usage && outcome.output.isEmpty)
         #expect(outcome.error.contains(expected) && outcome.error.contains("--help' for the details"), "\(outcome)")
     }
 
     @Test("random RAFT commands get errors and do not change the members")
     func garbage() async throws {
-        let cluster = try AdminCluster(1)
-        _ = await cluster.leader()
+        let cluster = try TestCluster.ofStore(1)
+        _ = await cluster.settledLeader()
         let address = cluster.clientAddress(NodeID(1)).split(separator: ":")
         let port = try #require(UInt16(address[1]))
         let before = cluster.status(NodeID(1)).configuration

@@ -2,6 +2,7 @@ import ConclaveNet
 import ConclaveRaftLog
 import Foundation
 import RaftCore
+import RaftTestSupport
 import Testing
 
 @testable import ConclaveAdmin
@@ -82,8 +83,8 @@ import Testing
 
     @Test("a source that stops answering is given up for the next one")
     func silentSource() async throws {
-        let cluster = try AdminCluster(1)
-        let leader = await cluster.leader()
+        let cluster = try TestCluster.ofStore(1)
+        let leader = await cluster.settledLeader()
         // Answers the greeting of one client, and nothing else.
         let silent = try OddServer(answering: "")
         defer { silent.stop() }
@@ -101,9 +102,9 @@ import Testing
 
     @Test("a server without a majority makes no backup, and the old file stays")
     func minority() async throws {
-        let cluster = try AdminCluster(2)
-        let leader = await cluster.leader()
-        for id in cluster.founders where id != leader { await cluster.stop(id) }
+        let cluster = try TestCluster.ofStore(2)
+        let leader = await cluster.settledLeader()
+        for id in cluster.ids where id != leader { await cluster.stop(id) }
         let outcome = await cluster.conclave("snapshot", "save", file, endpoints: [cluster.clientAddress(leader)])
         #expect(outcome.error.hasPrefix("no backup was saved"))
         #expect(try openBackup(file).info.position.index == LogIndex(9))

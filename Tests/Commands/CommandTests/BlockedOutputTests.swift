@@ -33,22 +33,17 @@ struct BlockedOutputTests {
             written.withLock { $0.append(event) }
         }
         reporter.send(.tell(.ready(id: id, clientPort: 1, peerPort: 2)))
-        let (log, recovered) = try WriteAheadLog.open(
-            disk: MemoryDisk(),
-            identity: LogIdentity(cluster: ClusterID(high: 1, low: 2), node: id, incarnation: 3),
-            ifMissing: .create
-        )
-        var configuration = RaftServerConfiguration(id: id, voters: [id], seed: 4, process: 5)
+        var configuration = RaftServerConfiguration(id: id, cluster: .random(), founders: Configuration(voters: [id]))
         configuration.isNewCluster = true
         configuration.onEvent = { reporter.send(.changed($0)) }
+        configuration.onFailure = { Issue.record("the server ended: \($0)") }
         let server = try RaftServer(
             configuration,
             machine: KeyValueMachine(),
-            log: log,
-            recovered: recovered,
-            transport: RaftNetwork().transport(of: Handshake(cluster: 1, node: id, incarnation: 3)),
-            in: system,
-            onFailure: { Issue.record("the server ended: \($0)") }
+            disk: MemoryDisk(),
+            network: { RaftNetwork().transport(of: $0) },
+            clock: nil,
+            in: system
         )
         let key = Array("k".utf8)[...]
         let batch = WriteBatch([.set(key: key, value: key, .init())]).bytes

@@ -1,5 +1,6 @@
 import ConclaveNet
 import ConclaveRaft
+import RaftTestSupport
 import Testing
 
 @testable import ConclaveKeyValue
@@ -145,11 +146,11 @@ struct ClientDialogueTests {
 
     @Test("WAIT counts the replicas that have the write, at every server")
     func waitForReplicas() async throws {
-        let cluster = try AdminCluster(3)
-        let leader = await cluster.leader()
-        let stopped = try #require(cluster.founders.first { $0 != leader })
+        let cluster = try TestCluster.ofStore(3)
+        let leader = await cluster.settledLeader()
+        let stopped = try #require(cluster.ids.first { $0 != leader })
         try await onOwnThread {
-            for id in cluster.founders {
+            for id in cluster.ids {
                 let client = try RawClient(cluster.clientAddress(id))
                 try client.insist("SET a 1")
                 try client.expect("WAIT 2 0", ":2")
@@ -157,7 +158,7 @@ struct ClientDialogueTests {
         }
         await cluster.stop(stopped)
         try await onOwnThread {
-            for id in cluster.founders where id != stopped {
+            for id in cluster.ids where id != stopped {
                 let client = try RawClient(cluster.clientAddress(id))
                 try client.insist("SET a 2")
                 try client.expect("WAIT 2 50;WAIT 1 0", ":1 :1")
@@ -186,11 +187,11 @@ struct ClientDialogueTests {
     func lostCluster() async throws {
         var limits = ClientLimits()
         limits.subscriberCheckInterval = .milliseconds(20)
-        let cluster = try AdminCluster(2, clientLimits: limits)
-        _ = await cluster.leader()
-        let subscriber = try RawClient(cluster.clientAddress(cluster.founders[0]))
+        let cluster = try TestCluster.ofStore(2, clientLimits: limits)
+        _ = await cluster.settledLeader()
+        let subscriber = try RawClient(cluster.clientAddress(cluster.ids[0]))
         try await onOwnThread { try subscriber.insist("SUBSCRIBE a") }
-        await cluster.stop(cluster.founders[1])
+        await cluster.stop(cluster.ids[1])
         // Returns only when the connection is closed.
         _ = try await onOwnThread { subscriber.read() }
         await cluster.shutdown()
@@ -198,8 +199,8 @@ struct ClientDialogueTests {
 
     @Test("restoring a snapshot disconnects subscribers and no other clients")
     func snapshot() async throws {
-        let cluster = try AdminCluster(1)
-        let id = await cluster.leader()
+        let cluster = try TestCluster.ofStore(1)
+        let id = await cluster.settledLeader()
         let board = try #require(cluster.service(id)).information.store
         try await onOwnThread {
             let address = cluster.clientAddress(id)

@@ -2,6 +2,7 @@ import ConclaveKeyValue
 import ConclaveNet
 import ConclaveRaft
 import RaftCore
+import RaftTestSupport
 import Testing
 
 @testable import ConclaveCommand
@@ -14,8 +15,8 @@ struct ClientSocketTests {
         password: Secret? = nil,
         _ body: @escaping @Sendable (_ address: String) throws -> Void
     ) async throws {
-        let cluster = try AdminCluster(1, clientLimits: limits, password: password)
-        let address = cluster.clientAddress(await cluster.leader())
+        let cluster = try TestCluster.ofStore(1, clientLimits: limits, password: password)
+        let address = cluster.clientAddress(await cluster.settledLeader())
         do {
             try await onOwnThread { try body(address) }
         } catch {
@@ -40,8 +41,11 @@ struct ClientSocketTests {
     @Test("a deletion is not refused with a write that does not fit in the leader's memory")
     func deletionBesideLargeWrite() async throws {
         let (full, other) = (NodeID(1), NodeID(2))
-        let cluster = try AdminCluster(3, memoryLimits: [full: MemoryLimit(totalBytes: MemoryLimit.minimumBytes)])
-        while await cluster.leader() != full { _ = await cluster.conclave("transfer", "1") }
+        let cluster = try TestCluster.ofStore(
+            3,
+            memoryLimits: [full: MemoryLimit(totalBytes: MemoryLimit.minimumBytes)]
+        )
+        while await cluster.settledLeader() != full { _ = await cluster.conclave("transfer", "1") }
         try await onOwnThread {
             func set(_ key: String, _ sizeBytes: Int) -> String {
                 let value = String(repeating: "x", count: sizeBytes)
@@ -199,9 +203,9 @@ struct ClientSocketTests {
 
     @Test("a server that stops answers the commands that it has executed")
     func stopping() async throws {
-        let cluster = try AdminCluster(3)
-        let leader = await cluster.leader()
-        let other = try #require(cluster.founders.first { $0 != leader })
+        let cluster = try TestCluster.ofStore(3)
+        let leader = await cluster.settledLeader()
+        let other = try #require(cluster.ids.first { $0 != leader })
         let client = try RawClient(cluster.clientAddress(other))
         let idle = try RawClient(cluster.clientAddress(other))
         try client.send(String(repeating: "INCR a\r\nPING\r\n", count: 500))

@@ -1,13 +1,14 @@
 import ConclaveRaft
+import RaftTestSupport
 import Testing
 
 @Suite("Expiry in a cluster", .timeLimit(.minutes(2)))
 struct ExpiryTests {
     @Test("a key expires at every server without traffic, even if the leader stops")
     func withoutTraffic() async throws {
-        let cluster = try AdminCluster(3)
-        let leader = await cluster.leader()
-        let addresses = cluster.founders.filter { $0 != leader }.map(cluster.clientAddress)
+        let cluster = try TestCluster.ofStore(3)
+        let leader = await cluster.settledLeader()
+        let addresses = cluster.ids.filter { $0 != leader }.map(cluster.clientAddress)
         let subscribers = try addresses.map { try RawClient($0) }
         let writer = try RawClient(addresses[0])
         try await onOwnThread {

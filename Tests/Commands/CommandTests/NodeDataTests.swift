@@ -19,7 +19,7 @@ import Testing
     }
 
     private func openLog(_ options: NodeOptions, on disk: MemoryDisk) throws -> (WriteAheadLog, Recovered) {
-        do { return try options.raftOptions(cluster: .unnamed).openLog(on: disk) } catch {
+        do { return try options.raftOptions(cluster: .unnamed).server.openLog(on: disk) } catch {
             throw options.failure(of: error)
         }
     }

@@ -2,6 +2,7 @@ import ConclaveKeyValue
 import ConclaveNet
 import ConclaveRaft
 import RaftCore
+import RaftTestSupport
 import Testing
 
 @testable import ConclaveAdmin
@@ -15,8 +16,8 @@ import Testing
 @Suite("Planned restarts", .timeLimit(.minutes(1))) struct PlannedRestartTests {
     @Test("a leader that stops transfers its role first")
     func handOver() async throws {
-        let cluster = try AdminCluster(3)
-        let leader = await cluster.leader()
+        let cluster = try TestCluster.ofStore(3)
+        let leader = await cluster.settledLeader()
         await cluster.service(leader)?.handOverLeadership(within: .seconds(60))
         #expect(cluster.status(leader).role == .follower)
         await cluster.shutdown()

@@ -15,29 +15,24 @@ struct ServerLogTests {
     /// Runs a server whose disk stops working, until it has logged that. The disk then works again.
     private static func hangDisk(of id: NodeID) async throws {
         let disk = MemoryDisk()
-        let (log, recovered) = try WriteAheadLog.open(
-            disk: disk,
-            identity: LogIdentity(cluster: ClusterID(high: 1, low: 2), node: id, incarnation: 3),
-            ifMissing: .create
-        )
         let system = ActorSystem("log")
         let (reports, reported) = AsyncStream.makeStream(of: NodeEvent.self)
         let reporter = try NodeReporter.start(in: system, id: id) { reported.yield($0) }
-        var configuration = RaftServerConfiguration(id: id, voters: [id], seed: 4, process: 5)
+        var configuration = RaftServerConfiguration(id: id, cluster: .random(), founders: Configuration(voters: [id]))
         configuration.isNewCluster = true
         configuration.onEvent = { event in
             reporter.send(.changed(event))
             // Reported after the line is logged.
             if event == .diskStalled { reporter.send(.tell(.repaired(id: id))) }
         }
+        configuration.onFailure = { Issue.record("the server ended: \($0)") }
         let server = try RaftServer(
             configuration,
             machine: KeyValueMachine(),
-            log: log,
-            recovered: recovered,
-            transport: RaftNetwork().transport(of: Handshake(cluster: 1, node: id, incarnation: 3)),
-            in: system,
-            onFailure: { Issue.record("the server ended: \($0)") }
+            disk: disk,
+            network: { RaftNetwork().transport(of: $0) },
+            clock: nil,
+            in: system
         )
         for await event in reports { if case .role(_, .leader, _, _) = event { break } }
         let works = DispatchSemaphore(value: 0)

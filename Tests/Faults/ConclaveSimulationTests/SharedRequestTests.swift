@@ -42,7 +42,7 @@ private final class Store {
             founders: Configuration(voters: [NodeID(1)]),
             at: ClusterSite(simulation, linkPatience: .seconds(3)),
             on: "server",
-            configure: { configuration, _ in configuration.isNewCluster = true },
+            configure: { $0.isNewCluster = true },
             makeMachine: { KeyValueMachine(board: board) },
             onStart: { server, system in
                 let information = ServerInformation(

@@ -2,6 +2,7 @@
 
 import Conclave
 import RaftCore
+import RaftTestSupport
 import Synchronization
 import Testing
 

@@ -4,6 +4,7 @@ import ConclaveRaftLog
 import ConclaveTestSupport
 import Dispatch
 import RaftCore
+import RaftTestSupport
 import Synchronization
 import Testing
 

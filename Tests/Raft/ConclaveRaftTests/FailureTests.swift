@@ -2,6 +2,7 @@ import Conclave
 import ConclaveNet
 import ConclaveRaftLog
 import RaftCore
+import RaftTestSupport
 import Synchronization
 import Testing
 

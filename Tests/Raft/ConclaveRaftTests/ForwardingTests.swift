@@ -1,5 +1,6 @@
 import ConclaveTestSupport
 import RaftCore
+import RaftTestSupport
 import Synchronization
 import Testing
 

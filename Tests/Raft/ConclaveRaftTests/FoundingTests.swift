@@ -1,6 +1,7 @@
 // Which servers found a cluster.
 
 import RaftCore
+import RaftTestSupport
 import Testing
 
 @testable import ConclaveRaft
@@ -8,7 +9,7 @@ import Testing
 @Suite("Founding", .timeLimit(.minutes(1)), .serialized)
 struct FoundingTests {
     /// Waits until each server has noticed twice more that it cannot found the cluster, or until one leads.
-    private func waitInVain(_ ids: [NodeID], _ cluster: TestCluster) async {
+    private func waitInVain(_ ids: [NodeID], _ cluster: TestCluster<CountingMachine>) async {
         let before = cluster.board.facts.foundersAwaited
         await cluster.board.wait { facts in
             ids.contains { facts.roles[$0] == .leader }
@@ -44,7 +45,9 @@ struct FoundingTests {
         for id in cluster.ids { await cluster.stop(id) }
         // The third one was replaced before, by a fourth that has the data and does not run.
         for id in cluster.ids { cluster.wipe(id) }
-        try cluster.start(cluster.ids[2], founders: .unknown)
+        // Covers only the founders' questions about its log. An answer about its clock would open a link from it.
+        cluster.network.setFilter { message, _, _ in if case .clock = message { false } else { true } }
+        try cluster.start(cluster.ids[2], joins: true)
         let wiped = Array(cluster.ids[..<2])
         for id in wiped { try cluster.start(id) }
         await waitInVain(wiped, cluster)

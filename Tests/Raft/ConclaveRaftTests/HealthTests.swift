@@ -6,14 +6,6 @@ import Testing
 @testable import ConclaveRaft
 
 extension SteppedCluster {
-    /// Advances the clocks until `begin` has called its argument.
-    func awaitResult<Value: Sendable>(_ begin: (@escaping @Sendable (Value) -> Void) -> Void) throws -> Value {
-        let box = ResultBox<Value>()
-        begin { value in box.value.withLock { $0 = value } }
-        for _ in 0..<2_000 where box.value.withLock({ $0 == nil }) { pass(.milliseconds(5)) }
-        return try #require(box.value.withLock { $0 })
-    }
-
     func write(on id: NodeID) throws -> Result<Int, RaftError> {
         try awaitResult { server(id).propose([1], CommandCompletion<CountingMachine>($0)) }
     }
@@ -27,10 +19,6 @@ extension SteppedCluster {
             return append.entries.isEmpty
         }
     }
-}
-
-private final class ResultBox<Value: Sendable>: Sendable {
-    let value = Mutex<Value?>(nil)
 }
 
 @Suite("Health") struct HealthTests {

@@ -1,13 +1,15 @@
 import Conclave
 import ConclaveNet
+import ConclaveRaftLog
 import RaftCore
+import RaftTestSupport
 import SocketTestSupport
 import Synchronization
 import Testing
 
 @testable import ConclaveRaft
 
-extension TCPCluster {
+extension TestCluster<CountingMachine> {
     private struct Impostor: TransportSink {
         let isUp: AsyncStream<Bool>.Continuation
 
@@ -21,8 +23,10 @@ extension TCPCluster {
     func deceive(_ target: NodeID, _ message: WireMessage, as id: NodeID, thenGarbage: Bool = false) async throws {
         let system = ActorSystem.pauseless("impostor", workers: 1)
         let events = try system.socketEvents(.urgent)
-        let address = try SocketAddress(self.address(of: target))
-        let configuration = TCPTransport.Configuration(handshake: handshake(of: id), peers: [target: address])
+        let address = try SocketAddress(peerAddress(target))
+        let identity = server(id).identity
+        let handshake = Handshake(cluster: identity.cluster.number, node: id, incarnation: identity.incarnation)
+        let configuration = TCPTransport.Configuration(handshake: handshake, peers: [target: address])
         let transport = try TCPTransport(listeningOn: .loopback(port: 0), configuration, events: events)
         let (changes, isUp) = AsyncStream.makeStream(of: Bool.self)
         try system.spawn("node") { Supervisor { try transport.start(under: $0, sink: Impostor(isUp: isUp)) } }
@@ -48,7 +52,7 @@ struct HostileFrameTests {
         arguments: [1 << 40, 1 << 62, UInt64(Int64.max) - 1, Term.latest.rawValue]
     )
     func farTerm(_ term: UInt64) async throws {
-        let cluster = try await TCPCluster(3)
+        let cluster = try await TestCluster.overTCP(3)
         let kinds: [RaftMessage.Kind] = [
             vote(in: term), .voteResponse(granted: false), .preVoteRequest(last: .start), .termPassed, .timeoutNow,
             .preVoteResponse(granted: true, campaignTerm: .zero), .appendEntries(.emptyHeartbeat),
@@ -73,9 +77,9 @@ struct HostileFrameTests {
 
     @Test("a command that the state machine cannot read is refused from another server")
     func unreadableCommand() async throws {
-        let cluster = try await TCPCluster(3)
+        let cluster = try await TestCluster.overTCP(3)
         let leader = await cluster.leader()
-        let other = try #require(cluster.founders.first { $0 != leader })
+        let other = try #require(cluster.ids.first { $0 != leader })
         let id = ProposalID(process: 1, sequence: 1)
         let payload = ProposalHeader(id: id, purpose: .command).payload([])
         let proposal = ForwardedProposal(term: cluster.server(leader).status.current.term, payload: payload)
@@ -98,20 +102,20 @@ struct HostileFrameTests {
     /// later term, because their frames had no room for it.
     @Test("servers that are stuck in the last term of older builds elect a leader again")
     func poisonedDirectories() async throws {
-        let cluster = try await TCPCluster(3)
+        let cluster = try await TestCluster.overTCP(3)
         #expect(await cluster.count(7, on: NodeID(1)) == 1)
-        for id in cluster.founders {
+        for id in cluster.ids {
             await cluster.stop(id)
-            cluster.termsAtStart.withLock { $0[id] = Term(UInt64(Int64.max) - (id == NodeID(3) ? 0 : 1)) }
+            try cluster.store(Term(UInt64(Int64.max) - (id == NodeID(3) ? 0 : 1)), on: id)
         }
-        for id in cluster.founders { try cluster.start(id) }
+        for id in cluster.ids { try cluster.start(id) }
         let leader = await cluster.leader()
         #expect(cluster.server(leader).status.current.term > Term(UInt64(Int64.max) - 1))
         #expect(await cluster.count(7, on: leader) == 2)
         // A server that joins knows no term yet.
         try cluster.start(NodeID(4))
         await cluster.board.wait { $0.standings[NodeID(4)] == .waiting }
-        let record = MemberRecord(NodeID(4), peerAddress: cluster.address(of: NodeID(4)))
+        let record = MemberRecord(NodeID(4), peerAddress: cluster.peerAddress(NodeID(4)))
         #expect(await cluster.insist(.add(record), on: leader) == nil)
         await cluster.board.wait { $0.standings[NodeID(4)] == .learner }
         await cluster.shutdown()

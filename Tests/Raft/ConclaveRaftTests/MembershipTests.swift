@@ -1,4 +1,5 @@
 import RaftCore
+import RaftTestSupport
 import Testing
 
 @testable import ConclaveRaft
@@ -12,38 +13,34 @@ struct MembershipTests {
     }
 
     /// Three servers that know the data directories of all.
-    private func foundedCluster() async throws -> TCPCluster {
-        let cluster = try await TCPCluster(3)
-        await cluster.board.wait { facts in
-            cluster.founders.allSatisfy { id in
-                facts.configurations[id]?.records.count { $0.incarnation != nil } == 3
-            }
-        }
+    private func foundedCluster() async throws -> TestCluster<CountingMachine> {
+        let cluster = try await TestCluster.overTCP(3)
+        _ = await cluster.settledLeader()
         return cluster
     }
 
-    private func record(_ id: NodeID, _ cluster: TCPCluster, promoted: Bool = false) -> MemberRecord {
-        MemberRecord(id, peerAddress: cluster.address(of: id), isToBePromoted: promoted)
+    private func record(_ id: NodeID, _ cluster: TestCluster<CountingMachine>, promoted: Bool = false) -> MemberRecord {
+        MemberRecord(id, peerAddress: cluster.peerAddress(id), isToBePromoted: promoted)
     }
 
     @Test("a server joins, gets all data when it is added, and votes when it is promoted")
     func join() async throws {
-        let cluster = try await TCPCluster(3)
+        let cluster = try await TestCluster.overTCP(3)
         for count in 1...20 { #expect(await cluster.count(7, on: NodeID(1)) == count) }
         let four = NodeID(4)
         try cluster.start(four)
         await cluster.board.wait { $0.standings[four] == .waiting }
         // A follower forwards the request.
         let leader = await cluster.leader()
-        let follower = try #require(cluster.founders.first { $0 != leader })
+        let follower = try #require(cluster.ids.first { $0 != leader })
         #expect(done(await cluster.insist(.add(record(four, cluster)), on: follower)))
         await cluster.board.wait { $0.standings[four] == .learner }
-        #expect(await cluster.read(7, on: four) == 20)
+        #expect(await cluster.awaitRead(7, on: four) == 20)
         #expect(done(await cluster.insist(.promote(four), on: follower)))
         await cluster.board.wait { $0.standings[four] == .voter }
         #expect(await cluster.count(7, on: four) == 21)
         // Two of the old servers are stopped, so the new one is needed.
-        let gone = try #require(cluster.founders.first { $0 != leader && $0 != follower })
+        let gone = try #require(cluster.ids.first { $0 != leader && $0 != follower })
         await cluster.stop(gone)
         #expect(await cluster.count(7, on: leader) == 22)
         await cluster.shutdown()
@@ -51,14 +48,14 @@ struct MembershipTests {
 
     @Test("a server that is added as a voter is promoted automatically")
     func promotedByItself() async throws {
-        let cluster = try await TCPCluster(1)
+        let cluster = try await TestCluster.overTCP(1)
         #expect(await cluster.count(7, on: NodeID(1)) == 1)
         for id in [NodeID(2), NodeID(3)] {
             try cluster.start(id)
             #expect(await cluster.insist(.add(record(id, cluster, promoted: true)), on: NodeID(1)) == nil)
             await cluster.board.wait { $0.standings[id] == .voter }
         }
-        #expect(await cluster.read(7, on: NodeID(3)) == 1)
+        #expect(await cluster.awaitRead(7, on: NodeID(3)) == 1)
         // The founder is not needed any more, and knows this.
         #expect(await cluster.insist(.remove(NodeID(1)), on: NodeID(2)) == nil)
         await cluster.board.wait { $0.standings[NodeID(1)] == .removed }
@@ -68,9 +65,9 @@ struct MembershipTests {
 
     @Test("the log has all addresses and data directories soon after the founding")
     func recorded() async throws {
-        let cluster = try await TCPCluster(3)
+        let cluster = try await TestCluster.overTCP(3)
         await cluster.board.wait { facts in
-            cluster.founders.allSatisfy { id in
+            cluster.ids.allSatisfy { id in
                 let records = facts.configurations[id]?.records ?? []
                 return records.count == 3 && records.allSatisfy { $0.incarnation != nil && !$0.clientAddress.isEmpty }
             }
@@ -80,10 +77,10 @@ struct MembershipTests {
 
     @Test("P26: a removed leader transfers leadership and stops campaigning")
     func removedLeader() async throws {
-        let cluster = try await TCPCluster(3)
+        let cluster = try await TestCluster.overTCP(3)
         #expect(await cluster.count(7, on: NodeID(1)) == 1)
         let leader = await cluster.leader()
-        let other = try #require(cluster.founders.first { $0 != leader })
+        let other = try #require(cluster.ids.first { $0 != leader })
         #expect(done(await cluster.insist(.remove(leader), on: other)))
         await cluster.board.wait { $0.standings[leader] == .removed }
         #expect(await cluster.count(7, on: other) == 2)
@@ -94,9 +91,9 @@ struct MembershipTests {
 
     @Test("P26: a server that was offline when it was removed is told when it campaigns")
     func removedWhileAway() async throws {
-        let cluster = try await TCPCluster(3)
+        let cluster = try await TestCluster.overTCP(3)
         let leader = await cluster.leader()
-        let away = try #require(cluster.founders.first { $0 != leader })
+        let away = try #require(cluster.ids.first { $0 != leader })
         #expect(await cluster.count(7, on: leader) == 1)
         await cluster.stop(away)
         #expect(done(await cluster.insist(.remove(away), on: leader)))
@@ -105,7 +102,7 @@ struct MembershipTests {
         // After it is added again, it is a normal member.
         #expect(done(await cluster.insist(.add(record(away, cluster, promoted: true)), on: leader)))
         await cluster.board.wait { $0.standings[away] == .voter }
-        #expect(await cluster.read(7, on: away) == 1)
+        #expect(await cluster.awaitRead(7, on: away) == 1)
         await cluster.shutdown()
     }
 
@@ -113,7 +110,7 @@ struct MembershipTests {
     func wiped() async throws {
         let cluster = try await foundedCluster()
         let leader = await cluster.leader()
-        let others = cluster.founders.filter { $0 != leader }
+        let others = cluster.ids.filter { $0 != leader }
         let (wiped, behind) = (others[0], others[1])
         // The server that will be behind has acknowledged the incarnations: without it there is no majority.
         await cluster.stop(wiped)
@@ -130,7 +127,7 @@ struct MembershipTests {
         try cluster.start(behind)
         await cluster.board.wait { $0.refused.contains(wiped) }
         try cluster.start(leader)
-        #expect(await cluster.read(7, on: behind) == 1)
+        #expect(await cluster.awaitRead(7, on: behind) == 1)
         #expect(!cluster.board.facts.roles.contains { $0.key == wiped && $0.value == .leader })
         // The solution: remove the server, and add it as a new one.
         #expect(done(await cluster.insist(.remove(wiped), on: leader)))
@@ -139,7 +136,7 @@ struct MembershipTests {
         try cluster.start(wiped, joins: true)
         #expect(done(await cluster.insist(.add(record(wiped, cluster, promoted: true)), on: leader)))
         await cluster.board.wait { $0.standings[wiped] == .voter }
-        #expect(await cluster.read(7, on: wiped) == 1)
+        #expect(await cluster.awaitRead(7, on: wiped) == 1)
         await cluster.shutdown()
     }
 
@@ -147,7 +144,7 @@ struct MembershipTests {
     func wipedAndAddedAgain() async throws {
         let cluster = try await foundedCluster()
         let leader = await cluster.leader()
-        let wiped = try #require(cluster.founders.first { $0 != leader })
+        let wiped = try #require(cluster.ids.first { $0 != leader })
         #expect(await cluster.count(7, on: leader) == 1)
         await cluster.stop(wiped)
         cluster.wipe(wiped)
@@ -158,7 +155,7 @@ struct MembershipTests {
         for number in 2...600 { #expect(await cluster.count(7, on: leader) == number) }
         try cluster.start(wiped, joins: true)
         await cluster.board.wait { $0.standings[wiped] == .voter }
-        #expect(await cluster.read(7, on: wiped) == 600)
+        #expect(await cluster.awaitRead(7, on: wiped) == 600)
         await cluster.shutdown()
     }
 
@@ -211,15 +208,15 @@ struct MembershipTests {
 
     @Test("repeated leadership transfers succeed, and commands are applied once meanwhile")
     func transfers() async throws {
-        let cluster = try await TCPCluster(3)
+        let cluster = try await TestCluster.overTCP(3)
         async let counted = { () async -> Int in
             var last = 0
             for _ in 0..<200 { last = await cluster.count(7, on: NodeID(1)) }
             return last
         }()
         for round in 0..<10 {
-            let target = cluster.founders[round % 3]
-            let error = await cluster.insist(.transferLeadership(to: target), on: cluster.founders[(round + 1) % 3])
+            let target = cluster.ids[round % 3]
+            let error = await cluster.insist(.transferLeadership(to: target), on: cluster.ids[(round + 1) % 3])
             #expect(error == nil || error == .refused(.alreadyLeader) || error == .request(.timeout), "\(error as Any)")
         }
         #expect(await counted == 200)
@@ -261,15 +258,15 @@ struct MembershipTests {
         let cluster = try await foundedCluster()
         let (four, five) = (NodeID(4), NodeID(5))
         for id in [four, five] { try cluster.start(id) }
-        #expect(await cluster.count(7, on: cluster.founders[0]) == 1)
+        #expect(await cluster.count(7, on: cluster.ids[0]) == 1)
         let leader = await cluster.leader()
         let added = await cluster.insist(
             .change([.add(record(four, cluster)), .add(record(five, cluster))]),
             on: leader
         )
         #expect(done(added))
-        let old = try #require(cluster.founders.first { $0 != leader })
-        let stays = try #require(cluster.founders.first { $0 != leader && $0 != old })
+        let old = try #require(cluster.ids.first { $0 != leader })
+        let stays = try #require(cluster.ids.first { $0 != leader && $0 != old })
         #expect(
             done(
                 await cluster.insist(
@@ -290,13 +287,13 @@ struct MembershipTests {
 
     @Test("invalid requests are refused, each with its reason")
     func refusals() async throws {
-        let cluster = try await TCPCluster(2)
+        let cluster = try await TestCluster.overTCP(2)
         let leader = await cluster.leader()
-        let follower = try #require(cluster.founders.first { $0 != leader })
+        let follower = try #require(cluster.ids.first { $0 != leader })
         let stranger = MemberRecord(NodeID(9), peerAddress: "127.0.0.1:1")
         let cases: [(AdminCommand, AdminRefusal)] = [
             (.add(record(leader, cluster)), .alreadyMember),
-            (.add(MemberRecord(NodeID(9), peerAddress: cluster.address(of: leader))), .addressTaken),
+            (.add(MemberRecord(NodeID(9), peerAddress: cluster.peerAddress(leader))), .addressTaken),
             (.promote(NodeID(9)), .unknownServer),
             (.promote(follower), .alreadyVoter),
             (.demote(NodeID(9)), .unknownServer),

@@ -3,6 +3,7 @@
 import ConclaveRaftLog
 import Dispatch
 import RaftCore
+import RaftTestSupport
 import Testing
 
 @testable import ConclaveRaft
@@ -14,7 +15,7 @@ struct MemoryLimitTests {
     private static let expectedCount = limit.stateBytes / large.count
 
     /// Proposes commands until the cluster refuses one. Returns the number of accepted commands.
-    private func fill(_ cluster: TestCluster, on id: NodeID) async -> Int {
+    private func fill(_ cluster: TestCluster<CountingMachine>, on id: NodeID) async -> Int {
         for count in 0...Self.expectedCount {
             let result = await cluster.insist { await cluster.propose(Self.large, on: id) }
             guard result == .success(count + 1) else {

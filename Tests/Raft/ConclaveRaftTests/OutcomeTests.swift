@@ -1,6 +1,7 @@
 import ConclaveNet
 import ConclaveRaftLog
 import RaftCore
+import RaftTestSupport
 import Synchronization
 import Testing
 

@@ -2,6 +2,7 @@
 
 import ConclaveRaftLog
 import RaftCore
+import RaftTestSupport
 import Synchronization
 import Testing
 
@@ -14,7 +15,7 @@ struct QuarantineTests {
 
     /// Each running server writes each command in a separate batch. Damage in the last batch would look like a write
     /// that a crash interrupted. A server may apply a command before it has written it.
-    private func propose(_ commands: [[UInt8]], on id: NodeID, _ cluster: TestCluster) async throws {
+    private func propose(_ commands: [[UInt8]], on id: NodeID, _ cluster: TestCluster<CountingMachine>) async throws {
         for command in commands {
             let before = try cluster.durableCommands(of: id)
             guard case .success = await cluster.insist({ await cluster.propose(command, on: id) }) else {
@@ -27,7 +28,9 @@ struct QuarantineTests {
         }
     }
 
-    private func stopAll(_ cluster: TestCluster) async { for id in cluster.ids { await cluster.stop(id) } }
+    private func stopAll(_ cluster: TestCluster<CountingMachine>) async {
+        for id in cluster.ids { await cluster.stop(id) }
+    }
 
     @Test("P34: a flipped bit in one of five logs is repaired, and no entry is lost")
     func oneBit() async throws {
@@ -50,9 +53,9 @@ struct QuarantineTests {
         await cluster.board.wait { $0.repaired == [damaged] }
         while cluster.server(damaged).status.current.isQuarantined { await Task.yield() }
         // Now without the servers that repaired it, and without any tolerance for damage.
+        let identity = cluster.server(damaged).identity
         await stopAll(cluster)
         let disk = try #require(cluster.disks[damaged])
-        let identity = LogIdentity(cluster: ClusterID(high: 1, low: 2), node: damaged, incarnation: 3)
         try WriteAheadLog.open(disk: disk, identity: identity, ifMissing: .refuse).log.close()
         let rest = [damaged] + cluster.ids.filter { !three.contains($0) }
         for id in rest { try cluster.start(id) }
@@ -106,7 +109,7 @@ struct QuarantineTests {
         await stopAll(cluster)
         cluster.damage(damaged, at: Self.marked)
         // As for a server that was added later, only its log and its snapshot had the other members.
-        try cluster.start(damaged, founders: .unknown)
+        try cluster.start(damaged, joins: true)
         for id in cluster.ids where id != damaged { try cluster.start(id) }
         await cluster.board.wait { $0.repaired == [damaged] }
         #expect(await cluster.insist { await cluster.read(9, on: damaged) } == .success(3))

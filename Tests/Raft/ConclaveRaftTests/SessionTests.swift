@@ -1,4 +1,5 @@
 import RaftCore
+import RaftTestSupport
 import Testing
 
 @testable import ConclaveRaft
@@ -51,7 +52,7 @@ struct SessionTests {
 
     /// Increments a counter, and tries each command on one server after another until it is answered. Returns the last
     /// response.
-    private static func count(to end: UInt64, number: UInt8, _ cluster: TestCluster) async -> Int {
+    private static func count(to end: UInt64, number: UInt8, _ cluster: TestCluster<CountingMachine>) async -> Int {
         let session = await cluster.registerSession()
         var last = 0
         var tries = Int(number)

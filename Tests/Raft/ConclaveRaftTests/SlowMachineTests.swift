@@ -50,25 +50,21 @@ private struct StoppedMachine: StateMachine {
     func bounded() async throws {
         let gate = StoppedMachine.Gate()
         let system = ActorSystem("slow", workers: 3, watchdog: nil)
-        let (log, recovered) = try WriteAheadLog.open(
-            disk: MemoryDisk(),
-            identity: LogIdentity(cluster: ClusterID(high: 1, low: 2), node: NodeID(1), incarnation: 3),
-            ifMissing: .create,
-            options: RaftStorage.memory().logOptions
-        )
-        var configuration = RaftServerConfiguration(id: NodeID(1), voters: [NodeID(1)], seed: 4, process: 5)
+        let id = NodeID(1)
+        var configuration = RaftServerConfiguration(id: id, cluster: .random(), founders: Configuration(voters: [id]))
+        configuration.logOptions = RaftStorage.memory().logOptions
         configuration.isNewCluster = true
         configuration.options.limits.unappliedEntries = 100
         configuration.options.tick = .milliseconds(2)
         configuration.options.requestTimeout = .seconds(60)
+        configuration.onFailure = { Issue.record("the server ended: \($0)") }
         let server = try RaftServer(
             configuration,
             machine: StoppedMachine(gate),
-            log: log,
-            recovered: recovered,
-            transport: RaftNetwork().transport(of: Handshake(cluster: 1, node: NodeID(1), incarnation: 3)),
-            in: system,
-            onFailure: { Issue.record("the server ended: \($0)") }
+            disk: MemoryDisk(),
+            network: { RaftNetwork().transport(of: $0) },
+            clock: nil,
+            in: system
         )
         while server.status.current.commitIndex == .zero { await Task.yield() }
         let (results, rounds) = (Results(), 10)

@@ -2,6 +2,7 @@ import Conclave
 import ConclaveNet
 import ConclaveRaftLog
 import RaftCore
+import RaftTestSupport
 import Synchronization
 import Testing
 
@@ -10,7 +11,7 @@ import Testing
 @Suite("Snapshots", .timeLimit(.minutes(1)), .serialized)
 struct SnapshotTests {
     /// A cluster that takes a snapshot every hundred entries and keeps nearly no older entries.
-    private static func cluster(_ count: Int) throws -> TestCluster {
+    private static func cluster(_ count: Int) throws -> TestCluster<CountingMachine> {
         try TestCluster(count) { options in
             options.snapshotPolicy.entries = 100
             options.logTail.entries = 10
@@ -19,7 +20,9 @@ struct SnapshotTests {
         }
     }
 
-    private static func propose(_ count: Int, _ number: UInt8, on id: NodeID, _ cluster: TestCluster) async {
+    private static func propose(_ count: Int, _ number: UInt8, on id: NodeID, _ cluster: TestCluster<CountingMachine>)
+        async
+    {
         for _ in 0..<count {
             guard case .success = await cluster.insist({ await cluster.propose(number, on: id) }) else {
                 Issue.record("a command failed")

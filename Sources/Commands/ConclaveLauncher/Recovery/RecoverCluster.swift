@@ -168,22 +168,16 @@ private struct SurvivingServer {
         let new: LogIdentity
         do {
             new = try data.beginCluster(.random(), of: record, in: .directory(path))
-            let disk = try PosixDisk(directory: path, createIfMissing: false)
-            let (log, found) = try WriteAheadLog.open(disk: disk, identity: new, ifMissing: .refuse)
+            let alone = Configuration(voters: [new.node])
+            var settings = RaftServerConfiguration(id: new.node, cluster: new.cluster, founders: alone)
+            settings.onFailure = { reason in failure.reason.withLock { $0 = reason } }
             let server = try RaftServer(
-                RaftServerConfiguration(id: new.node, voters: [new.node], seed: 1, process: new.incarnation),
+                settings,
                 machine: KeyValueMachine(),
-                log: log,
-                recovered: found,
-                transport: RaftNetwork().transport(
-                    of: Handshake(
-                        cluster: new.cluster.number,
-                        node: new.node,
-                        incarnation: new.incarnation
-                    )
-                ),
-                in: system,
-                onFailure: { reason in failure.reason.withLock { $0 = reason } }
+                disk: PosixDisk(directory: path, createIfMissing: false),
+                network: { RaftNetwork().transport(of: $0) },
+                clock: nil,
+                in: system
             )
             try await takeSnapshot(server, failure)
         } catch {

@@ -73,14 +73,9 @@ final class ActorHost<Program: Sendable>: Sendable {
             founders: founders,
             at: world.site,
             on: "server-\(id.rawValue)",
-            configure: { [consensus = world.consensus] configuration, incarnation in
+            configure: { [consensus = world.consensus] configuration in
                 configuration.options = consensus
-                configuration.own = MemberRecord(
-                    id,
-                    peerAddress: address,
-                    clientAddress: address,
-                    incarnation: incarnation
-                )
+                configuration.own = MemberRecord(id, peerAddress: address, clientAddress: address)
             },
             makeMachine: { [weak self, clocks = world.clocks, options = world.options] in
                 // The epoch leaves room for a clock that is behind.

@@ -67,7 +67,7 @@ public final class SimulatedCluster<Machine: StateMachine>: Sendable {
                 founders: Configuration(voters: nodes),
                 at: site,
                 on: "node-\(id.rawValue)",
-                configure: { configuration, _ in configure(&configuration.options) },
+                configure: { configure(&$0.options) },
                 makeMachine: { comparison.watch(machine(id), of: id) }
             )
         }

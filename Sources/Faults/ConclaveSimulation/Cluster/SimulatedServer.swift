@@ -28,7 +28,7 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
     private let site: ClusterSite
     private let founders: Configuration
     private let firstIncarnation: UInt64
-    private let configure: @Sendable (inout RaftServerConfiguration, _ incarnation: UInt64) -> Void
+    private let configure: @Sendable (inout RaftServerConfiguration) -> Void
     private let makeMachine: @Sendable () -> Machine
     private let onStart: @Sendable (RaftServer<Machine>, ActorSystem) throws -> Void
     private let onEnd: @Sendable () -> any Sendable
@@ -45,7 +45,7 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
         at site: ClusterSite,
         on name: String,
         clockPartsPerMillion: Int = 0,
-        configure: @escaping @Sendable (inout RaftServerConfiguration, _ incarnation: UInt64) -> Void,
+        configure: @escaping @Sendable (inout RaftServerConfiguration) -> Void,
         makeMachine: @escaping @Sendable () -> Machine,
         onStart: @escaping @Sendable (RaftServer<Machine>, ActorSystem) throws -> Void = { _, _ in },
         onEnd: @escaping @Sendable () -> any Sendable = { true },
@@ -74,44 +74,46 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
         state.withLock { $0.startedAt = now }
         let disk = disk
         disk.setFaults(diskFaults.rule)
-        let (log, recovered) = try openLog(on: site.wrapDisk(disk))
-        let (seed, process) = site.draw { ($0.next(), $0.next()) }
-        let start = state.withLock { state in
-            state.starts += 1
-            state.hasFailed = false
-            return state.starts
-        }
         let server = try RaftServer(
-            configuration(seed: seed, process: process, recovered.identity.incarnation),
+            configuration(),
             machine: makeMachine(),
-            log: log,
-            recovered: recovered,
-            transport: WatchedTransport(
-                of: id,
-                site.network.transport(of: id, incarnation: recovered.identity.incarnation, on: machine),
-                site.watch
-            ),
-            in: machine.system,
-            probe: site.watch.probe(of: id),
-            onFailure: { [weak self] in self?.failed(start: start, $0) }
+            disk: site.wrapDisk(disk),
+            network: { handshake in
+                let transport = site.network.transport(of: id, incarnation: handshake.incarnation, on: machine)
+                return WatchedTransport(of: id, transport, site.watch)
+            },
+            clock: nil,
+            random: { site.draw { $0.next() } },
+            in: machine.system
         )
         state.withLock { $0.server = server }
         try onStart(server, machine.system)
     }
 
-    private func configuration(seed: UInt64, process: UInt64, _ incarnation: UInt64) -> RaftServerConfiguration {
+    private func configuration() -> RaftServerConfiguration {
         var configuration = RaftServerConfiguration(
             id: id,
-            founders: site.watch.faultInjection.firstConfiguration(id, founders),
-            seed: seed,
-            process: process
+            cluster: Self.cluster,
+            founders: site.watch.faultInjection.firstConfiguration(id, founders)
         )
+        configuration.newIncarnation = incarnation
+        configuration.logOptions = Self.logOptions
+        configuration.probe = site.watch.probe(of: id)
         // A sole founder has no peer to confirm that the cluster is new. After a wipe it must not found another
-        // cluster, because servers added later have the data.
+        // cluster, because servers added later have the data. It waits instead, so that the checkers see what it does.
         configuration.isNewCluster = founders.voters == [id] && incarnation == firstIncarnation
+        configuration.refusesUnconfirmedFounder = false
         configuration.options.requestTimeout = .seconds(2)
         configuration.options.limits.needsRollCall = !site.watch.faultInjection.skipsRollCall
-        configure(&configuration, incarnation)
+        configure(&configuration)
+        let start = state.withLock { $0.starts + 1 }
+        configuration.onOpen = { [weak self] _ in
+            self?.state.withLock { state in
+                state.starts = start
+                state.hasFailed = false
+            }
+        }
+        configuration.onFailure = { [weak self] in self?.failed(start: start, $0) }
         let tell = configuration.onEvent
         configuration.onEvent = { [weak simulation = site.simulation, id] event in
             simulation?.world.noteDetail("\(id) \(event.traceText)")
@@ -125,17 +127,13 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
         DiskMedium(sectorBytes: id.rawValue.isMultiple(of: 2) ? MemoryDisk.sectorSizeBytes : 1)
     }
 
-    private func openLog(on disk: any Disk) throws -> (WriteAheadLog, Recovered) {
+    private static var cluster: ClusterID { ClusterID(high: 1, low: 2) }
+
+    private static var logOptions: WriteAheadLog.Options {
         var options = WriteAheadLog.Options()
         options.segmentSizeBytes = 1 << 18
         options.zeroAheadBytes = 0
-        return try WriteAheadLog.open(
-            disk: disk,
-            identity: LogIdentity(cluster: ClusterID(high: 1, low: 2), node: id, incarnation: incarnation),
-            ifMissing: .create,
-            ifDamaged: .quarantine,
-            options: options
-        )
+        return options
     }
 
     // MARK: The launcher
@@ -243,9 +241,16 @@ extension SimulatedServer {
     var hasEntries: Bool? { recovery(of: disk).map { $0.start.index > .zero || !$0.entries.isEmpty } }
 
     /// What the server would recover from `disk`, without changing it; nil if it would refuse to start.
+    /// Unlike the server, this keeps the entries that the snapshot covers, so that checkers compare them too.
     func recovery(of disk: MemoryDisk) -> Recovered? {
         do {
-            let (log, recovered) = try openLog(on: disk.copy())
+            let (log, recovered) = try WriteAheadLog.open(
+                disk: disk.copy(),
+                identity: LogIdentity(cluster: Self.cluster, node: id, incarnation: incarnation),
+                ifMissing: .create,
+                ifDamaged: .quarantine,
+                options: Self.logOptions
+            )
             if let snapshot = recovered.snapshot { try log.snapshotFiles.read(snapshot).verify() }
             return recovered
         } catch {

@@ -95,8 +95,8 @@ final class RaftWorld<Workload: ClusterWorkload>: Sendable {
             at: site,
             on: "server-\(id.rawValue)",
             clockPartsPerMillion: clockPartsPerMillion,
-            configure: { [weak self, leaseDriftPercent] configuration, incarnation in
-                configuration.own = MemberRecord(id, peerAddress: Self.address(of: id), incarnation: incarnation)
+            configure: { [weak self, leaseDriftPercent] configuration in
+                configuration.own = MemberRecord(id, peerAddress: Self.address(of: id))
                 configuration.options.timing.leaseDriftPercent = leaseDriftPercent
                 configuration.options.snapshotPolicy.entries = 40
                 configuration.options.logTail.entries = 10

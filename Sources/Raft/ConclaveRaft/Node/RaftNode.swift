@@ -177,6 +177,7 @@ public struct RaftNodeError: Error, Sendable, CustomStringConvertible {
         let reason: Reason =
             switch cause {
             case is LogError, is RestoreError, is WireError, is DiskError: .storage
+            case is UnconfirmedFounder, is TermWithoutData: .storage
             case is SpawnError: .system
             case is SocketError: .sockets
             default: .machine
@@ -192,7 +193,6 @@ public struct RaftNodeError: Error, Sendable, CustomStringConvertible {
 /// Restart it from its storage.
 public struct RaftNode<Machine: StateMachine>: Sendable {
     package let server: RaftServer<Machine>
-    package let identity: LogIdentity
     let clock: AgreedClock
     /// Problems found in the log at startup, such as a torn last batch or damaged entries; empty if it is intact.
     public let recoveryNotes: [String]
@@ -217,51 +217,50 @@ public struct RaftNode<Machine: StateMachine>: Sendable {
         transport: RaftTransport,
         in system: ActorSystem
     ) throws(RaftNodeError) {
-        let consensus = options.consensus
+        try self.init(options, machine: machine, storage: storage, transport: transport, in: system) { _ in }
+    }
+
+    /// - Parameter configure: changes settings of the server that `options` do not have. Only for tests.
+    package init(
+        _ options: RaftNodeOptions,
+        machine: Machine,
+        storage: RaftStorage,
+        transport: RaftTransport,
+        in system: ActorSystem,
+        configure: (inout RaftServerConfiguration) -> Void
+    ) throws(RaftNodeError) {
+        var configuration = options.server
         if case .tcp(let settings) = transport.kind { try settings.check(options) }
-        let (log, recovered) = try storage.open(options)
-        identity = recovered.identity
-        recoveryNotes = recovered.notes
-        let (publisher, failure) = (NodePublisher(options.id, in: system), NodeFailure())
+        let disk: any Disk
+        do { disk = try storage.completeDisk(createIfMissing: true) } catch { throw RaftNodeError(.storage, error) }
+        let publisher = NodePublisher(options.id, in: system)
+        let failure = NodeFailure()
         let observer = options.internals.observer ?? publisher
-        observer.opened(recovered)
-        // A server with its own observer has its own warnings.
-        if case .tcp(let settings) = transport.kind, let flaw = settings.shortSecret, options.internals.observer == nil
-        {
-            publisher.log(.warning, flaw)
-        }
-        let way = try transport.open(identity, consensus, options, in: system, observer, publisher)
-        var configuration = RaftServerConfiguration(
-            id: options.id,
-            founders: transport.founders(options.members),
-            seed: UInt64.random(in: .min ... .max),
-            process: UInt64.random(in: .min ... .max)
-        )
-        configuration.options = consensus
-        configuration.isNewCluster = options.isNewCluster
-        configuration.hasStandby = options.internals.hasStandby
-        clock = (machine as? any CommandStamper)?.clock ?? options.internals.clock ?? AgreedClock()
-        configuration.clock = clock
-        configuration.own = transport.record(of: identity, clientAddress: options.internals.clientAddress)
+        configuration.logOptions = storage.logOptions
+        configuration.founders = transport.addingAddresses(to: configuration.founders)
+        configuration.own = transport.record(of: options.id, clientAddress: options.internals.clientAddress)
+        configuration.onOpen = { observer.opened($0) }
         configuration.onEvent = { observer.note($0) }
         configuration.onStanding = { observer.note($0) }
+        configuration.onFailure = { reason in
+            failure.note(reason)
+            observer.failed(reason)
+        }
+        configure(&configuration)
+        clock = (machine as? any CommandStamper)?.clock ?? options.internals.clock ?? AgreedClock()
         do {
             server = try RaftServer(
                 configuration,
                 machine: machine,
-                log: log,
-                recovered: recovered,
-                transport: way,
-                in: system,
-                probe: options.internals.probe,
-                onFailure: { reason in
-                    failure.note(reason)
-                    observer.failed(reason)
-                }
+                disk: disk,
+                network: { try transport.open($0, configuration.options, options, in: system, observer, publisher) },
+                clock: clock,
+                in: system
             )
         } catch {
             throw RaftNodeError(starting: error)
         }
+        recoveryNotes = server.recoveryNotes
         events = publisher.events
         let server = server
         end = Task {
@@ -273,6 +272,8 @@ public struct RaftNode<Machine: StateMachine>: Sendable {
             return reason
         }
     }
+
+    package var identity: LogIdentity { server.identity }
 
     /// The current status, read without messaging the node's actors.
     public var status: RaftStatus { server.status.current }
@@ -310,23 +311,19 @@ extension RaftNodeEvent {
 
 extension RaftTransport {
     fileprivate func open(
-        _ identity: LogIdentity,
+        _ handshake: Handshake,
         _ consensus: ConsensusOptions,
         _ options: RaftNodeOptions,
         in system: ActorSystem,
         _ observer: any NodeObserver,
         _ publisher: NodePublisher
-    ) throws(RaftNodeError) -> any Transport {
-        let handshake = Handshake(
-            cluster: identity.cluster.number,
-            node: identity.node,
-            incarnation: identity.incarnation,
-            timing: consensus.leaseTiming
-        )
+    ) throws(SocketError) -> any Transport {
         switch kind {
         case .network(let network):
             return network.transport(of: handshake, onRefusal: { publisher.publish(.refused(by: $0)) })
         case .tcp(let settings):
+            // A server with its own observer has its own warnings.
+            if let flaw = settings.shortSecret, options.internals.observer == nil { publisher.log(.warning, flaw) }
             // There are no peers yet: consensus adds them when it starts.
             var links = TCPTransport.Configuration(handshake: handshake, peers: [:])
             links.acceptsStrangers = true
@@ -337,29 +334,24 @@ extension RaftTransport {
             links.maximumConnections = options.internals.maximumConnections ?? links.maximumConnections
             links.proxy = options.internals.proxy
             links.onEvent = { observer.note($0) }
-            do {
-                // Urgent, so that peers do not wait for thousands of clients.
-                return TCPTransport(listeningOn: settings.port.socket, links, events: try system.socketEvents(.urgent))
-            } catch {
-                throw RaftNodeError(.sockets, error)
-            }
+            // Urgent, so that peers do not wait for thousands of clients.
+            return TCPTransport(listeningOn: settings.port.socket, links, events: try system.socketEvents(.urgent))
         }
     }
 
     /// The configuration that the cluster starts with, with the known addresses.
-    fileprivate func founders(_ members: Set<NodeID>) -> Configuration {
-        guard !members.isEmpty else { return .unknown }
-        guard case .tcp(let settings) = kind else { return Configuration(voters: members.sorted()) }
-        let records = members.sorted().compactMap { id in
+    fileprivate func addingAddresses(to founders: Configuration) -> Configuration {
+        guard case .tcp(let settings) = kind, !founders.voters.isEmpty else { return founders }
+        let records = founders.voters.compactMap { id in
             settings.addresses[id].map { MemberRecord(id, peerAddress: "\($0)") }
         }
-        return Configuration(voters: members.sorted(), records: records)
+        return Configuration(voters: founders.voters, records: records)
     }
 
     /// This node's own record, without an address if nodes are found by id.
-    fileprivate func record(of identity: LogIdentity, clientAddress: HostAddress?) -> MemberRecord {
-        var record = MemberRecord(identity.node, incarnation: identity.incarnation)
-        if case .tcp(let settings) = kind { record.peerAddress = "\(settings.ownAddress(identity.node))" }
+    fileprivate func record(of id: NodeID, clientAddress: HostAddress?) -> MemberRecord {
+        var record = MemberRecord(id)
+        if case .tcp(let settings) = kind { record.peerAddress = "\(settings.ownAddress(id))" }
         record.clientAddress = clientAddress?.description ?? ""
         return record
     }

@@ -1,5 +1,4 @@
-import ConclaveRaftLog
-import RaftCore
+package import ConclaveRaftLog
 
 /// The storage of a node's log and snapshots.
 public struct RaftStorage: Sendable {
@@ -14,15 +13,9 @@ public struct RaftStorage: Sendable {
     public static func directory(_ path: String) -> RaftStorage { RaftStorage(place: .directory(path)) }
 
     /// In-memory storage, for tests. A node that is restarted with the same value keeps its data.
-    public static func memory() -> RaftStorage { RaftStorage(place: .memory(MemoryDisk())) }
+    public static func memory() -> RaftStorage { memory(MemoryDisk()) }
 
-    func open(_ options: RaftNodeOptions) throws(RaftNodeError) -> (log: WriteAheadLog, recovered: Recovered) {
-        do {
-            return try options.openLog(on: completeDisk(createIfMissing: true), options: logOptions)
-        } catch {
-            throw RaftNodeError(.storage, error)
-        }
-    }
+    package static func memory(_ disk: MemoryDisk) -> RaftStorage { RaftStorage(place: .memory(disk)) }
 
     func disk(createIfMissing: Bool) throws(DiskError) -> any Disk {
         switch place {
@@ -39,7 +32,7 @@ public struct RaftStorage: Sendable {
     }
 
     /// In-memory storage uses small segments and does not zero them in advance.
-    var logOptions: WriteAheadLog.Options {
+    package var logOptions: WriteAheadLog.Options {
         var options = WriteAheadLog.Options()
         if case .memory = place {
             options.segmentSizeBytes = 1 << 20

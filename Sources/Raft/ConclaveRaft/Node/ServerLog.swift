@@ -9,9 +9,11 @@ extension WriteAheadLog {
         _ id: NodeID,
         of cluster: ClusterID,
         on disk: any Disk,
+        newIncarnation: UInt64? = nil,
         options: Options = Options()
     ) throws(LogError) -> (log: WriteAheadLog, recovered: Recovered) {
-        let identity = LogIdentity(cluster: cluster, node: id, incarnation: UInt64.random(in: .min ... .max))
+        let incarnation = newIncarnation ?? UInt64.random(in: .min ... .max)
+        let identity = LogIdentity(cluster: cluster, node: id, incarnation: incarnation)
         var (log, recovered) = try open(
             disk: disk,
             identity: identity,

@@ -3,65 +3,6 @@ import ConclaveNet
 package import ConclaveRaftLog
 package import RaftCore
 
-package struct RaftServerConfiguration: Sendable {
-    package var id: NodeID
-    /// The initial configuration: the same on all founders, `unknown` on a joining server. A configuration in the log
-    /// takes precedence.
-    package var founders: Configuration
-    /// Skips waiting for all founders to confirm that they have no data either (rule P28).
-    package var isNewCluster = false
-    /// This server's record, or nil to skip introductions. Has no address if the transport routes by id.
-    package var own: MemberRecord?
-    package var options = ConsensusOptions()
-    /// The seed for randomised timeouts. Must differ between servers and between starts.
-    package var seed: UInt64
-    /// A random number for this start of the process.
-    package var process: UInt64
-    /// Compared with the other servers' clocks, unless the machine is a `CommandStamper` with a clock of its own.
-    package var clock: AgreedClock?
-    /// Whether the server's actors run even if other actors occupy all workers.
-    package var hasStandby = true
-    /// Called for each event. Must return quickly and never block.
-    package var onEvent: @Sendable (RaftEvent) -> Void = { _ in }
-    /// Called at the start and when this server's standing changes. Must return quickly and never block.
-    package var onStanding: @Sendable (MemberStanding) -> Void = { _ in }
-
-    package init(id: NodeID, founders: Configuration, seed: UInt64, process: UInt64) {
-        self.id = id
-        self.founders = founders
-        self.seed = seed
-        self.process = process
-    }
-
-    package init(id: NodeID, voters: [NodeID], seed: UInt64, process: UInt64) {
-        self.init(id: id, founders: Configuration(voters: voters), seed: seed, process: process)
-    }
-
-    /// Throws if a sole founder has no data and `isNewCluster` is not set. Such a server would wait forever (rule P28).
-    package func checkFounding(_ recovered: Recovered) throws(UnconfirmedFounder) {
-        try UnconfirmedFounder.check(id, founders: founders.voters, isNewCluster: isNewCluster, recovered)
-    }
-}
-
-/// The only founder of a cluster has no data, and no other server can confirm that the cluster is new.
-///
-/// Servers that were added later may have the data. If the founder started an empty cluster, its clients would use the
-/// empty cluster instead.
-package struct UnconfirmedFounder: Error, Hashable, CustomStringConvertible {
-    package let id: NodeID
-
-    static func check(_ id: NodeID, founders: [NodeID], isNewCluster: Bool, _ recovered: Recovered) throws(Self) {
-        if !isNewCluster, founders == [id], recovered.isUnused { throw UnconfirmedFounder(id: id) }
-    }
-
-    package var description: String {
-        """
-        \(id) has no data and is the only founding member, so no other member can confirm that the cluster is new. If this is its \
-        first start, set isNewCluster. If it is not, put the data back
-        """
-    }
-}
-
 /// A running server of `Machine`.
 ///
 /// Its actors start in this order: snapshots, applier, log writer, consensus, transport. If one of the first four
@@ -81,33 +22,54 @@ package final class RaftServer<Machine: StateMachine>: Sendable {
     package let memoryLimit: MemoryLimit?
     /// Whether servers are found by the addresses in their records, and not by id.
     package let usesAddresses: Bool
+    /// The owner of the log, with the incarnation of the disk.
+    package let identity: LogIdentity
+    /// The problems that were found in the log at the start.
+    let recoveryNotes: [String]
 
-    /// Starts a server below the root of `system`.
+    /// Assembles a server and starts it below the root of `system`. Blocks while it reads the whole log.
+    ///
+    /// Real nodes, simulations and tests all start their servers here. They differ only in what they pass.
     ///
     /// - Parameters:
-    /// - log: an open log with its recovered content. The server takes ownership.
-    /// - probe: observes and may change the messages to the server's actors. Only for tests.
-    /// - onFailure: called once if the server stops because one of its actors failed.
-    /// - Throws: errors of starting its actors; `RestoreError` and `LogError` for invalid data on the disk. Damage that
-    ///   another server can repair is not an error: the server then starts in quarantine (rule P34).
+    /// - machine: a state machine that has not applied any command. Evaluated once the log is open.
+    /// - disk: has the server's log and snapshots, or is empty.
+    /// - network: returns the transport of the server with this handshake.
+    /// - clock: compared with the other servers' clocks, unless the machine is a `CommandStamper` with a clock of its
+    ///   own. Nil compares none.
+    /// - random: draws the seed of the timeouts, and the number of this start. Both must differ between servers and
+    ///   between starts.
+    /// - Throws: errors of `openLog`, of `network` and of starting the actors; `RestoreError` and `LogError` for
+    ///   invalid data on the disk. Damage that another server can repair is not an error: the server then starts in
+    ///   quarantine (rule P34).
     package init(
         _ configuration: RaftServerConfiguration,
-        machine: Machine,
-        log: sending WriteAheadLog,
-        recovered: Recovered,
-        transport: any Transport,
-        in system: ActorSystem,
-        probe: (any ServerProbe)? = nil,
-        onFailure: @escaping @Sendable (ExitReason) -> Void
+        machine: @autoclosure () -> Machine,
+        disk: any Disk,
+        network: (Handshake) throws -> any Transport,
+        clock: AgreedClock?,
+        random: () -> UInt64 = { UInt64.random(in: .min ... .max) },
+        in system: ActorSystem
     ) throws {
+        let (log, recovered) = try configuration.openLog(on: disk)
+        configuration.onOpen(recovered)
+        identity = recovered.identity
+        recoveryNotes = recovered.notes
+        var configuration = configuration
+        configuration.own?.incarnation = recovered.identity.incarnation
+        let seed = random()
+        let process = random()
+        let machine = machine()
+        let transport = try network(Handshake(recovered.identity, timing: configuration.options.leaseTiming))
+
         let options = configuration.options.withinMemory
         let files = log.snapshotFiles
         let state = try Self.restoredState(machine, recovered, from: files, configuration)
-        let core = try Self.restoredCore(configuration, options, recovered, state.configuration, probe)
+        let core = try Self.restoredCore(configuration, options, recovered, state.configuration, seed: seed)
         status = StatusBoard(RaftStatus(id: configuration.id, configuration: configuration.founders))
         status.update { $0.encryption = transport.encryption }
         status.setLatestPlausibleTerm(core.latestPlausibleTerm)
-        disk = DiskGauge()
+        self.disk = DiskGauge()
         memoryLimit = options.memoryLimit
         usesAddresses = configuration.own?.peerAddress.isEmpty == false
 
@@ -123,8 +85,9 @@ package final class RaftServer<Machine: StateMachine>: Sendable {
             incarnations: KnownIncarnations(core.configuration),
             transport: transport,
             status: status,
-            disk: disk,
-            probe: probe
+            disk: self.disk,
+            clock: clock,
+            process: process
         )
         let started = Handover<ServerActors<Machine>.References>()
         // No child may restart: the transport must not, and the other four are linked to the node. See `RaftServer`.
@@ -138,7 +101,7 @@ package final class RaftServer<Machine: StateMachine>: Sendable {
         applier = references.applier
         snapshots = references.snapshots
         reachesOtherHosts = transport.reachesOtherHosts
-        Self.report(failuresOf: node, in: system, to: onFailure)
+        Self.report(failuresOf: node, in: system, to: configuration.onFailure)
     }
 
     /// The state machine's state as of the snapshot on the disk. Without a snapshot, it is empty.
@@ -161,7 +124,7 @@ package final class RaftServer<Machine: StateMachine>: Sendable {
         _ options: ConsensusOptions,
         _ recovered: Recovered,
         _ members: Configuration,
-        _ probe: (any ServerProbe)?
+        seed: UInt64
     ) throws -> RaftCore {
         var restored = RestoredState(
             hardState: recovered.hardState,
@@ -170,7 +133,7 @@ package final class RaftServer<Machine: StateMachine>: Sendable {
             lost: recovered.lost,
             lostTerm: recovered.lostTerm
         )
-        probe?.willRestore(&restored)
+        configuration.probe?.willRestore(&restored)
         try restored.check()
         let core = RaftCore(
             id: configuration.id,
@@ -179,7 +142,7 @@ package final class RaftServer<Machine: StateMachine>: Sendable {
             limits: options.limits,
             restored: restored,
             mayFound: configuration.isNewCluster,
-            seed: configuration.seed
+            seed: seed
         )
         // No voters means that the configuration was lost too. In that case a leader will contact this server.
         let voters = core.configuration.voters + core.configuration.outgoing
@@ -321,6 +284,17 @@ private struct NodeGaveUp: Error, CustomStringConvertible {
     init(on child: String) { self.child = child }
 
     var description: String { "\(child) failed too often" }
+}
+
+extension Handshake {
+    fileprivate init(_ identity: LogIdentity, timing: LeaseTiming) {
+        self.init(
+            cluster: identity.cluster.number,
+            node: identity.node,
+            incarnation: identity.incarnation,
+            timing: timing
+        )
+    }
 }
 
 extension SpawnOptions {

@@ -26,7 +26,9 @@ struct ServerActors<Machine: StateMachine>: Sendable {
     let transport: any Transport
     let status: StatusBoard
     let disk: DiskGauge
-    let probe: (any ServerProbe)?
+    let clock: AgreedClock?
+    /// A random number for this start of the server.
+    let process: UInt64
 
     /// For actors that write to the disk. No time limit for stopping: a write that hangs must not overlap with the next
     /// server on the same files.
@@ -79,7 +81,7 @@ struct ServerActors<Machine: StateMachine>: Sendable {
         let writer = Handover(
             LogWriter(log, background: background, outbox: outbox, snapshots: snapshots, status: status, gauge: disk)
         )
-        guard let probe else { return try node.spawn("log", options: options) { writer.take() } }
+        guard let probe = configuration.probe else { return try node.spawn("log", options: options) { writer.take() } }
         return try node.spawn("log", options: options) { ProbedLogWriter(writer.take(), outbox, probe) }
     }
 
@@ -94,11 +96,11 @@ struct ServerActors<Machine: StateMachine>: Sendable {
             Consensus(
                 core: core.take(),
                 options: options,
-                process: configuration.process,
+                process: process,
                 membership: Membership(
                     own: configuration.own,
                     operatorRecords: configuration.founders.records,
-                    process: configuration.process,
+                    process: process,
                     patience: 2 * UInt64(options.timing.electionTicks.upperBound),
                     outbox: outbox,
                     incarnations: incarnations,
@@ -112,12 +114,12 @@ struct ServerActors<Machine: StateMachine>: Sendable {
                 disk: disk,
                 codec: RequestCodec(Machine.self),
                 stamper: machine as? any CommandStamper,
-                clock: configuration.clock,
+                clock: clock,
                 onEvent: configuration.onEvent,
                 onStanding: configuration.onStanding
             )
         }
-        guard let probe else { return try node.spawn("consensus", make) }
+        guard let probe = configuration.probe else { return try node.spawn("consensus", make) }
         return try node.spawn("consensus") { ProbedConsensus(make(), probe) }
     }
 }

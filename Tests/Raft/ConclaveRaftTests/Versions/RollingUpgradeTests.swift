@@ -43,116 +43,116 @@ private let add = #"{"add":{"amount":5}}"#
 private let bonus = #"{"add":{"amount":5,"bonus":100}}"#
 private let double = #"{"double":{}}"#
 
-private func gap(_ member: UInt64, needed: UInt32 = 1, found: UInt32?) -> MixedCluster.Answer {
+private func gap(_ member: UInt64, needed: UInt32 = 1, found: UInt32?) -> SteppedCluster.Answer {
     .failure(.notAdmitted(VersionGap(member: NodeID(member), needed: needed, found: found)))
 }
 
 @Suite("Rolling upgrades of a state machine") struct RollingUpgradeTests {
-    private let cluster = MixedCluster()
+    private let cluster = SteppedCluster(founders: 3) { $0.logTail = LogTail(entries: 0, bytes: 0) }
 
-    private func logHas(_ text: String) -> Bool { cluster.log.all.contains { $0.contains(text) } }
+    private func logHas(_ text: String) -> Bool { cluster.log.contains { $0.contains(text) } }
 
     @Test("a new command is admitted only after the last member's upgrade", arguments: [bonus, double])
     func gate(_ command: String) throws {
-        try cluster.start(1, 2, as: NewShop<Stated>())
-        try cluster.start(3, as: OldShop())
-        for leader: UInt64 in 1...3 {
+        try cluster.start(.n1, .n2, as: NewShop<Stated>())
+        try cluster.start(.n3, as: OldShop())
+        for leader in cluster.ids {
             cluster.lead(leader)
-            #expect(cluster.submit(command, to: 1) == gap(3, found: 0))
-            #expect(cluster.submit(command, to: 2) == gap(3, found: 0))
-            #expect(cluster.submit(add, to: 1) == .success(5 * Int(leader)))
+            #expect(try cluster.submit(command, to: .n1) == gap(3, found: 0))
+            #expect(try cluster.submit(command, to: .n2) == gap(3, found: 0))
+            #expect(try cluster.submit(add, to: .n1) == .success(5 * Int(leader.rawValue)))
         }
-        try cluster.start(3, as: NewShop<Stated>())
-        cluster.lead(1)
-        #expect(cluster.submit(command, to: 2) == .success(command == bonus ? 120 : 30))
-        #expect(cluster.log.all.isEmpty)
+        try cluster.start(.n3, as: NewShop<Stated>())
+        cluster.lead(.n1)
+        #expect(try cluster.submit(command, to: .n2) == .success(command == bonus ? 120 : 30))
+        #expect(cluster.log.isEmpty)
     }
 
     @Test("a member that is down or was downgraded blocks the first use of a version")
     func downgraded() throws {
-        try cluster.start(1, 2, 3, as: NewShop<Stated>())
-        cluster.lead(1)
-        cluster.stop(3)
-        #expect(cluster.submit(bonus, to: 1) == gap(3, found: nil))
-        try cluster.start(3, as: OldShop())
+        try cluster.start(.n1, .n2, .n3, as: NewShop<Stated>())
+        cluster.lead(.n1)
+        cluster.stop(.n3)
+        #expect(try cluster.submit(bonus, to: .n1) == gap(3, found: nil))
+        try cluster.start(.n3, as: OldShop())
         cluster.pass(.milliseconds(200))
-        #expect(cluster.submit(bonus, to: 1) == gap(3, found: 0))
-        cluster.administrate(.remove(NodeID(3)), on: 1)
-        #expect(cluster.submit(bonus, to: 1) == .success(105))
+        #expect(try cluster.submit(bonus, to: .n1) == gap(3, found: 0))
+        cluster.administrate(.remove(NodeID(3)), on: .n1)
+        #expect(try cluster.submit(bonus, to: .n1) == .success(105))
     }
 
     @Test("a learner counts as a member")
     func learner() throws {
-        try cluster.start(1, 2, 3, as: NewShop<Stated>())
-        try cluster.start(4, as: OldShop())
-        cluster.lead(1)
-        cluster.administrate(.add(MemberRecord(NodeID(4))), on: 1)
-        #expect(cluster.submit(bonus, to: 2) == gap(4, found: 0))
+        try cluster.start(.n1, .n2, .n3, as: NewShop<Stated>())
+        try cluster.start(.n4, as: OldShop())
+        cluster.lead(.n1)
+        cluster.administrate(.add(MemberRecord(NodeID(4))), on: .n1)
+        #expect(try cluster.submit(bonus, to: .n2) == gap(4, found: 0))
     }
 
     @Test("a version in use stays admitted after restarts with a member down", arguments: [false, true])
     func inUse(hasSnapshots: Bool) throws {
-        try cluster.start(1, 2, 3, as: NewShop<Stated>())
-        cluster.lead(1)
-        #expect(cluster.submit(bonus, to: 1) == .success(105))
+        try cluster.start(.n1, .n2, .n3, as: NewShop<Stated>())
+        cluster.lead(.n1)
+        #expect(try cluster.submit(bonus, to: .n1) == .success(105))
         cluster.pass(.milliseconds(200))
-        if hasSnapshots { for id: UInt64 in 1...2 { cluster.takeSnapshot(on: id) } }
-        cluster.stop(3)
-        try cluster.start(1, 2, as: NewShop<Stated>())
-        cluster.lead(2)
-        #expect(cluster.submit(double, to: 1) == .success(210))
+        if hasSnapshots { for id in [NodeID.n1, .n2] { cluster.takeSnapshot(on: id) } }
+        cluster.stop(.n3)
+        try cluster.start(.n1, .n2, as: NewShop<Stated>())
+        cluster.lead(.n2)
+        #expect(try cluster.submit(double, to: .n1) == .success(210))
     }
 
     @Test("an older build stops at a newer log or snapshot, and keeps the data", arguments: [false, true])
     func newerData(hasSnapshot: Bool) throws {
-        try cluster.start(1, 2, 3, as: NewShop<Stated>())
-        cluster.lead(3)
-        #expect(cluster.submit(add, to: 3) == .success(5))
-        #expect(cluster.submit(double, to: 3) == .success(10))
+        try cluster.start(.n1, .n2, .n3, as: NewShop<Stated>())
+        cluster.lead(.n3)
+        #expect(try cluster.submit(add, to: .n3) == .success(5))
+        #expect(try cluster.submit(double, to: .n3) == .success(10))
         if hasSnapshot {
-            cluster.takeSnapshot(on: 3)
-            #expect(throws: NewerData(needed: 1, own: 0)) { try cluster.start(3, as: OldShop()) }
+            cluster.takeSnapshot(on: .n3)
+            #expect(throws: NewerData(needed: 1, own: 0)) { try cluster.start(.n3, as: OldShop()) }
         } else {
-            cluster.lead(1)
-            try cluster.start(3, as: OldShop())
+            cluster.lead(.n1)
+            try cluster.start(.n3, as: OldShop())
             cluster.pass(.milliseconds(400))
             #expect(logHas("needs version 1"))
         }
-        try cluster.start(3, as: NewShop<Stated>())
-        cluster.lead(3)
-        #expect(cluster.read(on: 3) == .success(10))
+        try cluster.start(.n3, as: NewShop<Stated>())
+        cluster.lead(.n3)
+        #expect(try cluster.awaitRead(on: .n3) == .success(10))
     }
 
     @Test("without versions, an older majority discards a command that it cannot read", arguments: [bonus, double])
     func olderMajority(_ command: String) throws {
-        try cluster.start(1, as: NewShop<Unstated>())
-        try cluster.start(2, 3, as: OldShop())
-        cluster.lead(1)
-        let answer = cluster.submit(command, to: 1)
-        let leader = try #require(cluster.status(1)?.leader)
+        try cluster.start(.n1, as: NewShop<Unstated>())
+        try cluster.start(.n2, .n3, as: OldShop())
+        cluster.lead(.n1)
+        let answer = try cluster.submit(command, to: .n1)
+        let leader = try #require(cluster.status(.n1).leader)
         #expect(answer == gap(leader.rawValue, needed: 0, found: 0))
         #expect(logHas("cannot read in full"))
-        for id: UInt64 in 1...3 { #expect(cluster.submit(add, to: id) == .success(5 * Int(id))) }
+        for id in cluster.ids { #expect(try cluster.submit(add, to: id) == .success(5 * Int(id.rawValue))) }
     }
 
     @Test("without versions, an older minority applies nothing until its upgrade", arguments: [false, true])
     func olderMinority(getsSnapshot: Bool) throws {
-        try cluster.start(1, 2, as: NewShop<Unstated>())
-        try cluster.start(3, as: OldShop())
-        cluster.lead(1)
-        if getsSnapshot { cluster.stop(3) }
-        #expect(cluster.submit(bonus, to: 1) == .success(105))
+        try cluster.start(.n1, .n2, as: NewShop<Unstated>())
+        try cluster.start(.n3, as: OldShop())
+        cluster.lead(.n1)
+        if getsSnapshot { cluster.stop(.n3) }
+        #expect(try cluster.submit(bonus, to: .n1) == .success(105))
         if getsSnapshot {
-            cluster.takeSnapshot(on: 1)
-            try cluster.start(3, as: OldShop())
+            cluster.takeSnapshot(on: .n1)
+            try cluster.start(.n3, as: OldShop())
         }
         cluster.pass(.seconds(2))
         #expect(logHas(getsSnapshot ? "lastBonus" : "cannot read in full"))
-        #expect(cluster.read(on: 3) == .failure(.noLeader))
-        #expect(cluster.status(1)?.role == .leader)
-        try cluster.start(3, as: NewShop<Unstated>())
+        #expect(try cluster.awaitRead(on: .n3) == .failure(.noLeader))
+        #expect(cluster.status(.n1).role == .leader)
+        try cluster.start(.n3, as: NewShop<Unstated>())
         cluster.pass(.seconds(2))
-        #expect(cluster.read(on: 3) == .success(105))
+        #expect(try cluster.awaitRead(on: .n3) == .success(105))
     }
 
     @Test("a client retries while a member's version is unknown, and then names the member")

@@ -43,24 +43,24 @@ private final class Wall: Sendable {
 }
 
 @Suite("Wrong clocks") struct WrongClockTests {
-    private let cluster = MixedCluster()
+    private let cluster = SteppedCluster(founders: 3) { $0.logTail = LogTail(entries: 0, bytes: 0) }
     private let wall = Wall()
     private let command = "12345678"
 
-    private func startOthers() throws { for id: UInt64 in 2...3 { try cluster.start(id, as: Wall().machine) } }
+    private func startOthers() throws { for id in [NodeID.n2, .n3] { try cluster.start(id, as: Wall().machine) } }
 
     @Test("a leader whose clock jumps stamps the majority's time, and is reported", arguments: [86_400, 2, -86_400])
     func jump(_ shift: Int) throws {
         let machine = wall.machine
-        try cluster.start(1, as: machine)
+        try cluster.start(.n1, as: machine)
         try startOthers()
-        cluster.lead(1)
+        cluster.lead(.n1)
         wall.shift(by: shift)
-        #expect(cluster.submit(command, to: 1) == .success(Wall.right))
+        #expect(try cluster.submit(command, to: .n1) == .success(Wall.right))
         cluster.pass(.seconds(3))
-        #expect(cluster.submit(command, to: 2) == .success(Wall.right))
+        #expect(try cluster.submit(command, to: .n2) == .success(Wall.right))
         let text = "the clock is \(abs(shift)).0 s \(shift > 0 ? "ahead of" : "behind")"
-        #expect(cluster.log.all.map { $0.hasPrefix("n1: \(text)") } == [true])
+        #expect(cluster.log.map { $0.hasPrefix("n1: \(text)") } == [true])
         #expect(machine.agreed.problem != nil)
         wall.shift(by: 0)
         cluster.pass(.seconds(2))
@@ -71,27 +71,27 @@ private final class Wall: Sendable {
     func start() throws {
         cluster.network.setFilter { message, _, _ in if case .clock = message { false } else { true } }
         wall.shift(by: 86_400)
-        try cluster.start(1, as: wall.machine)
+        try cluster.start(.n1, as: wall.machine)
         try startOthers()
-        cluster.lead(1)
-        #expect(cluster.submit(command, to: 1) == .failure(.overloaded))
-        #expect(cluster.submit(command, to: 2)?.isSuccess == false)
+        cluster.lead(.n1)
+        #expect(try cluster.submit(command, to: .n1) == .failure(.overloaded))
+        #expect(try cluster.submit(command, to: .n2).isSuccess == false)
         cluster.network.setFilter { _, _, _ in true }
-        #expect(cluster.submit(command, to: 1) == .success(Wall.right))
+        #expect(try cluster.submit(command, to: .n1) == .success(Wall.right))
     }
 
     @Test("of two clocks that disagree, the earlier one counts", arguments: [1, 2] as [UInt64])
     func oneDown(leader: UInt64) throws {
         wall.shift(by: 86_400)
-        try cluster.start(1, as: wall.machine)
+        try cluster.start(.n1, as: wall.machine)
         // All three are needed to found the cluster. The restart makes the two forget the third clock.
         try startOthers()
-        cluster.lead(2)
-        cluster.stop(3)
-        try cluster.start(1, as: wall.machine)
-        try cluster.start(2, as: Wall().machine)
-        cluster.lead(leader)
-        #expect(cluster.submit(command, to: 1) == .success(Wall.right))
+        cluster.lead(.n2)
+        cluster.stop(.n3)
+        try cluster.start(.n1, as: wall.machine)
+        try cluster.start(.n2, as: Wall().machine)
+        cluster.lead(NodeID(leader))
+        #expect(try cluster.submit(command, to: .n1) == .success(Wall.right))
     }
 
     @Test("among builds that compare no clocks, a server uses its own")
