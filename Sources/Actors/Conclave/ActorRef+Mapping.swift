@@ -18,8 +18,8 @@ extension ActorRef {
         _ transform: @escaping @Sendable (Other) -> sending Message
     ) -> ActorRef<Other> {
         let original = cell.resolved
-        let mapping = Mapping(to: original) { message, ask, wait in
-            makeNode(transform(message.assumingMemoryBound(to: Other.self).pointee), for: ask, awaitedBy: wait)
+        let mapping = Mapping(to: original) { message, wait in
+            makeNode(transform(message.assumingMemoryBound(to: Other.self).pointee), awaitedBy: wait)
         }
         let parent = original.parent ?? original
         return ActorRef<Other>(parent.makeStandIn(for: Other.self, original.label, mapping: mapping))
@@ -38,7 +38,7 @@ extension ActorRef {
 /// Makes the nodes of a mapped reference. They hold messages of the original actor, and go to its cell.
 final class Mapping: @unchecked Sendable {
     // SAFETY: `convert` changes only in `deinit`. Its first argument points to a message of the mapped reference.
-    typealias Convert = @Sendable (UnsafeRawPointer, OpenAsk?, HandlerWait?) -> NodePointer
+    typealias Convert = @Sendable (UnsafeRawPointer, HandlerWait?) -> NodePointer
 
     /// Never a mapped cell itself.
     let original: ActorCell
@@ -64,8 +64,8 @@ extension ActorCell {
     var resolved: ActorCell { original ?? self }
 
     @usableFromInline
-    func makeMappedNode(_ message: UnsafeRawPointer, _ ask: OpenAsk?, _ wait: HandlerWait?) -> NodePointer {
+    func makeMappedNode(_ message: UnsafeRawPointer, _ wait: HandlerWait?) -> NodePointer {
         guard let convert = mapping?.convert else { preconditionFailure("\(path) maps no messages") }
-        return convert(message, ask, wait)
+        return convert(message, wait)
     }
 }

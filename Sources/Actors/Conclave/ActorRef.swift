@@ -16,9 +16,8 @@ public struct ActorRef<Message>: Sendable {
     @inlinable @inline(__always)
     public func send(_ message: consuming sending Message) {
         // Relaxed: a hint, see `ActorCell.hasEnded`.
-        guard let thread = ThreadState.sender, cell.isPlain.load(ordering: .relaxed), !thread.isWatched else {
-            return sendSpecially(message)
-        }
+        guard let thread = ThreadState.sender, cell.isPlain.load(ordering: .relaxed), !thread.isWatched(sendingTo: cell)
+        else { return sendSpecially(message) }
         if NodeBlock.suits(Message.self), cell.hasBacklog { return sendInBlock(message, thread) }
         cell.enqueue(Self.makeNode(message, thread), thread)
     }
@@ -30,37 +29,27 @@ public struct ActorRef<Message>: Sendable {
 
     /// Makes a node with `message`, and with a mark and an envelope if it needs them.
     ///
-    /// - Parameters:
-    ///   - ask: set if the message is a request that is followed.
-    ///   - wait: set if the request may be part of a cycle.
+    /// - Parameter wait: set if the request may be part of a cycle.
     @inlinable @inline(__always)
-    func makeNode(_ message: consuming sending Message, for ask: OpenAsk? = nil, awaitedBy wait: HandlerWait? = nil)
-        -> NodePointer
-    {
-        if cell.header.pointee.isMapped { return makeMappedNode(message, ask, wait) }
+    func makeNode(_ message: consuming sending Message, awaitedBy wait: HandlerWait? = nil) -> NodePointer {
+        if cell.header.pointee.isMapped { return makeMappedNode(message, wait) }
         let thread = ThreadState.current
         if thread.pointee.isExplored { cell.willSend(message) }
-        let isPlain = !cell.header.pointee.isInstrumented && ask == nil && wait == nil && !thread.isWatched
-        return isPlain ? Self.makeNode(message, thread) : makeWatchedNode(message, ask, wait)
+        let isPlain = !cell.header.pointee.isInstrumented && wait == nil && !thread.isWatched(sendingTo: cell)
+        return isPlain ? Self.makeNode(message, thread) : makeWatchedNode(message, wait)
     }
 
     @inlinable @inline(never)
-    func makeMappedNode(_ message: consuming Message, _ ask: OpenAsk?, _ wait: HandlerWait?) -> NodePointer {
-        withUnsafePointer(to: message) { cell.makeMappedNode($0, ask, wait) }
+    func makeMappedNode(_ message: consuming Message, _ wait: HandlerWait?) -> NodePointer {
+        withUnsafePointer(to: message) { cell.makeMappedNode($0, wait) }
     }
 
     @inlinable @inline(never)
-    func makeWatchedNode(_ message: consuming Message, _ ask: OpenAsk?, _ wait: HandlerWait?) -> NodePointer {
-        let thread = ThreadState.current
-        thread.noteSend()
-        let envelope = Envelope(
-            baggage: cell.packBaggage(),
-            wait: wait != nil && cell.isAsynchronous ? wait : nil,
-            cause: thread.cause(with: ask)
-        )
-        let node = makeNode(message, in: envelope)
-        if cell.header.pointee.keyedRole == .parent, let ask {
-            (Message.self as? any ForwardedMessage.Type)?.attach(ticket: nil, ask: ask, wait: wait, to: node.payload)
+    func makeWatchedNode(_ message: consuming Message, _ wait: HandlerWait?) -> NodePointer {
+        ThreadState.current.noteSend(in: cell.owningSystem)
+        let node = makeNode(message, in: Envelope(to: cell, wait: wait))
+        if let wait, cell.header.pointee.keyedRole == .parent {
+            (Message.self as? any ForwardedMessage.Type)?.attach(ticket: nil, wait: wait, to: node.payload)
         }
         return node
     }

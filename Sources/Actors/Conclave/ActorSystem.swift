@@ -23,7 +23,7 @@ public final class ActorSystem: @unchecked Sendable {
     let carriedValues: [CarriedValue]
     /// At most one open inquiry for each actor. Repeated snapshots therefore add no mail to a busy actor.
     let inquiries = Guarded<[ObjectIdentifier: Inquiry]>([:])
-    let openAsks = OpenAsks()
+    @usableFromInline let openAsks = OpenAsks()
     /// See `describeInSnapshots`.
     let snapshotAddition = Guarded<@Sendable () -> (any Sendable & CustomStringConvertible)?>({ nil })
     private let rootLock = SpinLock()
@@ -302,7 +302,6 @@ public final class ActorSystem: @unchecked Sendable {
     func rootHasEnded(_ reason: ExitReason) { rootLock.withLock { endReason = reason } }
 
     func rootIsGone() {
-        openAsks.end()
         rootLock.withLock { liveRoot = nil }  // not the last reference: the caller holds one
     }
 
@@ -347,7 +346,7 @@ extension ActorCell {
         _ options: SpawnOptions,
         _ factory: AnyObject?
     ) throws(SpawnError) -> ActorCell {
-        ThreadState.current.noteSend()
+        ThreadState.current.noteSend(in: parent.owningSystem)
         if options.isSignificant { try parent.checkSignificant(options) }
         let cell = ActorCell(
             runtime: runtime,

@@ -16,7 +16,7 @@ public struct Reply<Value>: Sendable {
         guard token.promise.isPending, ThreadState.sender != nil || !ThreadState.current.isDiscarding else {
             return token.promise.noteLateReply()
         }
-        if !_isPOD(Value.self) { ThreadState.current.noteSend() }
+        if !_isPOD(Value.self) { token.promise.noteSend() }
         if ThreadState.current.pointee.isExplored { token.promise.willReply(value) }
         let node = NodePool.store(value)
         if token.promise.succeed(node) { return }
@@ -26,7 +26,7 @@ public struct Reply<Value>: Sendable {
 
     /// Fails the ask: the asker gets `error` instead of a value.
     public func callAsFunction(throwing error: any Error) {
-        ThreadState.current.noteSend()
+        token.promise.noteSend()
         SimulatedEffect.note(.shares)
         defer { SimulatedEffect.note(.shares) }
         let isDiscarded = ThreadState.sender == nil && ThreadState.current.isDiscarding

@@ -120,6 +120,30 @@ import Testing
         await expect(["timeout", "-0"], after: 80)
     }
 
+    @Test("a Reply keeps its key running if a task passed it on while the handler awaits", .proves("key-3"))
+    func taskOfSuspendedHandler() async throws {
+        let (keyed, middle) = (try spawn(), try world.system.spawn { Puppet() })
+        let (clock, tasks) = (world.system.clock, Journal<Task<Void, Never>>())
+        let handle: @Sendable (Reply<Int>) async -> Void = { reply in
+            tasks.note(Task { middle.act { _ in keyed.send(.keep(reply), to: 1) } })
+            try? await clock.sleep(for: .seconds(60))
+        }
+        // The ask arrives while an earlier handler awaits.
+        keyed.send(.run { try? await clock.sleep(for: .seconds(1)) }, to: 0)
+        world.settle()
+        try world.system.spawn { [journal] in Puppet(journal) }.act { context in
+            context.ask(keyed, timeout: .seconds(55)) { (reply: Reply<Int>) in
+                .to(0, .run { await handle(reply) })
+            } _: {
+                .note(describe($0))
+            }
+        }
+        world.settle()
+        world.advance(by: .seconds(1))
+        await tasks.entries[0].value
+        await expect(["timeout", "-1", "-0"], after: 80)
+    }
+
     @Test("the oldest of many stored asks is still followed")
     func manyStored() async throws {
         let (keyed, stored) = (try spawn(), Journal<Reply<Int>>())

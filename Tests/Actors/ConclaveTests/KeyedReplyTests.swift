@@ -130,17 +130,32 @@ import Testing
         let (keyed, middle) = (try spawn(), try world.system.spawn { Puppet() })
         try ask(keyed) { reply in
             let act: Puppet.Act = { _ in
-                let ended = EndSignal()
-                let semaphore = ended.semaphore
-                Task { [ended = consume ended] in
-                    middle.act { _ in keyed.send(.keep(reply), to: 1) }
-                    withExtendedLifetime(ended) {}
-                }
-                semaphore.wait()
+                Self.runShortTask { middle.act { _ in keyed.send(.keep(reply), to: 1) } }
             }
             return .to(0, .act(act))
         }
         await expectKept(0, 1)
+    }
+
+    @Test("a Reply keeps its key running if a short task of the ask's closure passed it on", .proves("key-3"))
+    func endedTaskOfClosure() async throws {
+        let (keyed, middle) = (try spawn(), try world.system.spawn { Puppet() })
+        try ask(keyed) { reply in
+            Self.runShortTask { middle.act { _ in keyed.send(.keep(reply), to: 1) } }
+            return .to(0, .act { _ in })
+        }
+        await expectKept(0, 1)
+    }
+
+    /// Returns when the task has ended.
+    private static func runShortTask(_ body: @escaping @Sendable () -> Void) {
+        let ended = EndSignal()
+        let semaphore = ended.semaphore
+        Task { [ended = consume ended] in
+            body()
+            withExtendedLifetime(ended) {}
+        }
+        semaphore.wait()
     }
 
     private final class EndSignal: Sendable {
@@ -203,6 +218,21 @@ import Testing
         let reply = try looseReply()
         pass(seconds: 20)
         #expect(journal.entries == ["-0"] && reply.isAwaited)
+        await world.shutdown()
+    }
+
+    @Test("an answered ask keeps no key running, although its Reply still exists", .proves("key-3"))
+    func answeredAsk() async throws {
+        let keyed = try spawn()
+        let (older, newer) = (try looseReply(), try looseReply())
+        keyed.send(.act { _ in }, to: 0)
+        older(1)
+        pass(seconds: 20)
+        #expect(journal.entries == ["1"])
+        newer(2)
+        pass(seconds: 1)
+        #expect(journal.entries == ["1", "2", "-0"])
+        withExtendedLifetime((older, newer)) {}
         await world.shutdown()
     }
 

@@ -73,8 +73,8 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
     private let loop: (RunnableCell) -> BatchEnd
     @usableFromInline var schedule: KeyedSchedule
     @usableFromInline var isIdleTimerSet = false
-    /// `schedule.placements` and the newest ask when the timer for `reconsider` was set. Nil if it is not set.
-    private var atTimer: (placements: UInt64, newestAsk: UInt64)?
+    /// `schedule.placements` and a tick of `OpenAsks` when the timer for `reconsider` was set, or nil.
+    private var atTimer: (placements: UInt64, tick: UInt64)?
     private var nextWarning: UInt64 = 0
 
     /// Makes the actor that starts and stops the others.
@@ -151,13 +151,14 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
     public mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
         let now = context.cell.now
         switch (consume message).take() {
-        case .deliver(let key, let message, let ticket, let ask, let wait):
+        case .deliver(let key, let message, let ticket, let wait):
+            let ask = ThreadState.takeAddressedAsk()
             let known = table.entries[key]
             let entry: KeyedChild
             do { entry = try known ?? add(key, context.cell.packBaggage(), context) } catch {
                 return context.refuse(consume message, to: "\(key)", .failed(error))
             }
-            let node = ActorRef(entry.actor).makeNode(Transferred(consume message).value, for: ask, awaitedBy: wait)
+            let node = ActorRef(entry.actor).makeNode(Transferred(consume message).value, awaitedBy: wait)
             if let ask { entry.add(ask) }
             schedule.use(entry, at: now)
             let isAwaited = node.pointee.hasEnvelope && noteDemand(for: entry, by: node, context)
@@ -212,7 +213,7 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
         let oldest = context.system.openAsks.oldestLoose
         let isStalled = before.placements == schedule.placements
         // Short asks that overlap can keep busy keys running as long as one long ask does.
-        schedule.mayExceedLimit = schedule.hasSpared && (oldest <= before.newestAsk || isStalled && schedule.isStuck)
+        schedule.mayExceedLimit = schedule.hasSpared && (oldest <= before.tick || isStalled && schedule.isStuck)
         if isStalled, !schedule.breakStall(), schedule.isStuck, !schedule.hasSpared {
             warn("wait: the limit of actors is reached, and all of them have timers or other work", at: now, context)
         }
@@ -222,7 +223,7 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
 
     @usableFromInline
     mutating func add(_ key: Key, _ baggage: Baggage?, _ context: borrowing Context<Message>) throws -> KeyedChild {
-        let entry = Entry(key, baggage, in: context.system)
+        let entry = Entry(key, baggage, in: context.system, isUnderLimit: schedule.hasLimit)
         entry.cell = try context.call { try $0.spawnUnstarted(options, factory, keeper: entry) }
         if entry.cell === nil { throw SpawnError.parentStopping }
         table.entries[key] = entry
@@ -264,7 +265,7 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
             }
         }
         if atTimer == nil, schedule.hasDeclined || schedule.hasSpared || schedule.isStuck || schedule.hasDemand {
-            atTimer = (schedule.placements, context.system.openAsks.newest)
+            atTimer = (schedule.placements, context.system.openAsks.tick())
             context.after(Self.patience, send: Message(request: .reconsider))
         }
         guard !isIdleTimerSet, let due = schedule.nextIdleTime else { return }

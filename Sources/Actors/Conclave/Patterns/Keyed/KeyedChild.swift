@@ -29,9 +29,9 @@ class KeyedChild: MailboxKeeper, @unchecked Sendable {
     /// That of the first message.
     private var baggage: Baggage?
 
-    init(_ baggage: Baggage?, in system: ActorSystem) {
+    init(_ baggage: Baggage?, in system: ActorSystem, isUnderLimit: Bool) {
         self.baggage = baggage
-        super.init(in: system)
+        super.init(in: system, isUnderLimit: isUnderLimit)
     }
 
     // MARK: Called by the actor
@@ -90,7 +90,7 @@ class KeyedChild: MailboxKeeper, @unchecked Sendable {
                 tell(.caughtUp, from: cell)
             } else if cell.relations?.isBusy == true || !cell.bounded.isQuiet || isAsked {
                 tell(.declined, from: cell)
-            } else if cell.system.openAsks.oldestLoose <= lastAsk.load(ordering: .relaxed) {
+            } else if cell.system.openAsks.oldestLoose <= lastTick.load(ordering: .relaxed) {
                 tell(.mayHoldReply, from: cell)
             } else {
                 cell.orderEnd(isFinal: true)
@@ -164,9 +164,9 @@ final class KeyedEntry<Key: Hashable & Sendable, ChildMessage>: KeyedChild, @unc
     // SAFETY: constant.
     let key: Key
 
-    init(_ key: Key, _ baggage: Baggage?, in system: ActorSystem) {
+    init(_ key: Key, _ baggage: Baggage?, in system: ActorSystem, isUnderLimit: Bool) {
         self.key = key
-        super.init(baggage, in: system)
+        super.init(baggage, in: system, isUnderLimit: isUnderLimit)
     }
 
     override var name: String { "\(key)" }

@@ -2,7 +2,7 @@
 public struct KeyedMessage<Key: Hashable & Sendable, ChildMessage> {
     @usableFromInline
     enum Request {
-        case deliver(Key, ChildMessage, RoomTicket? = nil, OpenAsk? = nil, HandlerWait? = nil)
+        case deliver(Key, ChildMessage, RoomTicket? = nil, HandlerWait? = nil)
         /// Only for durable actors.
         case deliverOnce(Key, ChildMessage, RequestID)
         case news(KeyedNews, Key, KeyedChild)
@@ -42,7 +42,7 @@ extension KeyedMessage {
         keys: (Reply<[Key]>) -> Void
     ) {
         switch take() {
-        case .deliver(let key, let child, let ticket, _, _): message(key, child, nil, ticket)
+        case .deliver(let key, let child, let ticket, _): message(key, child, nil, ticket)
         case .deliverOnce(let key, let child, let id): message(key, child, id, nil)
         case .keys(let reply): keys(reply)
         case .news, .checkIdle, .reconsider: break
@@ -73,10 +73,10 @@ extension KeyedMessage.Request: Sendable where ChildMessage: Sendable {}
 
 extension KeyedMessage: ForwardedMessage {
     @inlinable
-    static func attach(ticket: RoomTicket?, ask: OpenAsk?, wait: HandlerWait?, to message: UnsafeMutableRawPointer) {
+    static func attach(ticket: RoomTicket?, wait: HandlerWait?, to message: UnsafeMutableRawPointer) {
         let message = message.assumingMemoryBound(to: Self.self)
-        guard case .deliver(let key, let forwarded, _, _, _) = message.pointee.request else { return }
-        message.pointee = Self(request: .deliver(key, forwarded, ticket, ask, wait))
+        guard case .deliver(let key, let forwarded, _, _) = message.pointee.request else { return }
+        message.pointee = Self(request: .deliver(key, forwarded, ticket, wait))
     }
 }
 

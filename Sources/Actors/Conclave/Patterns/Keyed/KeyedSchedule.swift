@@ -65,7 +65,7 @@ struct KeyedSchedule {
     /// that a message does not have to move its child.
     private var byUse = TimerHeap()
     private var declined: [Child] = []
-    /// By the newest ask whose token each may hold.
+    /// By `lastTick`.
     private var spared = TimerHeap()
     /// Children without a place that a running actor waits for. They get one at once, or after a stall.
     private var (urgent, awaited) = (Ring<Child>(), Ring<Child>())
@@ -91,6 +91,7 @@ struct KeyedSchedule {
         stopping < stopsAtOnce ? byUse.nextDeadline?.addingWithoutOverflow(idleTime) : nil
     }
 
+    var hasLimit: Bool { limit < .max }
     var hasDeclined: Bool { !declined.isEmpty }
     var hasSpared: Bool { spared.count > 0 }
 
@@ -135,7 +136,7 @@ struct KeyedSchedule {
         case .mayHoldReply:
             stopping -= 1
             child.inquiry = .spared
-            spared.insert(child, deadline: child.lastAsk.load(ordering: .relaxed))  // relaxed: see `lastAsk`
+            spared.insert(child, deadline: child.lastTick.load(ordering: .relaxed))  // relaxed: see `lastTick`
         case .ended:
             if child.stage == .waitsForPlace {
                 unplaced -= 1
@@ -173,7 +174,7 @@ struct KeyedSchedule {
         declined = []
     }
 
-    /// Lets the spared children be asked again that cannot hold the token of `oldestAsk` or a later one.
+    /// Lets the spared children be asked again that cannot hold the token of an ask that began at `oldestAsk` or later.
     mutating func reconsiderSpared(oldestAsk: UInt64) {
         while oldestAsk > 0, let entry = spared.popDue(at: oldestAsk - 1) {
             let child = unsafeDowncast(entry, to: Child.self)

@@ -7,8 +7,8 @@ internal import Synchronization
 @usableFromInline
 class AskPromise: TimerEntry, @unchecked Sendable {
     // SAFETY: `phase` is atomic and lets only one thread call `conclude`. `request` is set before the request can
-    // wait, and before another thread reads it. The asker takes `outcome` after `conclude`. The rest is constant
-    // or atomic.
+    // wait, and before another thread reads it. The asker takes `outcome` after `conclude`. The rest is constant,
+    // atomic or locked.
 
     private enum Phase {
         /// Not settled, and no task is suspended.
@@ -21,12 +21,16 @@ class AskPromise: TimerEntry, @unchecked Sendable {
         static var concluded: UInt8 { 3 }
     }
     private final let phase = Atomic<UInt8>(Phase.open)
-    private final let timerShard: UInt8
+    final let timerShard: UInt8
+    /// The system of `asked` had keyed actors when the ask began.
+    final let beganFollowed: Bool
     /// The actor that was asked. This reference keeps the system and its timers alive.
     final let asked: ActorCell
 
-    /// Nil unless the system of `asked` has keyed actors.
-    @usableFromInline final let open: OpenAsk?
+    /// Nil unless the ask involves a keyed actor.
+    @usableFromInline final let keyed: KeyedAsk?
+    /// The ticket in a line of `OpenAsks`, whose lock guards it until `deinit`. 0 if the ask has joined none.
+    @exclusivity(unchecked) final var place: UInt64 = 0
 
     /// The request, if it may have to wait for room in a bounded mailbox.
     @exclusivity(unchecked) private final var request: RoomWaiter?
@@ -39,13 +43,19 @@ class AskPromise: TimerEntry, @unchecked Sendable {
     /// Retains the actor only once, because its senders compete for its reference count.
     init(asking actor: borrowing ActorCell, isFollowed: Bool = true) {
         let header = actor.header.pointee.isMapped ? actor.resolved.header : actor.header
-        let isKeyed = header.pointee.keyedRole == .parent
-        (open, timerShard) = actor.owningSystem._withUnsafeGuaranteedRef {
-            (isFollowed ? $0.openAsks.begin(isAddressed: isKeyed) : nil, $0.timers.shardOfCaller)
+        let system = actor.owningSystem
+        let isFollowed = isFollowed && system._withUnsafeGuaranteedRef { $0.openAsks.areFollowed }
+        keyed = system._withUnsafeGuaranteedRef {
+            isFollowed ? $0.openAsks.makeKeyedAsk(isAddressed: header.pointee.keyedRole == .parent) : nil
         }
+        beganFollowed = isFollowed
+        timerShard = system._withUnsafeGuaranteedRef { $0.timers.shardOfCaller }
         asked = actor.resolved
         super.init()
+        if isFollowed, keyed == nil { system._withUnsafeGuaranteedRef { $0.openAsks.add(self) } }
     }
+
+    deinit { if place != 0 { asked.owningSystem._withUnsafeGuaranteedRef { $0.openAsks.remove(self) } } }
 
     /// Delivers `outcome`. Called once.
     ///
@@ -120,7 +130,7 @@ class AskPromise: TimerEntry, @unchecked Sendable {
         SimulatedEffect.note(.asks(ObjectIdentifier(self)))
         return asked.owningSystem._withUnsafeGuaranteedRef { system in
             let deadline = (start ?? system.timers.now).addingWithoutOverflow(timeout.nanoseconds)
-            defer { if open == nil { system.openAsks.noteTimer(ofUnfollowed: self) } }
+            defer { if !beganFollowed, system.openAsks.areFollowed { system.openAsks.add(self) } }
             return system.timers.addTimeout(self, deadline: deadline, in: timerShard)
         }
     }
@@ -155,6 +165,10 @@ class AskPromise: TimerEntry, @unchecked Sendable {
         asked.owningSystem._withUnsafeGuaranteedRef { $0.timers.cancelTimeout(self, in: timerShard) }
     }
 
+    /// Called before a reply that may contain a token.
+    @usableFromInline
+    final func noteSend() { ThreadState.current.noteSend(in: asked.owningSystem) }
+
     @usableFromInline
     final func noteLateReply() { asked.owningSystem._withUnsafeGuaranteedRef { $0.noteLateReply() } }
 
@@ -169,7 +183,7 @@ class AskPromise: TimerEntry, @unchecked Sendable {
                 ordering: .acquiringAndReleasing
             )
             if done {
-                open?.close(asking: asked)
+                if let keyed { asked.owningSystem._withUnsafeGuaranteedRef { $0.openAsks.close(keyed) } }
                 return before == Phase.awaited
             }
             before = now

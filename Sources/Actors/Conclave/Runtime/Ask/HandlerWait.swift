@@ -145,12 +145,18 @@ extension ActorRef {
         awaitedBy wait: HandlerWait? = nil,
         _ request: (Reply<Value>) -> sending Message
     ) -> NodePointer {
-        guard wait != nil || promise.open?.isAddressed == true else {
-            return makeNode(request(Reply(promise)), for: promise.open)
-        }
+        guard wait != nil || promise.keyed != nil else { return makeNode(request(Reply(promise))) }
         var message: Transferred<Message>?
-        if SendWitness.watch(ask: promise, { message = Transferred(request(Reply(promise))) }) { wait?.noteTokenOut() }
-        return makeNode(message.take().unsafelyUnwrapped.value, for: promise.open, awaitedBy: wait)
+        if wait == nil, promise.keyed?.isAddressed == false {
+            message = Transferred(request(Reply(promise)))
+        } else if SendWitness.watch(request: promise, { message = Transferred(request(Reply(promise))) }) {
+            wait?.noteTokenOut()
+        }
+        let thread = ThreadState.current
+        let outer = thread.pointee.cause
+        thread.pointee.cause = promise.keyed ?? outer
+        defer { thread.pointee.cause = outer }
+        return makeNode(message.take().unsafelyUnwrapped.value, awaitedBy: wait)
     }
 }
 

@@ -8,9 +8,6 @@ final class SendWitness: Sendable {
     /// A new task inherits this value, and so retains the witness.
     private static let inherited = TaskLocal<SendWitness?>(wrappedValue: nil)
 
-    /// Whether a task may have inherited a key's witness. Relaxed: it is set before such a task starts.
-    @usableFromInline static let areKeysInUse = Atomic(false)
-
     /// Set if the code is a keyed actor's.
     let key: MailboxKeeper?
     /// Set if the code makes the request of this ask.
@@ -18,23 +15,45 @@ final class SendWitness: Sendable {
     /// Relaxed: it only matters on the thread that sets it.
     private let hasSeenSend = Atomic(false)
 
-    private init(_ key: MailboxKeeper?, _ ask: AskPromise? = nil) { (self.key, self.ask) = (key, ask) }
+    private init(key: MailboxKeeper?, ask: AskPromise? = nil) {
+        self.key = key
+        self.ask = ask
+    }
 
     @usableFromInline
     func noteSend() {
         hasSeenSend.store(true, ordering: .relaxed)
         key?.loosenAsks()
-        if let ask, let open = ask.open { ask.asked.system.openAsks.loosen(open) }
+        if let ask, let keyed = ask.keyed { ask.asked.system.openAsks.loosen(keyed) }
     }
 
-    /// The task may end before the code that started it, which then could not tell that there was a task.
-    @usableFromInline
-    static func noteSendOfTask() { inherited.get()?.noteSend() }
+    /// Watches a batch of a keyed actor.
+    static func watch(_ key: MailboxKeeper, _ body: () -> Void) {
+        let generation = key.beginWatch()
+        _ = watch(key: key, ask: nil, body)
+        key.endWatch(generation)
+    }
 
-    /// Returns true if `body` may have passed a token on.
-    @usableFromInline @discardableResult
-    static func watch(key: MailboxKeeper? = nil, ask: AskPromise? = nil, _ body: () -> Void) -> Bool {
-        var witness = SendWitness(key, ask)
+    /// Watches the task of an asynchronous handler. Its jobs run in batches, but it may also run on other executors.
+    static func watchTask(_ key: MailboxKeeper, _ body: () async -> Void) async {
+        let generation = key.beginWatch()
+        var witness = SendWitness(key: key)
+        await inherited.withValue(witness, operation: body)
+        if !isKnownUniquelyReferenced(&witness) { witness.noteSend() }
+        key.endWatch(generation)
+    }
+
+    /// Watches the closure that makes a request. Returns true if it may have passed the token on.
+    @usableFromInline
+    static func watch(request ask: AskPromise, _ body: () -> Void) -> Bool {
+        let system = ask.keyed?.isAddressed == true ? ask.asked.owningSystem : nil
+        system?._withUnsafeGuaranteedRef { $0.openAsks.countTaskWatch(1) }
+        defer { system?._withUnsafeGuaranteedRef { $0.openAsks.countTaskWatch(-1) } }
+        return watch(key: nil, ask: ask, body)
+    }
+
+    private static func watch(key: MailboxKeeper?, ask: AskPromise?, _ body: () -> Void) -> Bool {
+        var witness = SendWitness(key: key, ask: ask)
         let thread = ThreadState.current
         let outer = thread.pointee.witness
         thread.pointee.witness = .passUnretained(witness)
@@ -44,26 +63,51 @@ final class SendWitness: Sendable {
         return witness.hasSeenSend.load(ordering: .relaxed)
     }
 
-    /// Watches for tasks that an asynchronous handler starts. Its jobs run inside `watch`, which sees the rest.
-    static func watchTasks(_ key: MailboxKeeper, _ body: () async -> Void) async {
-        var witness = SendWitness(key)
-        await inherited.withValue(witness, operation: body)
-        if !isKnownUniquelyReferenced(&witness) { witness.noteSend() }
-    }
+    /// The witness of the code that started the calling task.
+    @usableFromInline static var ofTask: SendWitness? { inherited.get() }
+}
+
+extension OpenAsks {
+    /// Whether a task must look for an inherited witness before it sends, which costs more than the send.
+    ///
+    /// When watched code ends, it notices the tasks that still exist. A task that has ended before leaves no trace, so
+    /// it must report its own sends. That matters only while code runs that may have the token of an addressed ask.
+    ///
+    /// Acquiring: if the watch is over, the caller sees the asks that it has loosened.
+    @inlinable @inline(__always)
+    var watchesTasks: Bool { counters.pointee.taskWatches.load(ordering: .acquiring) != 0 }
+
+    /// Releasing: see `watchesTasks`.
+    func countTaskWatch(_ difference: Int) { counters.pointee.taskWatches.add(difference, ordering: .releasing) }
 }
 
 extension UnsafeMutablePointer where Pointee == ThreadState {
-    /// Whether a send must leave the fast path.
+    /// Whether a send to `cell` must leave the fast path.
     @inlinable @inline(__always)
-    var isWatched: Bool { pointee.witness != nil || pointee.cause != nil || mayRunTaskOfKey }
+    func isWatched(sendingTo cell: borrowing ActorCell) -> Bool {
+        if pointee.witness != nil || pointee.cause != nil { return true }
+        return isWatchedTask(in: cell.owningSystem) && SendWitness.ofTask != nil
+    }
 
+    /// Called before the running code hands a value to other code of `system`.
     @inlinable @inline(__always)
-    var mayRunTaskOfKey: Bool { pointee.current == nil && SendWitness.areKeysInUse.load(ordering: .relaxed) }
-
-    /// Called before the running code hands a value to other code.
-    @inlinable @inline(__always)
-    func noteSend() {
+    func noteSend(in system: Unmanaged<ActorSystem>) {
         pointee.witness?._withUnsafeGuaranteedRef { $0.noteSend() }
-        if mayRunTaskOfKey { SendWitness.noteSendOfTask() }
+        if isWatchedTask(in: system) { SendWitness.ofTask?.noteSend() }
+    }
+
+    @inlinable @inline(__always)
+    func isWatchedTask(in system: Unmanaged<ActorSystem>) -> Bool {
+        pointee.current == nil && system._withUnsafeGuaranteedRef { $0.openAsks.watchesTasks }
+    }
+
+    /// Called after a handler has returned or thrown.
+    @inlinable @inline(__always)
+    func noteHandlerEnd() { if pointee.witness != nil || pointee.cause != nil { endWatchedHandler() } }
+
+    @usableFromInline @inline(never)
+    func endWatchedHandler() {
+        pointee.cause = nil
+        pointee.witness?._withUnsafeGuaranteedRef { $0.key?.noteHandlerEnd() }
     }
 }

@@ -26,6 +26,7 @@ extension ActorCell {
 
     /// The actor was killed while its handler awaits. Releases the scheduling right.
     func abandonTask() {
+        lane?.keeper?.noteLostCode()
         abandonCode(isSuspended: true)?.cancel()
         publishAbandonment(isAbandoned: true)
         header.schedule(ThreadState.current)
@@ -45,6 +46,7 @@ extension ActorCell {
         incarnation.pointee.isAwaiting = false
         incarnation.pointee.needsAttention = true  // the code may have dropped reply tokens
         relations?.handler = nil
+        lane?.keeper?.noteLostCode()
         if header.pointee.runsOnOwnThread { makeOwnQueue() }  // the lost thread blocks the old one
         switch life.phase {
         case .starting:

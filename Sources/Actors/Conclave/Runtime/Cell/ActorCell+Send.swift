@@ -32,7 +32,7 @@ extension ActorCell {
     func send(_ signal: Signal) {
         let thread = ThreadState.current
         if thread.isDiscarding { return }
-        thread.noteSend()
+        thread.noteSend(in: owningSystem)
         let node = signal.makeNode(thread)
         if !sendAheadIfStarting(node), !addSignal(node, thread) { refuseAfterEnd(node) }
     }

@@ -50,7 +50,7 @@ final class ActorCell: @unchecked Sendable {
     let endsOfMail = Atomic<UInt16>(0)
     /// Not retained, to avoid contention on the system's reference count. Each actor retains its parent, and the root
     /// retains the system.
-    let owningSystem: Unmanaged<ActorSystem>
+    @usableFromInline let owningSystem: Unmanaged<ActorSystem>
     /// Retained; released by `deinit`. Nil for the root of a system.
     @exclusivity(unchecked) private(set) var parentReference: Unmanaged<ActorCell>?
     /// Makes the behaviour on a restart. Nil if the actor will not restart.

@@ -81,13 +81,12 @@ extension AsyncBehavior {
                     } else {
                         try await behavior.pointee.receive(message, Context<Message>(incarnation))
                     }
-                    ThreadState.endAwaitedHandler()
-                    probe.didReceive(header)
+                    probe.didReceiveAwaiting(header)
                 case .endBatch: try await behavior.pointee.batchEnded(Context<Message>(incarnation))
                 case .finish: break loop
                 }
             } catch {
-                probe.didReceive(header, error: error)
+                probe.didReceiveAwaiting(header, error: error)
                 incarnation.noteFailure(error)
             }
         }

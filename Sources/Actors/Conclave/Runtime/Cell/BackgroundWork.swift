@@ -53,7 +53,7 @@ final class MessageWork: @unchecked Sendable {
     deinit { ThreadState.current.release(write as Any) { write = nil } }
 
     fileprivate func start<Value: Sendable>(_ work: @escaping @Sendable () async throws -> Value) {
-        ThreadState.current.noteSend()
+        ThreadState.current.noteSend(in: target.owningSystem)
         place = target.require().work.join(self)
         let baggage = target.packBaggage()
         // A simulation must run all tasks itself. In production, work must not occupy the actors' worker threads.

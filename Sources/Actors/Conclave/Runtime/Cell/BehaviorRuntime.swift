@@ -154,7 +154,7 @@ extension Behavior {
                     try receiveOther(batch.node, behavior, context, probe, counting: &messages)
                 }
             } catch {
-                probe.didReceive(header, error: error)
+                probe.didReceive(header, thread, error: error)
                 incarnation.noteFailure(error)
             }
             // `head` is already up to date. Do not write it here: see `Incarnation`.
@@ -194,8 +194,7 @@ extension Behavior {
         thread.enterCode()
         try behavior.pointee.receive(consume message, context, with: baggage)
         thread.leaveCode()
-        thread.noteHandlerEnd()
-        probe.didReceive(header)
+        probe.didReceive(header, thread)
     }
 
     /// Calls `batchEnded` if messages were received, then makes the actor idle. Returns nil if another node arrived.

@@ -13,7 +13,7 @@ final class HandlerExecutor: TaskExecutor, @unchecked Sendable {
     @exclusivity(unchecked) private var keepsFirstJob: Bool
     private var firstJob: UnownedJob?
     /// `ThreadState.cause` while the handler is suspended.
-    @exclusivity(unchecked) fileprivate var cause: OpenAsk?
+    @exclusivity(unchecked) fileprivate var cause: KeyedAsk?
 
     /// - Parameter keepsFirstJob: the first job is not posted, but waits for `runFirstJob`.
     init(_ header: CellPointer, keepsFirstJob: Bool = false) {
@@ -109,7 +109,7 @@ extension ActorCell {
         // The task retains the actor, because the parent may release the actor first. The task is detached, so that it
         // inherits nothing from a task that has lent this thread.
         relations.handler = Task.detached(executorPreference: executor) {
-            if let key { await SendWitness.watchTasks(key, body) } else { await body() }
+            if let key { await SendWitness.watchTask(key, body) } else { await body() }
             withExtendedLifetime((self, executor)) {}
         }
     }

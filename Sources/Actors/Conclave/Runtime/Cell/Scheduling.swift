@@ -190,8 +190,9 @@ extension RunnableCell {
 
     @inline(never)
     private func runWatched() -> Bool {
+        guard let key = header.pointee.cell.lane?.keeper else { return runUnwatched() }
         var goesOn = false
-        SendWitness.watch(key: header.pointee.cell.lane?.keeper) { goesOn = runUnwatched() }
+        SendWitness.watch(key) { goesOn = runUnwatched() }
         return goesOn
     }
 

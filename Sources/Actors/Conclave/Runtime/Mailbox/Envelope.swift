@@ -8,14 +8,18 @@ struct Envelope {
     /// Set if the message is a request that an asynchronous handler awaits.
     @usableFromInline var wait: HandlerWait?
 
-    /// The ask of a keyed actor that has led to this message, through any number of handlers. At the limit of
-    /// `KeyedActors`, such a message must not wait for the place of that actor.
-    @usableFromInline var cause: OpenAsk?
+    /// The ask whose request this is. An ask with an origin also goes with all messages that it leads to, through any
+    /// number of handlers. At the limit of `KeyedActors`, those must not wait for the place of the actor that asks.
+    @usableFromInline var cause: KeyedAsk?
 
-    @inlinable init(baggage: Baggage? = nil, wait: HandlerWait? = nil, cause: OpenAsk? = nil) {
-        self.baggage = baggage
-        self.wait = wait
-        self.cause = cause
+    init(baggage: Baggage? = nil) { self.baggage = baggage }
+
+    /// For a message from the calling code.
+    @usableFromInline
+    init(to cell: ActorCell, wait: HandlerWait? = nil) {
+        baggage = cell.packBaggage()
+        if let wait, cell.isAsynchronous { self.wait = wait }
+        if let cause = ThreadState.current.pointee.cause, cause.isOpen { self.cause = cause }
     }
 
     @inlinable var isEmpty: Bool { baggage == nil && wait == nil && cause == nil }

@@ -8,40 +8,91 @@ internal import Synchronization
 /// keeper is a `TimerEntry`, so that the parent can sort its children in a `TimerHeap`.
 @usableFromInline
 class MailboxKeeper: TimerEntry, @unchecked Sendable {
-    // SAFETY: `lock` guards `asks`. The actor writes `hasFinishedMail`, and its parent reads it after the actor's end.
+    // SAFETY: `lock` guards the private variables. The actor writes `hasFinishedMail`, and its parent reads it after
+    // the actor's end.
 
     /// Relaxed: the system mail that follows the store makes it visible.
     final let mayStart = Atomic<Bool>(false)
     /// The actor has received all that its parent forwarded before it began to end: see `sendEndOfMail`.
     final var hasFinishedMail = false
 
-    /// The newest ask whose token the actor may have. Relaxed: the parent reads it after a message from the actor.
-    final let lastAsk = Atomic<UInt64>(0)
+    /// The parent has a limit of actors, so other keys may wait for this one's place.
+    final let isUnderLimit: Bool
+    /// Changes when the actor's code is lost, whose watches then no longer count.
+    @exclusivity(unchecked) private final var generation: UInt8 = 0
+    /// How many calls of `SendWitness` watch the actor's code now.
+    @exclusivity(unchecked) private final var watches: UInt16 = 0
+
+    /// When its last handler ended, on the clock of `OpenAsks`. Relaxed: the parent reads it after a message from the
+    /// actor.
+    final let lastTick = Atomic<UInt64>(0)
     private final let lock = SpinLock()
     @exclusivity(unchecked) private final var asks = AddressedAsks()
     /// Retained, because a task that the actor has started may outlive it.
     private final let system: ActorSystem
 
-    init(in system: ActorSystem) { self.system = system }
+    init(in system: ActorSystem, isUnderLimit: Bool) {
+        self.system = system
+        self.isUnderLimit = isUnderLimit
+    }
 
     /// The keeper of the actor whose code runs on this thread.
     static var current: MailboxKeeper? { ThreadState.current.pointee.current?.pointee.cell.lane?.keeper }
 
-    /// Whether an ask is open whose token only this actor can have.
-    final var isAsked: Bool { lock.withLock { asks.trim() } }
+    // MARK: Reply tokens
 
-    @usableFromInline final func add(_ ask: OpenAsk) { lock.withLock { asks.add(ask) } }
+    /// Whether an ask is open whose token only this actor can have.
+    final var isAsked: Bool {
+        update {
+            asks.trim()
+            return !asks.isEmpty
+        }
+    }
+
+    @usableFromInline final func add(_ ask: KeyedAsk) { update { asks.add(ask) } }
 
     /// Takes over the asks of an actor whose messages go to this one.
     final func addAsks(of ended: MailboxKeeper) { for ask in ended.lock.withLock({ ended.asks.all }) { add(ask) } }
 
-    final func loosenAsks() { lock.withLock { asks.loosen(in: system.openAsks) } }
+    final func loosenAsks() { update { asks.loosen(in: system.openAsks) } }
 
     final func noteHandlerEnd() {
-        lastAsk.store(system.openAsks.newest, ordering: .relaxed)
+        lastTick.store(system.openAsks.tick(), ordering: .relaxed)
         // Frees an answered ask while it is in this processor's cache.
-        lock.withLock { _ = asks.trim() }
+        update { asks.trim() }
     }
+
+    /// Returns the argument for `endWatch`.
+    final func beginWatch() -> UInt8 {
+        update {
+            watches += 1
+            return generation
+        }
+    }
+
+    final func endWatch(_ begun: UInt8) { update { if begun == generation, watches > 0 { watches -= 1 } } }
+
+    /// The actor's code has trapped or was abandoned. It may never return, so the tasks that it started stay unknown.
+    final func noteLostCode() {
+        update {
+            asks.loosen(in: system.openAsks)
+            generation &+= 1
+            watches = 0
+        }
+    }
+
+    /// Runs `change` under the lock. The actor counts for `OpenAsks.watchesTasks` while it runs and is asked.
+    private final func update<Result: Sendable>(_ change: () -> Result) -> Result {
+        lock.withLock {
+            let before = watches > 0 && !asks.isEmpty
+            let result = change()
+            let after = watches > 0 && !asks.isEmpty
+            if after != before { system.openAsks.countTaskWatch(after ? 1 : -1) }
+            return result
+        }
+    }
+
+    // MARK: Start and end
 
     /// The actor's name. Called on any thread.
     var name: String { fatalError("MailboxKeeper.name is abstract") }

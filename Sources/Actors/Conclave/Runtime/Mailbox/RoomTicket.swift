@@ -15,11 +15,10 @@ final class RoomTicket: Sendable {
 /// A message that a supervisor passes on to a child.
 @usableFromInline
 protocol ForwardedMessage {
-    /// Adds the ticket of `sendWhenRoom`, or marks the message as a request. The supervisor puts `wait` into the
-    /// envelope for the child.
+    /// Adds the ticket of `sendWhenRoom`, or a `wait`, which the supervisor puts into the envelope for the child.
     ///
     /// - Parameter message: an initialised value of this type, which only the caller uses.
-    static func attach(ticket: RoomTicket?, ask: OpenAsk?, wait: HandlerWait?, to message: UnsafeMutableRawPointer)
+    static func attach(ticket: RoomTicket?, wait: HandlerWait?, to message: UnsafeMutableRawPointer)
 }
 
 extension ActorCell {
@@ -38,7 +37,7 @@ extension ActorCell {
     func attachRoomTicket(to message: NodePointer) -> AsyncStream<Never>? {
         guard let kind = forwardedKind else { return nil }
         let (wait, end) = AsyncStream<Never>.makeStream()
-        kind.attach(ticket: RoomTicket(end), ask: nil, wait: nil, to: message.payload)
+        kind.attach(ticket: RoomTicket(end), wait: nil, to: message.payload)
         var caller = ThreadState.current.pointee.current?.pointee.cell
         while let cell = caller {
             if cell === self { return nil }

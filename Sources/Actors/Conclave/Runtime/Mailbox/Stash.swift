@@ -14,7 +14,7 @@ extension Context {
         call { cell in
             let message = message.take().unsafelyUnwrapped
             let thread = ThreadState.current
-            let envelope = Envelope(baggage: cell.packBaggage(), cause: thread.pointee.cause)
+            let envelope = Envelope(to: cell)
             let node =
                 cell.header.pointee.isInstrumented || !envelope.isEmpty
                 ? ActorRef<Message>.makeNode(message, thread, mark: BatchProbe.noMark, envelope)

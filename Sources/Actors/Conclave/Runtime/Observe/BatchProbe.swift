@@ -27,9 +27,17 @@ struct BatchProbe: Sendable {
         if isOn { header.pointee.cell.reportHandlerBegin(mark: mark) }
     }
 
+    /// Called after each handler has returned or thrown.
     @inlinable @inline(__always)
-    func didReceive(_ header: CellPointer, error: (any Error)? = nil) {
+    func didReceive(_ header: CellPointer, _ thread: ThreadPointer, error: (any Error)? = nil) {
+        thread.noteHandlerEnd()
         if isOn { header.pointee.cell.reportHandlerEnd(error) }
+    }
+
+    /// Never inlined: the task may resume on another thread, and the compiler must not reuse the old thread's state.
+    @usableFromInline @inline(never)
+    func didReceiveAwaiting(_ header: CellPointer, error: (any Error)? = nil) {
+        didReceive(header, ThreadState.current, error: error)
     }
 
     /// Runs a synchronous handler. If it throws, the caller reports that.
@@ -40,8 +48,7 @@ struct BatchProbe: Sendable {
         thread.enterCode()
         try handler()
         thread.leaveCode()
-        thread.noteHandlerEnd()
-        didReceive(header)
+        didReceive(header, thread)
     }
 }
 

@@ -28,7 +28,7 @@ struct ThreadState: ~Copyable {
     /// `SizeClass.count` lists of free mailbox nodes.
     @usableFromInline let freeLists: UnsafeMutablePointer<FreeList>
     /// The `Envelope.cause` of the message that is being handled.
-    @usableFromInline var cause: OpenAsk?
+    @usableFromInline var cause: KeyedAsk?
     /// Not retained: `SendWitness.watch` owns it.
     @usableFromInline var witness: Unmanaged<SendWitness>?
     @usableFromInline var worker: WorkerPointer?

@@ -18,7 +18,6 @@ extension UnsafeMutablePointer where Pointee == Incarnation {
         let isRefusal = (error as? StashFull)?.isFrom(pointee.cell) == true
         let decision = isRefusal ? .resume : decide(on: error)
         ThreadState.current.leaveCode()
-        ThreadState.current.noteHandlerEnd()
         call { cell in
             resumeIdleTimer()
             if isRefusal {
