@@ -34,7 +34,7 @@ public struct ActorRef<Message>: Sendable {
     func makeNode(_ message: consuming sending Message, awaitedBy wait: HandlerWait? = nil) -> NodePointer {
         if cell.header.pointee.isMapped { return makeMappedNode(message, wait) }
         let thread = ThreadState.current
-        if thread.pointee.isExplored { cell.willSend(message) }
+        if thread.pointee.simulation.isExplored { cell.willSend(message) }
         let isPlain = !cell.header.pointee.isInstrumented && wait == nil && !thread.isWatched(sendingTo: cell)
         return isPlain ? Self.makeNode(message, thread) : makeWatchedNode(message, wait)
     }

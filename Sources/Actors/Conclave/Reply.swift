@@ -17,7 +17,7 @@ public struct Reply<Value>: Sendable {
             return token.promise.noteLateReply()
         }
         if !_isPOD(Value.self) { token.promise.noteSend() }
-        if ThreadState.current.pointee.isExplored { token.promise.willReply(value) }
+        if ThreadState.current.pointee.simulation.isExplored { token.promise.willReply(value) }
         let node = NodePool.store(value)
         if token.promise.succeed(node) { return }
         _ = NodePool.take(Value.self, node)
@@ -65,7 +65,7 @@ final class ReplyToken: Sendable {
     deinit {
         guard promise.isPending else { return }
         let thread = ThreadState.current
-        if let failure = thread.pointee.askFailure {
+        if let failure = thread.pointee.cleanUp.askFailure {
             thread.fail(promise, failure)
         } else if let current = thread.pointee.current {
             if current.call({ $0.noteDropped(promise) }) == nil { thread.fail(promise, .stopped(.killed)) }

@@ -220,7 +220,7 @@ private func keepBusy(_ actor: ActorRef<Puppet.Message>, _ work: @escaping @Send
     private struct ThreadTraits: Equatable {
         let isWorker = ThreadState.current.pointee.worker != nil
         let isCutOff = ThreadState.current.isCutOff
-        let freeNodes = (0..<SizeClass.count).map { ThreadState.current.pointee.freeLists[$0].count }
+        let freeNodes = (0..<SizeClass.count).map { ThreadState.current.pointee.memory.freeLists[$0].count }
         let name = try? String(contentsOfFile: "/proc/thread-self/comm", encoding: .utf8)
         let alternateStackBytes: Int
         let blockedSignals: [Int32]

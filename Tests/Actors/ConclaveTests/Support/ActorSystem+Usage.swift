@@ -9,7 +9,7 @@ extension ActorSystem {
     static var nodesInUse: Int {
         NodePool.trimming.withLock { _ in
             var count = NodePool.depots.reduce(NodePool.unpooled.sum) { $0 + $1.lentCount }
-            ThreadState.forEach { for size in 0..<SizeClass.count { count -= $0.pointee.freeLists[size].count } }
+            ThreadState.forEach { for size in 0..<SizeClass.count { count -= $0.pointee.memory.freeLists[size].count } }
             return count
         }
     }

@@ -108,14 +108,14 @@ extension Agent {
     @inlinable
     func submit(_ action: consuming AgentAction<State>) {
         if ref == nil { return refuse() }
-        if ThreadState.current.pointee.heldSends != nil { return hold(action) }
+        if ThreadState.current.pointee.sends.held != nil { return hold(action) }
         ref.unsafelyUnwrapped.send(action)
     }
 
     /// Sends `action` when the running action has succeeded.
     @usableFromInline
     func hold(_ action: AgentAction<State>) {
-        ThreadState.current.pointee.heldSends?.takeUnretainedValue().hold { [ref] in ref?.send(action) }
+        ThreadState.current.pointee.sends.held?.takeUnretainedValue().hold { [ref] in ref?.send(action) }
     }
 
     @usableFromInline

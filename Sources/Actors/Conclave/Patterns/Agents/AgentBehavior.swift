@@ -90,10 +90,10 @@ struct AgentBehavior<State: Sendable>: Behavior {
     @inlinable
     mutating func run(_ action: (inout State) -> Void) {
         let thread = ThreadState.current
-        let before = thread.pointee.heldSends
-        thread.pointee.heldSends = .passUnretained(nested)
+        let before = thread.pointee.sends.held
+        thread.pointee.sends.held = .passUnretained(nested)
         action(&state)
-        thread.pointee.heldSends = before
+        thread.pointee.sends.held = before
         if !nested.isEmpty { nested.release() }
     }
 

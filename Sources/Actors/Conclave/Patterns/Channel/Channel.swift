@@ -116,7 +116,7 @@ extension Channel {
     @inlinable @inline(never)
     func sendAtOnce(_ value: Element) throws(ChannelError) -> Bool {
         let thread = ThreadState.current
-        if thread.pointee.isExplored { willSendToChannel(value) }
+        if thread.pointee.simulation.isExplored { willSendToChannel(value) }
         if thread.isDiscarding { throw .closed }
         lock.lockPatiently()
         let action = offer(value)

@@ -33,7 +33,7 @@ extension AwaitedAsk {
     func maySpin(at now: UInt64) -> Bool {
         let thread = ThreadState.current
         // The task has lent its thread for the time of a batch, and must now be suspended.
-        if thread.pointee.loanSeries.isOver { return false }
+        if thread.pointee.loans.series.isOver { return false }
         // Relaxed: hints. A sleeping worker takes longer to wake up than the limit.
         guard thread.pointee.worker == nil, asked.isPlain.load(ordering: .relaxed),
             asked.owningSystem._withUnsafeGuaranteedRef({ $0.hasAwakeWorker }), ActorSystem.processorCount > 1

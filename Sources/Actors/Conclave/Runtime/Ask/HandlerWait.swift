@@ -153,9 +153,9 @@ extension ActorRef {
             wait?.noteTokenOut()
         }
         let thread = ThreadState.current
-        let outer = thread.pointee.cause
-        thread.pointee.cause = promise.keyed ?? outer
-        defer { thread.pointee.cause = outer }
+        let outer = thread.pointee.replies.cause
+        thread.pointee.replies.cause = promise.keyed ?? outer
+        defer { thread.pointee.replies.cause = outer }
         return makeNode(message.take().unsafelyUnwrapped.value, awaitedBy: wait)
     }
 }

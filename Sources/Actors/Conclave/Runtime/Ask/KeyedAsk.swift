@@ -17,7 +17,7 @@ final class KeyedAsk: TimerEntry, @unchecked Sendable {
         static var ofCaller: Origin? {
             let thread = ThreadState.current
             let own = thread.incarnationInCode?.call { $0.origin } ?? nil
-            let inherited = thread.pointee.cause?.origin
+            let inherited = thread.pointee.replies.cause?.origin
             return inherited?.isStopping == true && own?.isStopping != true ? inherited : own ?? inherited
         }
     }
@@ -107,8 +107,8 @@ extension ThreadState {
     @usableFromInline
     static func takeAddressedAsk() -> KeyedAsk? {
         let thread = current
-        guard let ask = thread.pointee.cause else { return nil }
-        if ask.origin == nil { thread.pointee.cause = nil }
+        guard let ask = thread.pointee.replies.cause else { return nil }
+        if ask.origin == nil { thread.pointee.replies.cause = nil }
         return ask.isAddressed ? ask : nil
     }
 }

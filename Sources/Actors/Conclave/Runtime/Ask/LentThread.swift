@@ -44,6 +44,16 @@ struct LoanSeries {
     }
 }
 
+/// How long tasks have lent one thread to the actors that they ask.
+struct ThreadLoans {
+    /// How many more times the current task may lend the thread. 0 outside tasks on workers.
+    var left = 0
+    /// The first clock reading since the current task began lending the thread, or 0.
+    var since: UInt64 = 0
+    /// Recent loans by tasks on Swift's global executor.
+    var series = LoanSeries.none
+}
+
 extension ActorSystem {
     /// Whether an actor with these options may run on the thread of a task.
     func lendsTaskThreads(to options: SpawnOptions) -> Bool {
@@ -59,7 +69,7 @@ extension ThreadState {
     ///
     /// Never inlined: the task may resume on another thread, and the compiler must not reuse this thread's state.
     @inline(never)
-    static func endLoanSeries() { current.pointee.loanSeries = .none }
+    static func endLoanSeries() { current.pointee.loans.series = .none }
 }
 
 extension UnsafeMutablePointer where Pointee == ThreadState {
@@ -67,13 +77,13 @@ extension UnsafeMutablePointer where Pointee == ThreadState {
     ///
     /// - Parameter left: the remaining loans, including this one.
     fileprivate func noteLending(_ left: Int) {
-        pointee.lendingsLeft = left - 1
+        pointee.loans.left = left - 1
         let lent = ThreadState.lendings - left + 1
         // Reads the clock after 2, 4, 8, … loans, as a batch does.
         guard lent > 1, lent & (lent - 1) == 0 else { return }
         let now = MonotonicClock.now
-        if pointee.lentSince == 0 { pointee.lentSince = now }
-        if now &- pointee.lentSince > BatchLimit.nanoseconds { pointee.lendingsLeft = 0 }
+        if pointee.loans.since == 0 { pointee.loans.since = now }
+        if now &- pointee.loans.since > BatchLimit.nanoseconds { pointee.loans.left = 0 }
     }
 }
 
@@ -87,7 +97,7 @@ extension ActorCell {
         guard borrowsTaskThreads.load(ordering: .relaxed), isPlain.load(ordering: .relaxed) else { return false }
         let thread = ThreadState.current
         guard let worker = thread.pointee.worker else { return canBorrowTaskThread(thread) }
-        return thread.pointee.lendingsLeft > 0
+        return thread.pointee.loans.left > 0
             && worker.pointee.schedulerID == header.pointee.workersID.load(ordering: .relaxed)
             && worker.pointee.nextSlot.load(ordering: .relaxed) == 0
     }
@@ -105,8 +115,8 @@ extension ActorCell {
             return
         }
         guard let worker = thread.pointee.worker else { return runOnTaskThread(thread) }
-        let left = thread.pointee.lendingsLeft
-        thread.pointee.lendingsLeft = 0
+        let left = thread.pointee.loans.left
+        thread.pointee.loans.left = 0
         // Not the next-slot: the task may keep this worker, and no other worker takes from there.
         if RunnableCell(header).runMessage(thread) { worker.queue(bits: UInt(bitPattern: header)) }
         thread.enterJob()
@@ -122,7 +132,7 @@ extension ActorCell {
     /// executor, which may serve sockets or a user interface. False at background priority, because urgent messages
     /// would wait for a handler that gets little processor time.
     private func canBorrowTaskThread(_ thread: ThreadPointer) -> Bool {
-        TaskThreads.limit > 0 && !thread.pointee.loanSeries.isOver
+        TaskThreads.limit > 0 && !thread.pointee.loans.series.isOver
             && conclave_is_on_global_executor() != 0 && Task.currentPriority > .background
     }
 
@@ -134,7 +144,7 @@ extension ActorCell {
         if RunnableCell(header).runMessage(thread) { header.schedule(thread) }
         thread.pointee.loanStart.store(0, ordering: .relaxed)
         let end = MonotonicClock.now
-        thread.pointee.loanSeries = thread.pointee.loanSeries.adding(from: start, to: end)
+        thread.pointee.loans.series = thread.pointee.loans.series.adding(from: start, to: end)
         TaskThreads.giveBack()
     }
 }
@@ -146,16 +156,16 @@ extension RunnableCell {
     /// - Returns: true if the caller keeps the scheduling right and must reschedule the actor.
     fileprivate func runMessage(_ thread: ThreadPointer) -> Bool {
         thread.pointee.current = incarnation
-        thread.pointee.messagesToFirstCheck = 1
-        thread.pointee.yieldsAtCheck = true
+        thread.pointee.batch.messagesToFirstCheck = 1
+        thread.pointee.batch.yieldsAtCheck = true
         thread.enter(incarnation)
         // The watchdog checks workers anyway.
         if thread.pointee.worker == nil {
             header.pointee.cell.owningSystem._withUnsafeGuaranteedRef { $0.scheduler.watchLoan() }
         }
         let end = header.pointee.runtime.runBatch(self)
-        thread.pointee.yieldsAtCheck = false
-        thread.pointee.messagesToFirstCheck = BatchLimit.firstClockCheck
+        thread.pointee.batch.yieldsAtCheck = false
+        thread.pointee.batch.messagesToFirstCheck = BatchLimit.firstClockCheck
         thread.pointee.current = nil
         if end == .idle { return false }
         thread.leave()

@@ -55,10 +55,10 @@ final class SendWitness: Sendable {
     private static func watch(key: MailboxKeeper?, ask: AskPromise?, _ body: () -> Void) -> Bool {
         var witness = SendWitness(key: key, ask: ask)
         let thread = ThreadState.current
-        let outer = thread.pointee.witness
-        thread.pointee.witness = .passUnretained(witness)
+        let outer = thread.pointee.replies.witness
+        thread.pointee.replies.witness = .passUnretained(witness)
         inherited.withValue(witness, operation: body)
-        thread.pointee.witness = outer
+        thread.pointee.replies.witness = outer
         if !isKnownUniquelyReferenced(&witness) { witness.noteSend() }
         return witness.hasSeenSend.load(ordering: .relaxed)
     }
@@ -81,18 +81,27 @@ extension OpenAsks {
     func countTaskWatch(_ difference: Int) { counters.pointee.taskWatches.add(difference, ordering: .releasing) }
 }
 
+/// What follows the sends of the code on one thread.
+@usableFromInline
+struct ReplyWatch {
+    /// The `Envelope.cause` of the message that is being handled or made.
+    @usableFromInline var cause: KeyedAsk?
+    /// Not retained: `SendWitness.watch` owns it.
+    @usableFromInline var witness: Unmanaged<SendWitness>?
+}
+
 extension UnsafeMutablePointer where Pointee == ThreadState {
     /// Whether a send to `cell` must leave the fast path.
     @inlinable @inline(__always)
     func isWatched(sendingTo cell: borrowing ActorCell) -> Bool {
-        if pointee.witness != nil || pointee.cause != nil { return true }
+        if pointee.replies.witness != nil || pointee.replies.cause != nil { return true }
         return isWatchedTask(in: cell.owningSystem) && SendWitness.ofTask != nil
     }
 
     /// Called before the running code hands a value to other code of `system`.
     @inlinable @inline(__always)
     func noteSend(in system: Unmanaged<ActorSystem>) {
-        pointee.witness?._withUnsafeGuaranteedRef { $0.noteSend() }
+        pointee.replies.witness?._withUnsafeGuaranteedRef { $0.noteSend() }
         if isWatchedTask(in: system) { SendWitness.ofTask?.noteSend() }
     }
 
@@ -103,11 +112,11 @@ extension UnsafeMutablePointer where Pointee == ThreadState {
 
     /// Called after a handler has returned or thrown.
     @inlinable @inline(__always)
-    func noteHandlerEnd() { if pointee.witness != nil || pointee.cause != nil { endWatchedHandler() } }
+    func noteHandlerEnd() { if pointee.replies.witness != nil || pointee.replies.cause != nil { endWatchedHandler() } }
 
     @usableFromInline @inline(never)
     func endWatchedHandler() {
-        pointee.cause = nil
-        pointee.witness?._withUnsafeGuaranteedRef { $0.key?.noteHandlerEnd() }
+        pointee.replies.cause = nil
+        pointee.replies.witness?._withUnsafeGuaranteedRef { $0.key?.noteHandlerEnd() }
     }
 }

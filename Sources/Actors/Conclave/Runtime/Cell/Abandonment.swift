@@ -110,7 +110,7 @@ final class AbandonedCode: @unchecked Sendable {
         }
         if wasTaken { return }
         cell.system.scheduler.schedule(mayBlock: cell.header.pointee.runsOnOwnThread) {
-            ThreadState.current.pointee.lendingsLeft = 0
+            ThreadState.current.pointee.loans.left = 0
             self.proceed()
             ThreadState.current.restoreDelivery()
         }

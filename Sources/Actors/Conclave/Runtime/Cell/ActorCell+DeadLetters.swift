@@ -50,7 +50,7 @@ extension ActorCell {
         // letter. A message sent by an event subscriber goes into the mailbox, because this thread cannot publish a
         // dead letter while it is publishing another event.
         hasEnded.load(ordering: .acquiring) && tail.load(ordering: .relaxed) != CellHeader.idle
-            && !thread.pointee.isPublishing
+            && !thread.pointee.sends.isPublishing
     }
 
     /// Turns everything in the mailbox into dead letters and leaves it idle. The caller has the scheduling right.

@@ -39,7 +39,7 @@ extension ActorCell {
 
     /// Notifies the simulation, if any, when mail comes from a thread that is not simulated.
     func noteSender(_ thread: ThreadPointer) {
-        if thread.pointee.yieldsAtCheck { return thread.pointee.simulatedSends &+= 1 }
+        if thread.pointee.batch.yieldsAtCheck { return thread.pointee.simulation.sendCount &+= 1 }
         owningSystem._withUnsafeGuaranteedRef { $0.onOutsider?() }
     }
 

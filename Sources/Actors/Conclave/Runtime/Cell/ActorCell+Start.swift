@@ -12,16 +12,16 @@ extension ActorCell {
         let thread = ThreadState.current
         let running = thread.pointee.running.load(ordering: .relaxed)
         let incarnation = incarnation
-        var frame = StartFrame(incarnation: incarnation, outer: thread.pointee.starting, running: running)
+        var frame = StartFrame(incarnation: incarnation, outer: thread.pointee.spawns.innermost, running: running)
         // If an agent's action is spawning this actor, the actor's sends must not be held with the agent's.
-        let held = thread.pointee.heldSends
-        thread.pointee.heldSends = nil
-        defer { thread.pointee.heldSends = held }
+        let held = thread.pointee.sends.held
+        thread.pointee.sends.held = nil
+        defer { thread.pointee.sends.held = held }
         do {
             try withUnsafeMutablePointer(to: &frame) { frame in
-                thread.pointee.starting = frame
-                defer { thread.pointee.starting = frame.pointee.outer }
-                thread.pointee.firstStart = make
+                thread.pointee.spawns.innermost = frame
+                defer { thread.pointee.spawns.innermost = frame.pointee.outer }
+                thread.pointee.spawns.firstStart = make
                 try start()
                 if let timeout = relations?.startLimit?.missed, !incarnation.pointee.isAwaiting { throw timeout }
             }
@@ -58,7 +58,7 @@ extension ActorCell {
     private func attendInPassing() -> Bool {
         let thread = ThreadState.current
         let running = thread.pointee.running.load(ordering: .relaxed)
-        var frame = StartFrame(incarnation: incarnation, outer: thread.pointee.starting, running: running)
+        var frame = StartFrame(incarnation: incarnation, outer: thread.pointee.spawns.innermost, running: running)
         defer {
             frame.end(thread)
             // `attend` overwrote `running`, so a check for overdue code may have missed the spawning actor.
@@ -69,8 +69,8 @@ extension ActorCell {
             }
         }
         return withUnsafeMutablePointer(to: &frame) { frame in
-            thread.pointee.starting = frame
-            defer { thread.pointee.starting = frame.pointee.outer }
+            thread.pointee.spawns.innermost = frame
+            defer { thread.pointee.spawns.innermost = frame.pointee.outer }
             return incarnation.attend()
         }
     }

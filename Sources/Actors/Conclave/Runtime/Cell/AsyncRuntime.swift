@@ -144,14 +144,14 @@ extension AsyncBehavior {
     static func isBatchOver(_ received: Int, _ nextClockCheck: inout Int, _ thread: ThreadPointer) -> Bool {
         if received >= BatchLimit.untimedMessages { return true }
         // A simulation's batches do not depend on time.
-        if thread.pointee.yieldsAtCheck { return false }
-        if thread.pointee.jobStart == 0 {
-            thread.pointee.jobStart = MonotonicClock.now
+        if thread.pointee.batch.yieldsAtCheck { return false }
+        if thread.pointee.batch.jobStart == 0 {
+            thread.pointee.batch.jobStart = MonotonicClock.now
             return false
         }
         // `received` can exceed `nextClockCheck`, because the check is skipped after a suspension.
         guard received >= nextClockCheck else { return false }
-        let (start, now) = (thread.pointee.jobStart, MonotonicClock.now)
+        let (start, now) = (thread.pointee.batch.jobStart, MonotonicClock.now)
         if now &- start > BatchLimit.nanoseconds || thread.mustYield(since: start, at: now) { return true }
         nextClockCheck = received + BatchLimit.messagesToNextClockCheck(after: received)
         return false

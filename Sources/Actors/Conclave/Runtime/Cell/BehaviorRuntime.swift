@@ -70,7 +70,7 @@ struct Batch {
     init(_ incarnation: IncarnationPointer, _ header: CellPointer, _ thread: ThreadPointer) {
         node = header.pointee.head.unsafelyUnwrapped
         isFlushed = !incarnation.pointee.owesBatchEnd
-        nextClockCheck = thread.pointee.messagesToFirstCheck
+        nextClockCheck = thread.pointee.batch.messagesToFirstCheck
         if header.pointee.isSlow { (nextClockCheck, start) = header.timeFromFirstMessage(thread) }
     }
 
@@ -372,9 +372,9 @@ extension UnsafeMutablePointer where Pointee == Incarnation {
     @inlinable
     func makeBehavior<Made: ActorBehavior>() throws -> Made {
         let thread = ThreadState.current
-        guard let first = thread.pointee.firstStart else { return try factory(of: Made.self).make() }
+        guard let first = thread.pointee.spawns.firstStart else { return try factory(of: Made.self).make() }
         // Cleared before it is used, because making the behaviour may spawn actors.
-        thread.pointee.firstStart = nil
+        thread.pointee.spawns.firstStart = nil
         return try first.assumingMemoryBound(to: FirstStart<Made>.self).pointee.make()
     }
 

@@ -12,7 +12,7 @@ final class HandlerExecutor: TaskExecutor, @unchecked Sendable {
     private let isAbandoned = Atomic(false)
     @exclusivity(unchecked) private var keepsFirstJob: Bool
     private var firstJob: UnownedJob?
-    /// `ThreadState.cause` while the handler is suspended.
+    /// `ReplyWatch.cause` while the handler is suspended.
     @exclusivity(unchecked) fileprivate var cause: KeyedAsk?
 
     /// - Parameter keepsFirstJob: the first job is not posted, but waits for `runFirstJob`.
@@ -66,15 +66,15 @@ struct HandlerJob {
         let thread = ThreadState.current
         thread.withAskFailure(nil) {
             thread.pointee.current = incarnation
-            thread.pointee.jobStart = 0
+            thread.pointee.batch.jobStart = 0
             incarnation.enterHook(thread)
             thread.enterCode()
             // This may be the hook of an actor that another handler is spawning.
-            let outer = thread.pointee.cause
-            thread.pointee.cause = executor.cause
+            let outer = thread.pointee.replies.cause
+            thread.pointee.replies.cause = executor.cause
             job.runSynchronously(on: executor.asUnownedTaskExecutor())
-            executor.cause = thread.pointee.cause
-            thread.pointee.cause = outer
+            executor.cause = thread.pointee.replies.cause
+            thread.pointee.replies.cause = outer
             thread.leaveCode()
             thread.leave()
             thread.pointee.current = nil

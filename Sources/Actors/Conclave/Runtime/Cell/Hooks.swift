@@ -101,12 +101,12 @@ extension UnsafeMutablePointer where Pointee == Incarnation {
         }
         if begun == nil { return false }
         // The spawner may be a task that can lend this thread. The hook's task must not use that permission.
-        let lendings = thread.pointee.lendingsLeft
-        thread.pointee.lendingsLeft = 0
+        let lendings = thread.pointee.loans.left
+        thread.pointee.loans.left = 0
         let current = thread.replaceCurrent(with: self)
         executor.runFirstJob()
         thread.pointee.current = current
-        thread.pointee.lendingsLeft = lendings
+        thread.pointee.loans.left = lendings
         guard pointee.isAwaiting else { return false }
         // From now on, the hook is treated like a handler.
         pointee.hasBehavior = true

@@ -66,7 +66,7 @@ extension UnsafeMutablePointer where Pointee == Incarnation {
 
     /// Marks the start of a hook. If another actor is spawning this one, a trap in the hook fails both.
     func enterHook(_ thread: ThreadPointer) {
-        if let frame = thread.pointee.starting, frame.pointee.incarnation == self {
+        if let frame = thread.pointee.spawns.innermost, frame.pointee.incarnation == self {
             thread.pointee.running.store(frame.pointee.running, ordering: .relaxed)
         } else {
             thread.enter(self)

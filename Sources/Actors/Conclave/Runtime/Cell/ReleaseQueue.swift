@@ -14,7 +14,30 @@ struct ReleaseQueue {
     fileprivate var items: [(item: Item, askFailure: AskError?)] = []
 }
 
+/// What applies while one thread destroys messages and reply tokens.
+struct CleanUp {
+    /// The error of an unanswered ask whose token is destroyed now. Nil outside the runtime's own clean-up.
+    var askFailure: AskError?
+    /// Stored separately, because the thread sanitizer counts a change to an array as a write to the whole
+    /// `ThreadState`, which other threads read. SAFETY: only the owning thread uses it, until it calls `free`.
+    fileprivate let releases = UnsafeMutablePointer<ReleaseQueue>.allocate(capacity: 1)
+
+    init() { releases.initialize(to: ReleaseQueue()) }
+
+    /// Called when the thread ends.
+    func free() { releases.deinitialize(count: 1).deallocate() }
+}
+
 extension UnsafeMutablePointer where Pointee == ThreadState {
+    /// Asks whose tokens are destroyed during `body` fail with `error`. If `error` is nil, the rules in `Reply` apply.
+    @inline(__always)
+    func withAskFailure<Result>(_ error: AskError?, _ body: () -> Result) -> Result {
+        let before = pointee.cleanUp.askFailure
+        pointee.cleanUp.askFailure = error
+        defer { pointee.cleanUp.askFailure = before }
+        return body()
+    }
+
     /// Calls `clear` to release `owned`. If this thread is already releasing something, `owned` is released after that.
     ///
     /// - Parameters:
@@ -26,7 +49,7 @@ extension UnsafeMutablePointer where Pointee == ThreadState {
             clear()
             endReleasing()
         } else {
-            pointee.releases.pointee.items.append((.owned(owned()), pointee.askFailure))
+            pointee.cleanUp.releases.pointee.items.append((.owned(owned()), pointee.cleanUp.askFailure))
             clear()
         }
     }
@@ -37,24 +60,24 @@ extension UnsafeMutablePointer where Pointee == ThreadState {
             ask.fail(error)
             endReleasing()
         } else {
-            pointee.releases.pointee.items.append((.ask(ask, error), pointee.askFailure))
+            pointee.cleanUp.releases.pointee.items.append((.ask(ask, error), pointee.cleanUp.askFailure))
         }
     }
 
-    private func beginReleasing() -> Bool { !exchange(&pointee.releases.pointee.isReleasing, with: true) }
+    private func beginReleasing() -> Bool { !exchange(&pointee.cleanUp.releases.pointee.isReleasing, with: true) }
 
     private func endReleasing() {
-        if !pointee.releases.pointee.items.isEmpty { releaseRest() }
-        pointee.releases.pointee.isReleasing = false
+        if !pointee.cleanUp.releases.pointee.items.isEmpty { releaseRest() }
+        pointee.cleanUp.releases.pointee.isReleasing = false
     }
 
     @inline(never)
     private func releaseRest() {
-        let askFailure = pointee.askFailure
-        defer { pointee.askFailure = askFailure }
-        while let next = pointee.releases.pointee.items.popLast() {
+        let askFailure = pointee.cleanUp.askFailure
+        defer { pointee.cleanUp.askFailure = askFailure }
+        while let next = pointee.cleanUp.releases.pointee.items.popLast() {
             withExtendedLifetime(next) {
-                pointee.askFailure = next.askFailure
+                pointee.cleanUp.askFailure = next.askFailure
                 if case .ask(let ask, let error) = next.item { ask.fail(error) }
             }
         }

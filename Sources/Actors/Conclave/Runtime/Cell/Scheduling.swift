@@ -166,7 +166,8 @@ extension UnsafeMutablePointer where Pointee == CellHeader {
     @usableFromInline @inline(never)
     func timeFromFirstMessage(_ thread: ThreadPointer) -> (firstCheck: Int, start: UInt64) {
         // The length of a simulated batch must not depend on the real clock.
-        return thread.pointee.yieldsAtCheck ? (thread.pointee.messagesToFirstCheck, 0) : (1, MonotonicClock.now)
+        return thread.pointee.batch.yieldsAtCheck
+            ? (thread.pointee.batch.messagesToFirstCheck, 0) : (1, MonotonicClock.now)
     }
 }
 

@@ -19,7 +19,7 @@ struct Envelope {
     init(to cell: ActorCell, wait: HandlerWait? = nil) {
         baggage = cell.packBaggage()
         if let wait, cell.isAsynchronous { self.wait = wait }
-        if let cause = ThreadState.current.pointee.cause, cause.isOpen { self.cause = cause }
+        if let cause = ThreadState.current.pointee.replies.cause, cause.isOpen { self.cause = cause }
     }
 
     @inlinable var isEmpty: Bool { baggage == nil && wait == nil && cause == nil }
@@ -39,7 +39,7 @@ extension UnsafeMutablePointer where Pointee == NodeHeader {
     func openEnvelope() -> Baggage? {
         let envelope = exchange(&envelope.pointee, with: Envelope())
         envelope.wait?.noteTokenOut()
-        ThreadState.current.pointee.cause = envelope.cause
+        ThreadState.current.pointee.replies.cause = envelope.cause
         return envelope.baggage
     }
 }

@@ -44,8 +44,10 @@ enum MemoryReturn {
     /// Counts in groups, which keeps an atomic operation out of most actors' ends.
     @inline(__always)
     static func noteEndedActor(_ thread: ThreadPointer) {
-        thread.pointee.endedActors = thread.pointee.endedActors &+ 1
-        if thread.pointee.endedActors % actorsPerNote == 0 { noteFreed(bytes: actorsPerNote * actorBytes, thread) }
+        thread.pointee.memory.endedActors = thread.pointee.memory.endedActors &+ 1
+        if thread.pointee.memory.endedActors % actorsPerNote == 0 {
+            noteFreed(bytes: actorsPerNote * actorBytes, thread)
+        }
     }
 
     static func noteFreed(bytes: Int, _ thread: ThreadPointer) {

@@ -44,7 +44,7 @@ enum NodePool {
 
     @inlinable @inline(__always)
     static func allocate(_ sizeClass: UInt32, _ thread: ThreadPointer) -> NodePointer {
-        let list = thread.pointee.freeLists + Int(sizeClass)
+        let list = thread.pointee.memory.freeLists + Int(sizeClass)
         if list.pointee.count == 0 { refill(sizeClass, thread) }
         list.pointee.count &-= 1
         let node = list.pointee.nodes[list.pointee.count]
@@ -56,7 +56,7 @@ enum NodePool {
     static func free(_ node: NodePointer, _ thread: ThreadPointer) {
         let sizeClass = node.pointee.sizeClass
         if sizeClass < SizeClass.unpooled {
-            let list = thread.pointee.freeLists + Int(sizeClass)
+            let list = thread.pointee.memory.freeLists + Int(sizeClass)
             (list.pointee.nodes + list.pointee.count).initialize(to: node)
             list.pointee.count &+= 1
             if list.pointee.count == 2 * magazineSize { flush(sizeClass, thread) }
@@ -132,7 +132,7 @@ enum NodePool {
     /// Fills an empty list with a magazine from the depot, or with a newly allocated slab.
     @usableFromInline @inline(never)
     static func refill(_ sizeClass: UInt32, _ thread: ThreadPointer) {
-        let list = thread.pointee.freeLists + Int(sizeClass)
+        let list = thread.pointee.memory.freeLists + Int(sizeClass)
         let magazine = depot(sizeClass).pop() ?? makeSlab(sizeClass)
         for node in magazine.reversed() { conclave_prefetch_for_write(node) }
         list.pointee.nodes.initialize(from: magazine, count: magazine.count)
@@ -149,7 +149,7 @@ enum NodePool {
     /// Moves one magazine of a full list to the depot.
     @usableFromInline @inline(never)
     static func flush(_ sizeClass: UInt32, _ thread: ThreadPointer) {
-        let list = thread.pointee.freeLists + Int(sizeClass)
+        let list = thread.pointee.memory.freeLists + Int(sizeClass)
         list.pointee.count = magazineSize
         depot(sizeClass).push(UnsafeBufferPointer(start: list.pointee.nodes + magazineSize, count: magazineSize))
         MemoryReturn.noteFreed(bytes: magazineSize * SizeClass.nodeSizeBytes(sizeClass), thread)
@@ -158,7 +158,7 @@ enum NodePool {
     /// Moves all free nodes of the calling thread to the depot.
     static func flushAll(_ thread: ThreadPointer) {
         for (sizeClass, depot) in depots.enumerated() {
-            let list = thread.pointee.freeLists + sizeClass
+            let list = thread.pointee.memory.freeLists + sizeClass
             let count = exchange(&list.pointee.count, with: 0)
             if count > 0 { depot.push(UnsafeBufferPointer(start: list.pointee.nodes, count: count)) }
         }

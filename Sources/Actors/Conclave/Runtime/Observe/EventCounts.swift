@@ -34,14 +34,14 @@ extension ActorSystem {
     func publish(_ event: @autoclosure () -> SystemEvent) {
         guard events.hasSubscribers else { return }
         let thread = ThreadState.current
-        guard !thread.pointee.isPublishing else { return }
-        thread.pointee.isPublishing = true
+        guard !thread.pointee.sends.isPublishing else { return }
+        thread.pointee.sends.isPublishing = true
         // An agent's action may be running on this thread. The subscribers' sends must not be held with the action's.
-        let held = thread.pointee.heldSends
-        thread.pointee.heldSends = nil
+        let held = thread.pointee.sends.held
+        thread.pointee.sends.held = nil
         defer {
-            thread.pointee.isPublishing = false
-            thread.pointee.heldSends = held
+            thread.pointee.sends.isPublishing = false
+            thread.pointee.sends.held = held
         }
         events.publish(event())
     }

@@ -11,16 +11,16 @@ package enum SimulatedEffect {
 
     /// Set only while `Simulation.explore` runs on this thread.
     package static var observer: ((SimulatedEffect) -> Void)? {
-        get { ThreadState.current.pointee.observer }
+        get { ThreadState.current.pointee.simulation.observer }
         set {
-            ThreadState.current.pointee.observer = newValue
-            ThreadState.current.pointee.isExplored = newValue != nil
+            ThreadState.current.pointee.simulation.observer = newValue
+            ThreadState.current.pointee.simulation.isExplored = newValue != nil
         }
     }
 
     @inline(__always)
     static func note(_ effect: @autoclosure () -> Self) {
-        if ThreadState.current.pointee.isExplored { observer?(effect()) }
+        if ThreadState.current.pointee.simulation.isExplored { observer?(effect()) }
     }
 
     /// The actor whose code runs on this thread.

@@ -52,5 +52,5 @@ extension UnsafeMutablePointer where Pointee == ThreadState {
     var isCutOff: Bool { conclave_load_sender(pointee.senderSlot) == nil }
 
     /// Whether this thread's messages are discarded: true for abandoned code, but not for subscribers it triggers.
-    @usableFromInline var isDiscarding: Bool { isCutOff && !pointee.isPublishing }
+    @usableFromInline var isDiscarding: Bool { isCutOff && !pointee.sends.isPublishing }
 }

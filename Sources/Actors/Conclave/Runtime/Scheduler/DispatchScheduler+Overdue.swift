@@ -96,7 +96,7 @@ extension DispatchScheduler {
     private func abandonIfOverdue(_ thread: ThreadPointer, _ now: UInt64, _ found: inout [Found]) -> UInt64 {
         // Innermost first: the actors being started, then the actor whose handler starts them.
         var nested: [(incarnation: IncarnationPointer, isFirstStart: Bool)] = []
-        var start = thread.pointee.starting
+        var start = thread.pointee.spawns.innermost
         while let frame = start?.pointee {
             if nested.last?.incarnation != frame.incarnation { nested.append((frame.incarnation, true)) }
             start = frame.outer
@@ -145,7 +145,7 @@ extension DispatchScheduler {
             conclave_patient_fence()  // see `wakeNext`
             lock.lock()
             shareItems(of: seat.worker)
-        } else if incarnation.pointee.header.pointee.runsOnOwnThread || thread.pointee.isStandby,
+        } else if incarnation.pointee.header.pointee.runsOnOwnThread || thread.pointee.role.isStandby,
             thread.pointee.running.load(ordering: .relaxed) == UInt(bitPattern: incarnation)
         {
             return updateSeating { $0.abandonOwnThread(UInt(bitPattern: thread), limit: limit) }

@@ -73,7 +73,7 @@ extension DispatchScheduler {
     func schedule(_ header: CellPointer, in slot: StandbySlot) {
         let thread = ThreadState.current
         // The workers are behind. Otherwise each step from one such actor to the next would wait for a check.
-        if thread.pointee.isStandby { return runOnStandby(RunnableCell(header)) }
+        if thread.pointee.role.isStandby { return runOnStandby(RunnableCell(header)) }
         // Read first: after `offer`, another thread may run the actor.
         let runsLast = slot.runsLast.load(ordering: .relaxed)
         guard let ticket = slot.offer(header) else { return }
@@ -86,8 +86,8 @@ extension DispatchScheduler {
     private func runOnStandby(_ actor: RunnableCell) {
         runOnOwnThread(DispatchQueue(label: "conclave.standby.actor"), isCounted: false) {
             let thread = ThreadState.current
-            thread.pointee.isStandby = true
-            defer { thread.pointee.isStandby = false }
+            thread.pointee.role.isStandby = true
+            defer { thread.pointee.role.isStandby = false }
             let header = actor.header
             while RunnableCell(header).runBatch() {}
         }
@@ -130,9 +130,9 @@ extension DispatchScheduler {
 
     private func pollOnStandby(_ poller: any ReadinessPoller) {
         let thread = ThreadState.current
-        thread.pointee.isStandby = true
+        thread.pointee.role.isStandby = true
         if poller.look() { poller.deliver() }
-        thread.pointee.isStandby = false
+        thread.pointee.role.isStandby = false
         lock.withLock {
             polling.isHeldByStandby = false
             // A worker may have parked meanwhile without the right to poll.

@@ -108,12 +108,12 @@ extension DispatchScheduler {
     }
 
     private func run(_ job: UnownedJob, _ thread: ThreadPointer) {
-        thread.pointee.lendingsLeft = ThreadState.lendings
-        thread.pointee.lentSince = 0
+        thread.pointee.loans.left = ThreadState.lendings
+        thread.pointee.loans.since = 0
         thread.enterJob()
         RunnableJob(job, on: self).run()
         thread.leave()
-        thread.pointee.lendingsLeft = 0
+        thread.pointee.loans.left = 0
     }
 
     /// Returns the next item without searching other workers' queues.

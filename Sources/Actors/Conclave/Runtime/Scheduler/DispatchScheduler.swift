@@ -214,9 +214,9 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
         let start: @Sendable () -> Void = { [self] in
             DispatchThreads.run(on: queue, mayWait: isCounted) { [self] in
                 let thread = ThreadState.current
-                thread.pointee.isInBudget = isCounted
+                thread.pointee.role.isInBudget = isCounted
                 traps.isolate(code)
-                thread.pointee.isInBudget = false
+                thread.pointee.role.isInBudget = false
                 if isCounted { ThreadBudget.giveBack() }
                 let address = UInt(bitPattern: thread)
                 lock.withLock { updateSeating { $0.endOwnThread(address) } }

@@ -17,15 +17,24 @@ final class HeldSends {
     func attempt<State>(_ action: (inout State) throws -> Void, on state: inout State) throws {
         var attempted = state
         let thread = ThreadState.current
-        let before = thread.pointee.heldSends
-        thread.pointee.heldSends = .passUnretained(self)
-        defer { thread.pointee.heldSends = before }
+        let before = thread.pointee.sends.held
+        thread.pointee.sends.held = .passUnretained(self)
+        defer { thread.pointee.sends.held = before }
         do { try action(&attempted) } catch {
             sends = []
             throw error
         }
-        thread.pointee.heldSends = before
+        thread.pointee.sends.held = before
         state = attempted
         release()
     }
+}
+
+/// What changes the fate of one thread's sends.
+@usableFromInline
+struct SendHandling {
+    /// Holds the messages that the current agent action sends to agents. Not retained: the agent's actor owns it.
+    @usableFromInline var held: Unmanaged<HeldSends>?
+    /// The thread is delivering an event to its subscribers.
+    @usableFromInline var isPublishing = false
 }

@@ -4,18 +4,28 @@ package enum SimulatedThread {
     package static func enter(messagesPerBatch: Int) {
         precondition(messagesPerBatch > 0, "a batch holds at least one message")
         let thread = ThreadState.current
-        thread.pointee.messagesToFirstCheck = messagesPerBatch
-        thread.pointee.yieldsAtCheck = true
+        thread.pointee.batch.messagesToFirstCheck = messagesPerBatch
+        thread.pointee.batch.yieldsAtCheck = true
     }
 
     /// Counts the messages that the calling thread sends in a simulation.
-    package static var sendCount: UInt16 { ThreadState.current.pointee.simulatedSends }
+    package static var sendCount: UInt16 { ThreadState.current.pointee.simulation.sendCount }
 
     package static func leave() {
         let thread = ThreadState.current
-        thread.pointee.messagesToFirstCheck = BatchLimit.firstClockCheck
-        thread.pointee.yieldsAtCheck = false
+        thread.pointee.batch.messagesToFirstCheck = BatchLimit.firstClockCheck
+        thread.pointee.batch.yieldsAtCheck = false
     }
+}
+
+/// What a simulation keeps for the thread that it runs on.
+@usableFromInline
+struct SimulationState {
+    var observer: ((SimulatedEffect) -> Void)?
+    /// Wraps around. See `SimulatedThread.sendCount`.
+    var sendCount: UInt16 = 0
+    /// Whether `observer` is set. Reading the closure itself would retain it.
+    @usableFromInline var isExplored = false
 }
 
 extension RunnableCell {

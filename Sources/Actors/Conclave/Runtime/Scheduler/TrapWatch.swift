@@ -88,7 +88,7 @@ extension DispatchScheduler {
         lock.lock()
         visitors += 1
         // The thread is lost forever. If it has a reservation, it keeps that one.
-        if !thread.pointee.isInBudget { ThreadBudget.takeBeyondLimit() }
+        if !thread.pointee.role.isInBudget { ThreadBudget.takeBeyondLimit() }
         if let seat = seats.first(where: { $0.thread == thread }) {
             updateSeating { $0.lose(seat.index) }
             handOnPolling()
@@ -101,7 +101,7 @@ extension DispatchScheduler {
         lock.unlock()
         let reason = ExitReason.failed(ActorTrap.trapped(signal))
         // Fail the actors that the handler was starting, innermost first.
-        var start = thread.pointee.starting
+        var start = thread.pointee.spawns.innermost
         while let frame = start {
             frame.pointee.incarnation.loseThread(reason, isFirstStart: true)
             start = frame.pointee.outer

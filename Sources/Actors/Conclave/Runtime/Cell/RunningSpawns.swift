@@ -1,0 +1,23 @@
+internal import Synchronization
+
+/// The actors that one thread is spawning.
+@usableFromInline
+struct RunningSpawns {
+    /// The `FirstStart` of the actor that is being spawned, until its behaviour is made.
+    @usableFromInline var firstStart: UnsafeRawPointer?
+    var innermost: UnsafeMutablePointer<StartFrame>?
+}
+
+/// An actor that is in its first start or in `attendInPassing`. Lives on the stack of the spawning thread.
+struct StartFrame {
+    let incarnation: IncarnationPointer
+    let outer: UnsafeMutablePointer<StartFrame>?
+    /// The value of `running` for the spawning thread.
+    let running: UInt
+
+    /// Returns to the code that called `spawn`. If that is no actor's code, the thread is no longer cut off.
+    func end(_ thread: ThreadPointer) {
+        thread.pointee.running.store(running, ordering: .relaxed)
+        if outer == nil, running <= ThreadState.job { thread.restoreDelivery() }
+    }
+}

@@ -1,0 +1,16 @@
+/// A thread's free mailbox nodes, and its count for `MemoryReturn`.
+@usableFromInline
+struct ThreadMemory {
+    /// `SizeClass.count` lists. SAFETY: only the owning thread uses them, until it calls `free`.
+    @usableFromInline let freeLists = UnsafeMutablePointer<FreeList>.allocate(capacity: SizeClass.count)
+    /// See `MemoryReturn.noteEndedActor`.
+    var endedActors = 0
+
+    init() { for sizeClass in 0..<SizeClass.count { (freeLists + sizeClass).initialize(to: FreeList()) } }
+
+    /// Returns the nodes to the pool. Called when the thread ends.
+    func free() {
+        for sizeClass in 0..<SizeClass.count { NodePool.drain(UInt32(sizeClass), freeLists[sizeClass]) }
+        freeLists.deallocate()
+    }
+}
