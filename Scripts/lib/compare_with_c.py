@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from cluster import ROOT, Client, Cluster, ToolMissing, check, eventually, free_base_port, require_tool, say
+from server import Server
 
 SOURCE = Path(ROOT, "Scripts", "peers", "c-raft", "main.c")
 PACKAGES = "on Debian, run apt-get install gcc libraft-dev libuv1-dev"
@@ -78,16 +79,15 @@ def c_cluster() -> Iterator[Callable[[], Leader]]:
         for index in range(3):
             data = folder / str(index)
             data.mkdir()
-            server = cleanup.enter_context(subprocess.Popen([program, data, str(index), str(base + index), *peers]))
-            cleanup.callback(server.kill)
-            servers[base + index] = server
+            command = [str(program), str(data), str(index), str(base + index), *peers]
+            servers[base + index] = cleanup.enter_context(Server(command))
 
         def find() -> Leader | None:
             for port, server in servers.items():
-                check(server.poll() is None, f"a C server has ended with code {server.returncode}")
+                server.check_alive()
                 with contextlib.suppress(ConnectionError), Client(port) as client:
                     if client.command("ROLE") == "leader":
-                        return Leader(port, server.pid)
+                        return Leader(port, server.process.pid)
             return None
 
         yield lambda: eventually(find, 30, "the C servers elect a leader", pause=0.1)

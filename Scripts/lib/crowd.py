@@ -3,12 +3,11 @@
 import contextlib
 import json
 import os
-import subprocess
 import urllib.request
 from collections.abc import Iterator
 from typing import Any
 
-from cluster import check
+from server import Server
 
 
 def get_json(url: str) -> Any:
@@ -17,28 +16,18 @@ def get_json(url: str) -> Any:
 
 
 class Crowd:
-    def __init__(self, process: "subprocess.Popen[str]") -> None:
-        self.process = process
-        self.url = self._read()
+    def __init__(self, server: Server) -> None:
+        self._server = server
+        self.process = server.process
+        self.url = server.read_line()
 
     def ask(self, command: str) -> str:
-        assert self.process.stdin
-        print(command, file=self.process.stdin, flush=True)
-        return self._read()
-
-    def _read(self) -> str:
-        assert self.process.stdout
-        line = self.process.stdout.readline().strip()
-        check(line, "CrowdLoad has ended")
-        return line
+        self._server.tell(command)
+        return self._server.read_line()
 
 
 @contextlib.contextmanager
 def crowd(program: str, actors: int, password: str | None = None) -> Iterator[Crowd]:
     environment = {**os.environ, "CROWD_PASSWORD": password} if password else None
-    with subprocess.Popen([program, str(actors)], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
-                          env=environment) as process:
-        try:
-            yield Crowd(process)
-        finally:
-            process.kill()
+    with Server([program, str(actors)], is_interactive=True, environment=environment) as server:
+        yield Crowd(server)

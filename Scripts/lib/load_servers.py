@@ -10,6 +10,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from cluster import ROOT, check, eventually, free_base_port, memory_bytes, require_tool, say, skip
+from server import Server
 
 Figures = dict[str, float]
 WARM_UP_SECONDS = 0.3
@@ -17,51 +18,27 @@ WARM_UP_SECONDS = 0.3
 LEVEL = {"megabytes": (1.05, 2), "descriptors": (1, 2), "actors": (1, 20)}
 
 
-class Server:
-    """One process. It is killed when `stack` closes."""
+class LoadServer(Server):
+    """A server that answers with figures."""
 
-    def __init__(self, command: Sequence[str], log: Path, stack: contextlib.ExitStack,
-                 environment: Mapping[str, str] | None = None) -> None:
-        self._log = log
-        with log.open("ab") as errors:
-            self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=errors,
-                                            text=True, env=environment)
-        stack.enter_context(self.process)
-        stack.callback(self.process.kill)
-
-    def begin(self, command: str) -> None:
-        self.check_alive()
-        print(command, file=self.process.stdin, flush=True)
+    def __init__(self, command: Sequence[str], log: Path, environment: Mapping[str, str] | None = None) -> None:
+        super().__init__(command, log, is_interactive=True, environment=environment)
 
     def answer(self) -> Figures:
-        line = self.process.stdout.readline() if self.process.stdout else ""
-        if not line:
-            self.process.wait()
-            self.check_alive()
-        check(line.startswith("{") and '"error"' not in line, f"{self._log.stem} answers: {line.strip()}")
+        line = self.read_line()
+        check(line.startswith("{") and '"error"' not in line, f"{self.name} answers: {line}")
         figures: Figures = json.loads(line)
         return figures
 
     def ask(self, command: str) -> Figures:
-        self.begin(command)
+        self.tell(command)
         return self.answer()
 
-    def stop(self) -> None:
-        """Ends the input, after which the process stops gracefully."""
-        self.check_alive()
-        self.process.communicate()
-        if self.process.returncode != 0:
-            self.check_alive()
 
-    def check_alive(self) -> None:
-        if (code := self.process.poll()) is not None:
-            check(False, f"{self._log.stem} ended with code {code}: {self._log.read_text(errors='replace')[-2000:]}")
-
-
-def ask_all(servers: Sequence[Server], commands: Sequence[str]) -> list[Figures]:
+def ask_all(servers: Sequence[LoadServer], commands: Sequence[str]) -> list[Figures]:
     """Runs one command on each server, all at once."""
     for server, command in zip(servers, commands, strict=True):
-        server.begin(command)
+        server.tell(command)
     return [server.answer() for server in servers]
 
 
@@ -70,26 +47,26 @@ def total_rate(answers: Sequence[Figures]) -> float:
     return sum(answer["count"] for answer in answers) / max(answer["seconds"] for answer in answers)
 
 
-def find_leader(servers: Sequence[Server]) -> Server:
+def find_leader(servers: Sequence[LoadServer]) -> LoadServer:
     return servers[int(servers[0].ask("status")["leader"]) - 1]
 
 
-def await_ready(servers: Sequence[Server], seconds: float = 60) -> None:
+def await_ready(servers: Sequence[LoadServer], seconds: float = 60) -> None:
     eventually(lambda: all(server.ask("status")["ready"] == len(servers) for server in servers), seconds,
                "all servers are active and connected", pause=0.1)
 
 
 def start_server(program: str, number: int, addresses: Sequence[str], folder: Path, stack: contextlib.ExitStack,
-                 entrance: Sequence[str] = ()) -> Server:
+                 entrance: Sequence[str] = ()) -> LoadServer:
     """Starts or restarts ClusterLoad or JobLoad. Its data, its log and its journal are in `folder`."""
     secret, data = folder / "secret", folder / f"server-{number}"
     if not secret.exists():
         secret.write_bytes(os.urandom(24))
     command = [*entrance, program, str(number), str(data), str(secret), *addresses]
-    return Server(command, data.with_suffix(".log"), stack)
+    return stack.enter_context(LoadServer(command, data.with_suffix(".log")))
 
 
-def usage_of(server: Server) -> Figures:
+def usage_of(server: LoadServer) -> Figures:
     """One sample for `growth_failures`."""
     return {"megabytes": memory_bytes(server.process.pid) / 1e6,
             "descriptors": len(os.listdir(f"/proc/{server.process.pid}/fd")),
@@ -120,7 +97,8 @@ def share_processors(server_count: int) -> None:
     os.environ["LOAD_WORKERS"] = str(max(1, (os.cpu_count() or 1) // server_count))
 
 
-def start_cluster(program: str, addresses: Sequence[str], folder: Path, stack: contextlib.ExitStack) -> list[Server]:
+def start_cluster(program: str, addresses: Sequence[str], folder: Path,
+                  stack: contextlib.ExitStack) -> list[LoadServer]:
     folder.mkdir(exist_ok=True)
     servers = [start_server(program, number + 1, addresses, folder, stack) for number in range(len(addresses))]
     await_ready(servers)

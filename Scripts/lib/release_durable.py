@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from typing import Any, TypedDict
 
 from cluster import CheckFailed, check, eventually, free_base_port
-from load_servers import Server
+from load_servers import LoadServer
 from release_library import link
 from release_store import expect
 from release_support import PATIENCE, new_folder, pack, unpack, write_json
@@ -49,7 +49,7 @@ class Content(TypedDict):
 class Servers:
     """The servers of one directory, in one process. They run no actor before `host`."""
 
-    def __init__(self, process: Server, count: int) -> None:
+    def __init__(self, process: LoadServer, count: int) -> None:
         self.process = process
         self.numbers = range(1, count + 1)
 
@@ -84,8 +84,8 @@ def running(program: pathlib.Path, data: pathlib.Path, count: int, name: str, so
     """Runs the servers on new ports. Ends them with kill -9, unless they were stopped."""
     base = free_base_port(count)
     command = [str(program), str(data), name, source, *(str(base + offset) for offset in range(count))]
-    with contextlib.ExitStack() as stack:
-        yield Servers(Server(command, data.with_suffix(".log"), stack), count)
+    with LoadServer(command, data.with_suffix(".log")) as server:
+        yield Servers(server, count)
 
 
 def build(programs: pathlib.Path, work: pathlib.Path) -> pathlib.Path:

@@ -10,7 +10,7 @@ import re
 from collections.abc import Iterator
 
 from cluster import Client, Cluster, ReplyError, check, eventually
-from release_support import PATIENCE, Server, fields, insist, new_folder, require
+from release_support import PATIENCE, Node, fields, insist, new_folder, require
 
 FILE = "routes.txt"
 
@@ -106,7 +106,7 @@ class Servers:
 def running(binary: str, work: pathlib.Path) -> Iterator[Servers]:
     with Cluster(binary, data=str(new_folder(work)), options=["--faults"]) as cluster:
         url = cluster.wait_ready(PATIENCE).wait_for("page", PATIENCE)["url"]
-        server = Server(1)
+        server = Node(1)
         with server.running(binary, new_folder(work), "--new-cluster", "--http-port", str(server.http_port)):
             insist(server.port, "DBSIZE")
             yield Servers(server.port, {"launcher": int(url.rstrip("/").rpartition(":")[2]), "node": server.http_port})

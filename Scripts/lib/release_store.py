@@ -11,7 +11,7 @@ from typing import Any, TypedDict
 from cluster import CheckFailed, Client, Cluster, ReplyError, check, eventually
 from release_support import (
     PATIENCE,
-    Server,
+    Node,
     fields,
     help_text,
     insist,
@@ -207,10 +207,10 @@ def record_server(release: pathlib.Path, binary: str, work: pathlib.Path) -> Con
     """One server that was killed. It joined, and replaced the founder before the snapshot."""
     data = new_folder(work)
     options = ["--new-cluster"] if "--new-cluster" in help_text(binary, "node") else []
-    founder = Server(1)
+    founder = Node(1)
     with founder.running(binary, new_folder(work), *options):
         require(founder.port, "DBSIZE")
-        server = Server(2)
+        server = Node(2)
         clock = new_folder(work) / "clock"
         shift_clock(clock, 0)
         with server.running(binary, data, "--join", f"127.0.0.1:{founder.port}", "--clock-shift-file", str(clock)):
@@ -263,7 +263,7 @@ def verify_content(port: int, content: Content, is_restored: bool) -> None:
 def serving(kind: str, binary: str, data: pathlib.Path, options: Sequence[str]) -> Iterator[list[int]]:
     """Runs the servers of a directory on new ports. Returns their client ports."""
     if kind == "server":
-        server = Server(2)
+        server = Node(2)
         with server.running(binary, data):
             yield [server.port]
         return

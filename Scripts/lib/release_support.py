@@ -13,6 +13,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from cluster import CheckFailed, Client, ProtocolError, ReplyError, check, eventually, free_base_port
+from server import Server
 
 # In seconds. Only ends a hang.
 PATIENCE = 120
@@ -97,7 +98,7 @@ def fields(reply: list[Any]) -> dict[str, Any]:
     return {name.decode(): value for name, value in zip(reply[::2], reply[1::2], strict=True)}
 
 
-class Server:
+class Node:
     """The ports of one `conclave node`."""
 
     def __init__(self, number: int) -> None:
@@ -114,23 +115,17 @@ class Server:
         command += ["--client-port", str(self.port), "--peer-port", str(self.peer_port)]
         if "--join" not in options:
             command += ["--peers", f"{self.number}={self.peer_address}"]
-        with tempfile.TemporaryFile("w+") as log:
-            process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+        with tempfile.NamedTemporaryFile(prefix=f"server-{self.number}-") as log, \
+                Server(command, pathlib.Path(log.name)) as server:
 
             def listens() -> bool:
-                if process.poll() is not None:
-                    log.seek(0)
-                    raise CheckFailed(f"server {self.number} exits with code {process.returncode}: {log.read()}")
+                server.check_alive()
                 with contextlib.suppress(OSError, ProtocolError), Client(self.port, timeout=PATIENCE) as client:
                     return bool(client.command("PING") == "PONG")
                 return False
 
-            try:
-                eventually(listens, PATIENCE, f"server {self.number} listens")
-                yield
-            finally:
-                process.kill()
-                process.wait()
+            eventually(listens, PATIENCE, f"server {self.number} listens")
+            yield
 
 
 def help_text(*command: str) -> str:
