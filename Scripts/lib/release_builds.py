@@ -9,7 +9,7 @@ from pathlib import Path
 
 from cluster import ROOT, ToolMissing, check, require_tool, say
 
-COMMITS = {"0.1.0": "24722d5", "0.2.0": "714f3e8"}
+COMMITS = {"0.1.0": "24722d5", "0.2.0": "714f3e8", "0.3.0": "0a85742"}
 
 
 def sources(release: str) -> Path:

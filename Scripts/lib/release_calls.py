@@ -60,6 +60,13 @@ WRITTEN_CALLS = [
         "members", "health", "hash", "snapshot", "snapshot save backup", "add 4 127.0.0.1:{closed} --learner",
         "remove 1", "promote 1", "demote 1", "transfer", "transfer 1",
         "change add 4 127.0.0.1:{closed} learner promote 1 demote 2 remove 3")),
+    *(f"{NODE} --peers 1=127.0.0.1:{{closed}} --cluster-secret-file {{file}} --encryption {mode}"
+      for mode in ("off", "preferred", "required")),
+    *(f"conclave inspect {words} -p {{closed}}" for words in (
+        "--json", "cluster", "actors", "actors 1", "kinds", "keys kind prefix --after key --limit 5", "keys --job kind",
+        "show kind key", "show --job kind key", "set-aside", "jobs", "retry 1", "discard 1", "retry kind key",
+        "cancel kind key")),
+    "conclave-store cluster --help",
     "demo-chat-server --clients-of 1 --help",
     "tour --part forked-sum 100",
 ]  # fmt: skip

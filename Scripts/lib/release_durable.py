@@ -11,6 +11,7 @@ import time
 from collections.abc import Iterator
 from typing import Any, TypedDict
 
+import release_inspector
 from cluster import CheckFailed, check, eventually, free_base_port
 from load_servers import LoadServer
 from release_library import link
@@ -89,7 +90,7 @@ def running(program: pathlib.Path, data: pathlib.Path, count: int, name: str, so
 
 
 def build(programs: pathlib.Path, work: pathlib.Path) -> pathlib.Path:
-    return link("DurableServers.swift", "demo-durable-bank", "ConclaveDurableBankDemo", programs, work)
+    return link("DurableServers.swift", "demo-shop", "ConclaveShopDemo", programs, work)
 
 
 # Recording.
@@ -100,7 +101,7 @@ def write_part(servers: Servers, part: str) -> list[str]:
     kept = [f"write {part}:plain first", f"write {part}:plain second remark", f"refuse {part}:plain third"]
     kept += [f"answerAtLength {part}:plain fourth", f"write both {part}", f"forward {part}:sender {part}"]
     kept += [f"startDistant {part}:distant first", f"startAndCancel {part}:distant second"]
-    kept += [f"startTicking {part}:ticking first"]
+    kept += [f"startTicking {part}:ticking first", f"startJob {part}:job first"]
     kept += [f"{action} {part}:{key} first" for key, (action, _) in SET_ASIDE.items()]
     kept += [f"sendGuarded {part}:{key} first" for key in ("retried", "discarded")]
     busy = [f"write {part}:busy {number}" for number in range(KEPT_ANSWERS + 3)]
@@ -136,6 +137,7 @@ def record(release: pathlib.Path, programs: pathlib.Path, work: pathlib.Path) ->
         servers.call("delete snapshot:old second")
         token = max(servers.command("register tail")["token"], servers.command("token")["token"])
         repeats = {words: servers.call(words) for words in calls}
+        release_inspector.record(release, servers.command("inspect")["port"])
         began = time.monotonic()
         servers.call("startSoon soon first")
         servers.command(f"backup {backup / 'backup'}")
@@ -170,6 +172,10 @@ def resume(servers: Servers, actors: Actors) -> None:
             add_lines(actors[key], "opened", *lines)
             actors[key]["state"]["isOpen"] = True
             actors[key].update(timers=[], set_aside=[])
+        # Releases from 0.3.0 on have jobs.
+        if f"{part}:job" in actors:
+            add_lines(actors[f"{part}:job"], "first done")
+    servers.on_all("run-jobs")
     servers.await_actors(actors)
 
 
@@ -216,6 +222,9 @@ def verify_data(archive: pathlib.Path, content: Content, program: pathlib.Path, 
             if start == 2:
                 resume(servers, content["actors"])
             verify_calls(servers, content, start)
+            # Some metrics appear after a server's first turn. Only a single server is sure to have run one.
+            if start == 0 and count == 1 and archive.with_name(release_inspector.FILE).exists():
+                release_inspector.verify(archive.parent, servers.command("inspect")["port"])
             if start == 1:
                 servers.on_all(f"backup {new_folder(work) / 'unused'}")
             servers.expect_actors(content["actors"])
@@ -230,4 +239,5 @@ def verify(release: pathlib.Path, programs: pathlib.Path, work: pathlib.Path) ->
             verify_data(release / name, copy.deepcopy(content), program, work)
         except CheckFailed as failure:
             raise CheckFailed(f"{name}: {failure}") from None
-    return ["the durable actors and their backup open"]
+    has_inspector = (release / release_inspector.FILE).exists()
+    return ["the durable actors and their backup open", *(["the inspector's routes exist"] if has_inspector else [])]

@@ -1,5 +1,5 @@
 // A program that runs the servers of an actor cluster. `Scripts/releases` links it with a release to write durable
-// actors, and with later builds to read them. So it uses only what release 0.2.0 offers. Its types describe stored
+// actors, and with later builds to read them. So it uses only what release 0.3.0 offers. Its types describe stored
 // data: add to them, but change nothing.
 //
 // Arguments: DIRECTORY CLUSTER-NAME SOURCE PORT…. It runs one server for each port. Unless SOURCE is "-", a new cluster
@@ -7,6 +7,7 @@
 // of its input, and answers with one line of JSON.
 
 import ConclaveCluster
+import ConclaveInspector
 import Foundation
 import Synchronization
 
@@ -21,7 +22,7 @@ struct Notebook: DurableBehavior, Sendable {
     static let century = Duration.seconds(100 * 365 * 86_400)
 
     enum Action: String, Codable {
-        case write, refuse, answerAtLength, delete, forward, open
+        case write, refuse, answerAtLength, delete, forward, open, startJob
         case sendGuarded, startGuarded, repeatGuarded, startSoon, startDistant, startAndCancel, startTicking
     }
 
@@ -32,6 +33,7 @@ struct Notebook: DurableBehavior, Sendable {
         case tick(failsIfClosed: Bool)
         case ring
         case read(Reply<Notebook>)
+        case ended(JobOutcome<String>)
     }
 
     struct Cover: Codable {
@@ -67,6 +69,8 @@ struct Notebook: DurableBehavior, Sendable {
             lines.append("tick")
         case .ring: lines.append("ring")
         case .read(let reply): reply(self)
+        case .ended(.done(let text)): lines.append("\(text) done")
+        case .ended(let outcome): lines.append("\(outcome)")
         }
     }
 
@@ -75,6 +79,7 @@ struct Notebook: DurableBehavior, Sendable {
         case .write, .refuse, .answerAtLength: break
         case .delete: turn.delete()
         case .open: isOpen = true
+        case .startJob: try turn.start(Errand(text: text))
         case .forward:
             try turn.send(.file(text, 1, 2, remark: "both"), to: Archive.self, key: "archive")
             try turn.send(.file(text, nil, 3, remark: "second"), to: Archive.self, key: "archive")
@@ -104,6 +109,14 @@ struct Archive: DurableBehavior {
         guard case .file(let text, let first, let second, let remark) = message else { return }
         lines.append("\(line(text, first, remark)) \(second)")
     }
+}
+
+/// No server runs this job during a recording, so it waits.
+struct Errand: DurableJob {
+    static let kind = "errand"
+    let text: String
+
+    func message(for outcome: JobOutcome<String>) -> Notebook.Message { .ended(outcome) }
 }
 
 func line(_ text: String, _ number: Int?, _ remark: String?) -> String {
@@ -163,6 +176,11 @@ final class DurableServers: Sendable {
                 return Clerk()
             }
         case "host-archive": _ = try server.host(Archive.self)
+        case "run-jobs": try server.run(Errand.self) { job, _ in job.text }
+        case "inspect":
+            let address = SocketAddress.loopback(port: 0)
+            let inspector = try Inspector.start(on: address, in: server.system, cluster: server, allowsChanges: true)
+            return ["port": Int(inspector.address.port)]
         case "token": return ["token": token.withLock { $0 }]
         case "register":
             return [
@@ -202,14 +220,14 @@ final class DurableServers: Sendable {
         }
     }
 
-    /// All actors in this server's replica.
+    /// All actors in this server's replica. A job shows by its outcome instead.
     private func describe(_ directory: DurableDirectory) async throws -> [String: Any] {
         func parsed(_ json: String?) throws -> Any {
             try JSONSerialization.jsonObject(with: Data((json ?? "null").utf8), options: .fragmentsAllowed)
         }
         let setAside = try await directory.setAsideMessages(timeout: Self.patience)
         var actors: [String: Any] = [:]
-        for kind in try await directory.kinds(timeout: Self.patience) {
+        for kind in try await directory.kinds(timeout: Self.patience) where !kind.name.hasPrefix("conclave.job/") {
             for key in try await directory.keys(of: kind.name, timeout: Self.patience) {
                 let actor = try await directory.actor(key, of: kind.name, timeout: Self.patience)
                 actors[key] = [
