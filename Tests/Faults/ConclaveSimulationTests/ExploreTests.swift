@@ -279,7 +279,10 @@ private func failure(seeds: Int = 300, _ body: (Simulation) throws -> Void) thro
         }
     }
 
-    @Test("an actor that polls forever is a livelock, with a short story", .enabled(if: TestSettings.isFull))
+    @Test(
+        "an actor that polls forever is a livelock, with a short story",
+        .enabled(if: TestSettings.isFull, "takes long; CONCLAVE_TEST_SIZE=full runs it")
+    )
     func livelock() throws {
         let failure = try failure { simulation in
             try simulation.machine("app") { _ in }.system.spawn("poller") { Poller(isDone: Shared(false)) }.send(true)
