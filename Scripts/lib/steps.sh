@@ -39,24 +39,46 @@ step() {
     echo "== $name: done in $((SECONDS - start)) s"
 }
 
+# usage: in_background FUNCTION [ARGUMENT...]
 # Runs a function with steps in the background. Its output appears in `await_background`, or at the end.
 in_background() {
     # Job control gives it a process group, so that `sum_up` can stop all of its processes.
     set -m
-    "$1" </dev/null >"$step_logs/$1.background" 2>&1 &
+    "$@" </dev/null >"$step_logs/$1.background" 2>&1 &
     set +m
     background_pids+=($!)
     background_logs+=("$step_logs/$1.background")
 }
 
-# Waits for all functions in the background, and fails if one has failed.
+# usage: await_background [FUNCTION]
+# Waits for the functions in the background in the order of their start, up to FUNCTION. Fails if one has failed.
+# shellcheck disable=SC2120  # Scripts/check passes FUNCTION.
 await_background() {
+    local log
     while ((${#background_pids[@]} > 0)); do
         wait "${background_pids[0]}" || exit 1
-        show_background "${background_logs[0]}"
+        log=${background_logs[0]}
+        show_background "$log"
         background_pids=("${background_pids[@]:1}")
         background_logs=("${background_logs[@]:1}")
+        [[ $log != "$step_logs/${1:-}.background" ]] || break
     done
+}
+
+# Runs a command in an empty network, so that it cannot take a port of another step. Needs root on Linux.
+in_own_network() { unshare --net sh -c 'ip link set lo up && exec "$@"' sh "$@"; }
+
+# usage: two_at_a_time FIRST SECOND
+# Runs two functions with steps that open ports. SECOND gets a prefix for its commands as its arguments. If this machine
+# cannot give them their own network, SECOND runs after FIRST.
+two_at_a_time() {
+    if in_own_network true 2>/dev/null; then
+        in_background "$2" in_own_network
+        "$1"
+    else
+        "$1"
+        "$2"
+    fi
 }
 
 # Leaves out the progress lines of builds and simulations.

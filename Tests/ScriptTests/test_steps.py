@@ -65,6 +65,24 @@ class StepsTests(unittest.TestCase):
                  "in_background job\nread -r <begun\nstep broken false")
         self.expect(steps, False, 1, "broken")
 
+    def test_waiting_for_one_function_leaves_the_later_ones_running(self):
+        steps = ("mkfifo pipe\nfirst() { step one touch built; }\nsecond() { step two cat pipe; }\n"
+                 "in_background first\nin_background second\nawait_background first\ntest -e built\necho >pipe")
+        self.expect(steps, False, 0, "all checks passed")
+
+    def test_two_lists_run_at_once_if_the_second_can_have_its_own_network(self):
+        steps = ('in_own_network() { NETWORK=own "$@"; }\nmkfifo pipe\nfirst() { step one cat pipe; }\n'
+                 """second() { step two "$@" sh -c 'echo $NETWORK >pipe'; }\ntwo_at_a_time first second""")
+        self.assertIn("own", self.expect(steps, False, 0, "all checks passed"))
+
+    def test_two_lists_run_in_turn_otherwise(self):
+        steps = ("in_own_network() { false; }\nfirst() { step one touch ended; }\n"
+                 'second() { step two "$@" ls ended; }\ntwo_at_a_time first second')
+        self.assertIn("ended", self.expect(steps, False, 0, "all checks passed"))
+
+    def test_a_failure_in_the_second_list_fails_the_run(self):
+        self.expect('second() { step broken "$@" false; }\ntwo_at_a_time true second', False, 1, "broken")
+
     def test_an_early_exit_is_a_failure(self):
         self.expect("exit 0", False, 1, "failed")
 
