@@ -45,14 +45,28 @@ struct FoundingTests {
         for id in cluster.ids { await cluster.stop(id) }
         // The third one was replaced before, by a fourth that has the data and does not run.
         for id in cluster.ids { cluster.wipe(id) }
-        // Covers only the founders' questions about its log. An answer about its clock would open a link from it.
-        cluster.network.setFilter { message, _, _ in if case .clock = message { false } else { true } }
         try cluster.start(cluster.ids[2], joins: true)
         let wiped = Array(cluster.ids[..<2])
         for id in wiped { try cluster.start(id) }
         await waitInVain(wiped, cluster)
         #expect(cluster.board.facts.roles.values.allSatisfy { $0 != .leader })
         #expect(wiped.allSatisfy { cluster.server($0).status.current.awaitsFounding })
+        await cluster.shutdown()
+    }
+
+    @Test("P28: over TCP, a server that waits to be added confirms nothing to founders")
+    func joinerOverTCP() async throws {
+        let cluster = try TestCluster<CountingMachine>(
+            founders: 3,
+            starting: 2,
+            links: .tcp,
+            program: { .init(CountingMachine()) },
+            configure: { $0.options.tick = .milliseconds(20) }
+        )
+        try cluster.start(cluster.ids[2], joins: true)
+        let wiped = Array(cluster.ids[..<2])
+        await waitInVain(wiped, cluster)
+        #expect(wiped.allSatisfy { cluster.status($0).awaitsFounding })
         await cluster.shutdown()
     }
 

@@ -102,7 +102,10 @@ struct Membership {
             incarnationsUp[peer] = incarnation
             core.peerConnected()
             if let own { outbox.send(.introduction(introduction(own, for: peer)), to: peer) }
-            if core.awaitsFounding { outbox.send(.hasNoLog(isQuestion: true), to: peer) }
+            // A joining server knows no voters. A founder would take its question for a confirmation.
+            if core.awaitsFounding, core.configuration.voters.contains(peer) {
+                outbox.send(.hasNoLog(isQuestion: true), to: peer)
+            }
         case .introduced(let record): introduce(record, core)
         case .saidEmpty(let peer, let isQuestion):
             // Only founders exchange these confirmations. A joining server also has an empty log, and may reuse the id
