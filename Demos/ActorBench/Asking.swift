@@ -120,7 +120,8 @@ private struct Asker: Behavior {
 
 private func conclaveAskFromActor(_ count: Int) async throws -> Double {
     try await withSystem { system in
-        let (server, done) = (try system.spawn { Incrementer() }, Latch(1))
+        let server = try system.spawn { Incrementer() }
+        let done = Latch(1)
         let asker = try system.spawn { Asker(server: server, count: count, done: done) }
         return await rate(count) {
             asker.send(.success(0))
@@ -131,7 +132,8 @@ private func conclaveAskFromActor(_ count: Int) async throws -> Double {
 
 private func conclaveAskFromThread(_ count: Int) async throws -> Double {
     try await withSystem { system in
-        let (server, done) = (try system.spawn { Incrementer() }, Latch(1))
+        let server = try system.spawn { Incrementer() }
+        let done = Latch(1)
         return await rate(count) {
             DispatchQueue(label: "asker").async {
                 for question in 0..<count {

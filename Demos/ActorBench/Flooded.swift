@@ -67,7 +67,8 @@ private struct Quiet: Behavior {
 }
 
 private func conclaveFlooded(_ count: Int) async throws -> Double {
-    let (system, isOver) = (ActorSystem("bench"), Flag())
+    let system = ActorSystem("bench")
+    let isOver = Flag()
     let quiet = try system.spawn { Quiet() }
     for _ in 0..<floodedActors {
         let flooded = try system.spawn { Flooded(isOver: isOver) }

@@ -126,7 +126,8 @@ private func conclaveKeyed(_ count: Int) async throws -> Double {
         let keys = keyCount(for: count)
         for key in 0..<keys { _ = try await servers.ask(key) { .increment(0, $0) } }
         return try await askTogether(count) { asker, share in
-            var (dice, value) = (Dice(asker), 0)
+            var dice = Dice(asker)
+            var value = 0
             for question in 0..<share { value = try await servers.ask(dice.roll(keys)) { .increment(question, $0) } }
             return value
         }
@@ -209,10 +210,12 @@ private func actorChain(_ count: Int) async throws -> Double {
 }
 
 private func actorKeyed(_ count: Int) async throws -> Double {
-    let (directory, keys) = (NativeDirectory(), keyCount(for: count))
+    let directory = NativeDirectory()
+    let keys = keyCount(for: count)
     for key in 0..<keys { _ = await ask(directory, key, 0) }
     return try await askTogether(count) { asker, share in
-        var (dice, value) = (Dice(asker), 0)
+        var dice = Dice(asker)
+        var value = 0
         while value < share { value = await ask(directory, dice.roll(keys), value) }
         return value
     }

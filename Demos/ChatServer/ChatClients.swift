@@ -92,7 +92,8 @@ struct ClientProcess {
         let start = clock.now
         let hello = "client 1: hello, everyone\n"
         clients[0].send(hello)
-        var (received, lost) = (0, 0)
+        var received = 0
+        var lost = 0
         for await line in heard {
             if line == hello { received += 1 } else { lost += 1 }
             if received + lost == clients.count { break }

@@ -6,7 +6,10 @@ struct ServerProcess {
     let id: NodeID
     let process: ChildProcess
 
-    init(_ id: NodeID) throws { (self.id, process) = (id, try ChildProcess(server: id.rawValue)) }
+    init(_ id: NodeID) throws {
+        self.id = id
+        process = try ChildProcess(server: id.rawValue)
+    }
 
     @discardableResult
     func order<Answer: Decodable>(_ order: Order, answer: Answer.Type = Done.self) throws -> Answer {

@@ -78,7 +78,8 @@ struct DurableBankDemo {
     }
 
     private func transfer() throws {
-        let (count, start) = (demo.numbers["transfers"] ?? 1, ContinuousClock.now)
+        let count = demo.numbers["transfers"] ?? 1
+        let start = ContinuousClock.now
         _ = try orderAll(.transfer(count: count), answer: Done.self)
         print("   each of \(servers.count) servers has made \(count) more transfers after \((.now - start).text)")
     }

@@ -30,7 +30,10 @@ actor Teller {
     private var isResting = false
     private var goal: (count: Int, reached: CheckedContinuation<Void, Never>)?
 
-    init(_ cluster: ActorCluster) throws { (self.cluster, bank) = (cluster, try Bank(cluster)) }
+    init(_ cluster: ActorCluster) throws {
+        self.cluster = cluster
+        bank = try Bank(cluster)
+    }
 
     func follow(_ order: Order) async throws -> any Encodable & Sendable {
         switch order {
@@ -54,7 +57,8 @@ actor Teller {
 
     private func transfer() async throws {
         while !isResting {
-            let (names, amount) = (Plan.names.shuffled(), Int.random(in: 1...30))
+            let names = Plan.names.shuffled()
+            let amount = Int.random(in: 1...30)
             do {
                 guard try await bank.pay(amount, from: names[0], to: names[1], id: "\(UUID())") else { continue }
             } catch let error as ClusterError where error.reason == .alreadyDone {

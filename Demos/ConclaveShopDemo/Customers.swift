@@ -35,7 +35,8 @@ struct Customer: DurableBehavior {
             reply()
         case .spend(let amount):
             guard amount <= credit else { throw NoCredit(description: "\(turn.key) has no credit for \(amount)") }
-            (credit, spent) = (credit - amount, spent + amount)
+            credit -= amount
+            spent += amount
         case .topUp(let amount): credit += amount
         case .sendNewsletter, .greeted: break
         }

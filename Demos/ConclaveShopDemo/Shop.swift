@@ -22,7 +22,9 @@ struct Order: DurableBehavior {
         switch message {
         case .place(let item, let cents, let reply):
             guard step == .new else { return reply() }
-            (step, self.item, self.cents) = (.reserving, item, cents)
+            step = .reserving
+            self.item = item
+            self.cents = cents
             try turn.send(.reserve(order: turn.key), to: Stock.self, key: item)
             reply()
         case .reserved(false): step = .soldOut

@@ -53,7 +53,8 @@ struct ShopDemo {
     mutating func run() async throws {
         demo.part("Three processes open a shop with \(Plan.items.count * Stock().count) things in stock")
         for id in Self.ids { try start(id) }
-        var (placed, audit) = (0, Audit())
+        var placed = 0
+        var audit = Audit()
         for (round, victim) in Self.ids.enumerated() {
             let total = max(demo.numbers["orders"] ?? 1, 3) * (round + 1) / Self.ids.count
             guard let front = servers[victim % 3 + 1] else { continue }
@@ -139,7 +140,8 @@ struct Server {
 
     init(_ process: ChildProcess, _ partners: UnreliablePartners) {
         let (answers, continuation) = AsyncStream.makeStream(of: Audit?.self)
-        (self.process, self.answers) = (process, answers)
+        self.process = process
+        self.answers = answers
         Thread.detachNewThread {
             while let event = try? process.receive(Event.self) {
                 switch event {

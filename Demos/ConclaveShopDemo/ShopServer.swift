@@ -99,7 +99,8 @@ actor ShopServer: Partners {
 
     /// An order ignores a second `place`, so repeating the ask is safe.
     private func place(_ number: Int) async throws {
-        let (orders, item) = (try cluster.host(Order.self), Plan.items[number % Plan.items.count])
+        let orders = try cluster.host(Order.self)
+        let item = Plan.items[number % Plan.items.count]
         while true {
             do { return _ = try await orders.ask("\(number)") { .place(item: item, cents: 500, $0) } } catch AskError
                 .timeout
@@ -155,7 +156,8 @@ actor ShopServer: Partners {
 
     private func call(_ call: PartnerCall) async throws -> Done {
         lastCall += 1
-        let (number, (answers, continuation)) = (lastCall, AsyncStream.makeStream(of: PartnerAnswer.self))
+        let number = lastCall
+        let (answers, continuation) = AsyncStream.makeStream(of: PartnerAnswer.self)
         calls[number] = continuation
         defer { calls[number] = nil }
         tell(.partnerCall(number, call))

@@ -15,7 +15,8 @@ public struct ChildProcess: Sendable {
         self.server = server
         process.executableURL = Bundle.main.executableURL
         process.arguments = ["--server", "\(server)"]
-        (process.standardInput, process.standardOutput) = (input, output)
+        process.standardInput = input
+        process.standardOutput = output
         // A copy, because the child's descriptor 1 may already be the pipe when its standard error is set.
         process.standardError = FileHandle(fileDescriptor: dup(STDOUT_FILENO), closeOnDealloc: true)
         try process.run()

@@ -44,7 +44,8 @@ struct Document {
     /// Returns false if a later owner has written.
     mutating func write(_ text: String, token: Int) -> Bool {
         guard token >= greatestToken else { return false }
-        (self.text, greatestToken) = (text, token)
+        self.text = text
+        greatestToken = token
         return true
     }
 }

@@ -55,7 +55,8 @@ struct ReplicatedAgentDemo {
 
     func lendBooks(_ demo: Demo) async throws {
         demo.part("Two readers ask for one book at the same time, through different nodes")
-        let (here, there) = (try RaftClient([nodes[NodeID(1)]!.node], in: nodes[NodeID(1)]!.system), try client())
+        let here = try RaftClient([nodes[NodeID(1)]!.node], in: nodes[NodeID(1)]!.system)
+        let there = try client()
         async let ann = here.submit(try ReplicatedLibrary.command(Lend(book: "Emma", reader: "Ann")), timeout: patience)
         async let bob = there.submit(
             try ReplicatedLibrary.command(Lend(book: "Emma", reader: "Bob")),

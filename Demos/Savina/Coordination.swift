@@ -6,7 +6,10 @@ import Conclave
 
 struct Buffer: Behavior {
     enum Message { case item(Int, ActorRef<Void>), available(ActorRef<Consumer.Message>), producerEnded }
-    static let (pairs, places, items, cost) = (40, 50, 1000, 2500)
+    static let pairs = 40
+    static let places = 50
+    static let items = 1000
+    static let cost = 2500
     var pending: ArraySlice<Int> = []
     var producers: ArraySlice<ActorRef<Void>> = []
     var consumers: ArraySlice<ActorRef<Consumer.Message>> = []
@@ -79,16 +82,20 @@ struct Consumer: Behavior {
 
 struct Arbitrator: Behavior {
     enum Message { case hungry(Int, ActorRef<Philosopher.Message>), done(Int) }
-    static let (seats, meals) = (20, 25_000)
+    static let seats = 20
+    static let meals = 25_000
     var isTaken = Array(repeating: false, count: seats)
 
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
         switch message {
         case .hungry(let seat, let philosopher):
             if isTaken[seat] || isTaken[(seat + 1) % Self.seats] { return philosopher.send(.denied) }
-            (isTaken[seat], isTaken[(seat + 1) % Self.seats]) = (true, true)
+            isTaken[seat] = true
+            isTaken[(seat + 1) % Self.seats] = true
             philosopher.send(.eat)
-        case .done(let seat): (isTaken[seat], isTaken[(seat + 1) % Self.seats]) = (false, false)
+        case .done(let seat):
+            isTaken[seat] = false
+            isTaken[(seat + 1) % Self.seats] = false
         }
     }
 
@@ -122,7 +129,8 @@ struct Philosopher: Behavior {
 
 struct Street: Behavior {
     enum Message { case start, returned(ActorRef<Customer.Message>), done }
-    static let (haircuts, chairs) = (10_000, 1000)
+    static let haircuts = 10_000
+    static let chairs = 1000
     let room: ActorRef<Room.Message>, results: Results
     var served = 0
 
@@ -200,13 +208,15 @@ struct Customer: Behavior {
 // MARK: Cigarette smokers: each answers first and works afterwards
 
 struct Arbiter: Behavior {
-    static let (count, rounds) = (200, 250_000)
+    static let count = 200
+    static let rounds = 250_000
     let results: Results
     var smokers: [ActorRef<Smoker.Message>] = []
     var random = Random(seed: 1), round = 0
 
     mutating func started(_ context: borrowing Context<Void>) throws {
-        let (myself, results) = (context.myself, results)
+        let myself = context.myself
+        let results = results
         smokers = try (0..<Self.count).map { _ in try context.spawn { Smoker(arbiter: myself, results: results) } }
     }
 

@@ -5,7 +5,8 @@ import Conclave
 // MARK: Fork-join throughput: one sender floods 60 actors
 
 struct Sink: Behavior {
-    static let (actors, messages) = (60, 100_000)
+    static let actors = 60
+    static let messages = 100_000
     let results: Results
     var count = 0
 
@@ -72,7 +73,8 @@ struct Fibonacci: Behavior {
 
 struct Mall: Behavior {
     struct Visit { let color: Int, creature: ActorRef<Chameneo.Message> }
-    static let (creatures, meetings) = (100, 1_000_000)
+    static let creatures = 100
+    static let meetings = 1_000_000
     var left = meetings
     var waiting: ActorRef<Chameneo.Message>?
 

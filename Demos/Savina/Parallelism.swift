@@ -32,7 +32,8 @@ struct Validator: Behavior {
 
     mutating func receive(_ value: Int, _ context: borrowing Context<Int>) {
         if value >= last { inOrder += 1 }
-        (last, count) = (value, count + 1)
+        last = value
+        count += 1
         if count == Stage.values { results.send(inOrder) }
     }
 }
@@ -71,7 +72,8 @@ struct Master: Behavior {
 struct Board { var row = 0, columns = 0, left = 0, right = 0 }
 
 struct Solver: Behavior {
-    static let (size, dealtRows) = (14, 4)
+    static let size = 14
+    static let dealtRows = 4
     let master: ActorRef<Master.Message>
 
     func receive(_ board: consuming Board, _ context: borrowing Context<Board>) {
@@ -85,7 +87,8 @@ struct Solver: Behavior {
         while free != 0 {
             let bit = free & -free
             free ^= bit
-            let (left, right) = ((board.left | bit) << 1, (board.right | bit) >> 1)
+            let left = (board.left | bit) << 1
+            let right = (board.right | bit) >> 1
             let next = Board(row: board.row + 1, columns: board.columns | bit, left: left, right: right)
             if board.row < Self.dealtRows { master.send(.work(next)) } else { solve(next) }
         }
@@ -96,7 +99,8 @@ struct Solver: Behavior {
 
 struct Sorter: Behavior {
     enum Message { case sort([Int]), sorted([Int], isLeft: Bool) }
-    static let (values, threshold) = (1_000_000, 2048)
+    static let values = 1_000_000
+    static let threshold = 2048
     let parent: ActorRef<Message>, isLeft: Bool
     var result: [Int] = []
     var missing = 0
@@ -105,11 +109,15 @@ struct Sorter: Behavior {
         switch message {
         case .sort(let values) where values.count < Self.threshold: result = Self.sorted(values)
         case .sort(let values):
-            let (myself, pivot) = (context.myself, values[values.count / 2])
+            let myself = context.myself
+            let pivot = values[values.count / 2]
             try context.spawn { Sorter(parent: myself, isLeft: true) }.send(.sort(values.filter { $0 < pivot }))
             try context.spawn { Sorter(parent: myself, isLeft: false) }.send(.sort(values.filter { $0 > pivot }))
-            (result, missing) = (values.filter { $0 == pivot }, 2)
-        case .sorted(let part, let isLeft): (result, missing) = (isLeft ? part + result : result + part, missing - 1)
+            result = values.filter { $0 == pivot }
+            missing = 2
+        case .sorted(let part, let isLeft):
+            result = isLeft ? part + result : result + part
+            missing -= 1
         }
         guard missing == 0 else { return }
         parent.send(.sorted(result, isLeft: isLeft))
@@ -136,7 +144,8 @@ struct Sorter: Behavior {
 
 struct Node: Behavior {
     enum Message { case start, mayGrow(ActorRef<Message>), grow, grew, traverse, counted(Int) }
-    static let (nodes, fanOut) = (200_001, 10)
+    static let nodes = 200_001
+    static let fanOut = 10
     let parent: ActorRef<Message>, root: ActorRef<Message>
     var children: [ActorRef<Message>] = []
     var size = 1, answers = 0
@@ -148,14 +157,17 @@ struct Node: Behavior {
             return root.send(.mayGrow(context.myself))
         case .grow:
             parent.send(.grew)
-            let (myself, root) = (context.myself, root)
+            let myself = context.myself
+            let root = root
             children = try (0..<Self.fanOut).map { _ in try context.spawn { Node(parent: myself, root: root) } }
             return children.forEach { $0.send(.start) }
         case .grew, .mayGrow: return
         case .traverse:
             busy(500, seed: size)
             for child in children { child.send(.traverse) }
-        case .counted(let count): (size, answers) = (size + count, answers + 1)
+        case .counted(let count):
+            size += count
+            answers += 1
         }
         guard answers == children.count else { return }
         parent.send(.counted(size))

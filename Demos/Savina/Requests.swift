@@ -6,7 +6,9 @@ import Conclave
 
 struct Table: Behavior {
     enum Message { case write(Int, Int, Reply<Int>), read(Int, Reply<Int>) }
-    static let (clients, requests, keys) = (20, 50_000, 524_287)
+    static let clients = 20
+    static let requests = 50_000
+    static let keys = 524_287
     var values: [Int: Int] = [:]
 
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
@@ -34,7 +36,8 @@ struct Client: Behavior {
 
     mutating func request(_ context: borrowing Context<Message>) {
         key = random.next(below: Table.keys)
-        let (key, writes) = (key, random.next(below: 100) < 10)
+        let key = key
+        let writes = random.next(below: 100) < 10
         context.ask(table, { writes ? .write(key, key, $0) : .read(key, $0) }) { $0 }
     }
 
@@ -52,7 +55,8 @@ struct Client: Behavior {
 
 struct Series: AsyncBehavior {
     enum Message { case next, get }
-    static let (count, terms) = (10, 50_000)
+    static let count = 10
+    static let terms = 50_000
     let computer: ActorRef<Computer.Request>, results: Results
     var term: Double
 
@@ -127,7 +131,8 @@ struct Account: AsyncBehavior {
     enum Message: AccountMessage {
         case transfer(Int, to: ActorRef<Message>, teller: ActorRef<TellerMessage>), deposit(Int, Reply<Void>), close
     }
-    static let (count, transfers) = (1000, 250_000)
+    static let count = 1000
+    static let transfers = 250_000
     let id: Int, results: Results
     var balance = 0
 

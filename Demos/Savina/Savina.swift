@@ -10,7 +10,8 @@ struct Tally: Behavior {
     var sum = 0
 
     mutating func receive(_ number: consuming Int, _ context: borrowing Context<Int>) {
-        (sum, missing) = (sum + number, missing - 1)
+        sum += number
+        missing -= 1
         if missing == 0 { total.send(sum) }
     }
 }

@@ -7,7 +7,8 @@ import ConclaveDemoSupport
 /// Two tellers each get an order to move 70 of Alice's 100 to Bob.
 func day(_ simulation: Simulation, isCareful: Bool) throws {
     let system = try simulation.machine("bank") { _ in }.system
-    let (alice, bob) = try (system.spawn("alice") { Account() }, system.spawn("bob") { Account() })
+    let alice = try system.spawn("alice") { Account() }
+    let bob = try system.spawn("bob") { Account() }
     let accounts = ["alice": alice, "bob": bob]
     simulation.always("no account is overdrawn") {
         accounts.values.allSatisfy { simulation.state(of: $0, as: Account.self)?.balance ?? 0 >= 0 }

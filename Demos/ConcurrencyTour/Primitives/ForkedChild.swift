@@ -47,7 +47,8 @@ struct MessagePipe<Message: BitwiseCopyable> {
         guard pipe(&ends) == 0 else {
             throw WrongResult(description: "cannot create a pipe: \(String(cString: strerror(errno)))")
         }
-        (reader, writer) = (ends[0], ends[1])
+        reader = ends[0]
+        writer = ends[1]
     }
 
     /// Sends messages with a total size of at most 512 bytes. The kernel writes them in one piece, so messages from

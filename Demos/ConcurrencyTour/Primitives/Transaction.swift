@@ -32,11 +32,13 @@ struct Transaction: ~Copyable {
         _ first: (inout Transaction) throws -> Value,
         or second: (inout Transaction) throws -> Value
     ) throws -> Value {
-        let (writes, actions) = (writes, actions)
+        let writes = writes
+        let actions = actions
         do {
             return try first(&self)
         } catch is Retry {
-            (self.writes, self.actions) = (writes, actions)
+            self.writes = writes
+            self.actions = actions
             return try second(&self)
         }
     }

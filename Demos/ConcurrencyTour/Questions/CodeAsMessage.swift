@@ -10,7 +10,8 @@ extension Question {
         heading: "Actors",
         measure: { size in
             let results = try await medians(of: [sendCases, sendClosures]) { send in [try await send(size.transfers)] }
-            let (enumeration, closure) = (results[0][0], results[1][0])
+            let enumeration = results[0][0]
+            let closure = results[1][0]
             // What a closure cannot do: reach another process.
             let order = Account.Order.deposit(5)
             let bytes = try JSONEncoder().encode(order)

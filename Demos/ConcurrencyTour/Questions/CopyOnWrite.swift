@@ -65,7 +65,8 @@ private final class Object {
 
     /// The sum of all values in this object and below it.
     func sum() -> Int {
-        var (total, waiting) = (0, [self])
+        var total = 0
+        var waiting = [self]
         while let object = waiting.popLast() {
             total += object.value
             if let child = object.children.0 { waiting.append(child) }
@@ -83,7 +84,8 @@ extension Part {
         return try Walk.allCases.flatMap { walk in
             let results = try MessagePipe<(bytes: Int, microseconds: Int, total: Int)>()
             let child = try ForkedChild {
-                let (start, faults) = (ContinuousClock.now, pageFaults())
+                let start = ContinuousClock.now
+                let faults = pageFaults()
                 var total = 0
                 switch walk {
                 case .plain: for node in nodes { total += node.value }

@@ -86,7 +86,8 @@ private struct Waiting {
     }
 
     private func takeWork(_ count: Int, from inbox: Inbox) -> Costs {
-        let (start, startOfCPU) = (ContinuousClock.now, threadSeconds())
+        let start = ContinuousClock.now
+        let startOfCPU = threadSeconds()
         var delays: [Double] = []
         var waits = 0.0
         while delays.count < count {

@@ -61,7 +61,8 @@ private struct Cluster {
         let tree = await servers[try await leader()]!.system.snapshot()
         var gaps: [Double] = []
         for _ in 0..<3 { gaps.append(try await replaceLeader()) }
-        let (command, gap) = (percentile(50, of: times), percentile(50, of: gaps))
+        let command = percentile(50, of: times)
+        let gap = percentile(50, of: gaps)
         return Finding(
             columns: ["Three servers", "Median"],
             rows: [

@@ -72,7 +72,8 @@ extension Part {
                 let count = Int(arguments[2])
             else { throw PartError(description: "held-connections takes a kind, a port and a number") }
             _ = raiseFileLimit()
-            let (hasAnswered, hasEnded) = (DispatchSemaphore(value: 0), DispatchSemaphore(value: 0))
+            let hasAnswered = DispatchSemaphore(value: 0)
+            let hasEnded = DispatchSemaphore(value: 0)
             let system = ActorSystem("connections")
             let before = processMemory()
             let times = try (0..<count).map { _ in

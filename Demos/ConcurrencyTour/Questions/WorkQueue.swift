@@ -11,7 +11,8 @@ extension Question {
         measure: { size in
             let jobs = Workload(count: size.conversations < 1_000 ? 14 : 420)
             let results = try await medians(of: [jobs.assigned, jobs.pulled]) { run in try await run() }
-            let (assigned, pulled) = (results[0], results[1])
+            let assigned = results[0]
+            let pulled = results[1]
             return Finding(
                 columns: ["", "All jobs done after", "Median wait", "99th percentile"],
                 rows: zip(["Assigned in turns", "Pulled from a queue"], results).map { name, values in

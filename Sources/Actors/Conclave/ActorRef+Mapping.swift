@@ -28,7 +28,8 @@ extension ActorRef {
     /// `offer` for a mapped reference, which cannot get the caller's message back out of a node.
     @usableFromInline
     func offerMapped(_ message: Transferred<Message>) -> Bool {
-        let (node, original) = (makeNode(message.value), cell.resolved)
+        let node = makeNode(message.value)
+        let original = cell.resolved
         if original.offer(node) { return true }
         original.destroy(node)
         return false

@@ -83,8 +83,10 @@ private struct OpenedServer: Sendable {
         var links = TCPTransport.Configuration(handshake: handshake, peers: [:])
         links.acceptsStrangers = true
         // A server of release 0.2.0 states no timing, and expects an answer within 3 s.
-        (links.patience, links.patienceOfUntimedPeers) = (options.remote.patience, .seconds(3))
-        (links.secret, links.oldSecret) = (options.secret, options.oldSecret)
+        links.patience = options.remote.patience
+        links.patienceOfUntimedPeers = .seconds(3)
+        links.secret = options.secret
+        links.oldSecret = options.oldSecret
         links.encryption = options.encryption
         let failures = TLSFailureLog(options.id, links: "the actors' link", in: system)
         links.onEvent = { failures.note($0) }

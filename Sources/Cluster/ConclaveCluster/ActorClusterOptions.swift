@@ -187,7 +187,9 @@ public struct ActorClusterOptions: Sendable {
         raft.internals.memberLimit = ClusterState.serverLimit
         raft.snapshotAfterEntries = 100_000
         // The log is also in memory. With the defaults, a cluster with little state would keep 200 MB of it.
-        (raft.internals.shortLogBytes, raft.logTailEntries, raft.logTailBytes) = (8 << 20, 10_000, 8 << 20)
+        raft.internals.shortLogBytes = 8 << 20
+        raft.logTailEntries = 10_000
+        raft.logTailBytes = 8 << 20
         // This server's actors have callers on all servers.
         raft.internals.forwardsWithFullDisk = true
         return raft

@@ -57,11 +57,16 @@ final class ClusterParts: Sendable {
     ) throws {
         id = options.id
         times = options.times
-        (self.process, self.system, self.server, self.replicaView) = (process, system, server, replicaView)
-        (durable, requestRetention) = (options.durable.fitting(options.remote), options.requestRetention)
+        self.process = process
+        self.system = system
+        self.server = server
+        self.replicaView = replicaView
+        durable = options.durable.fitting(options.remote)
+        requestRetention = options.requestRetention
         errors = options.remote.errors
         root = try ActorHandle(rootOf: system)
-        (unconfirmedFounders, mayVote) = (options.unconfirmedFounders, options.mayVote)
+        unconfirmedFounders = options.unconfirmedFounders
+        mayVote = options.mayVote
         restoreTime = options.restoreTime.map { min($0, ClusterState.latestRestoreTime) }
         shared = Guarded(Shared(lease: Lease(process: process)))
         remote = try RemoteNode(id: id, process: process, options: options.remote, transport: transport, in: system) {

@@ -109,7 +109,8 @@ extension SystemSnapshot {
 extension ClusterParts {
     var members: [ClusterStatus.Member] {
         let raft = server.status.current
-        let (configuration, ownership) = (raft.configuration, replicaView.content.ownership)
+        let configuration = raft.configuration
+        let ownership = replicaView.content.ownership
         let allTraffic = remote.traffic
         return configuration.members.map { member in
             let traffic = allTraffic.first { $0.server == member } ?? RemoteTraffic(server: member)

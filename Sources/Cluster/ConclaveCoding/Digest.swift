@@ -69,7 +69,8 @@ extension WireFormat {
     package static func caseDigest(of bytes: [UInt8]) -> UInt64 {
         bytes.withUnsafeBytes { bytes in
             guard let input = try? WireBytes(checking: bytes) else { return 0 }
-            var (digest, next) = (Digest.root, input.enumCase(at: 0))
+            var digest = Digest.root
+            var next = input.enumCase(at: 0)
             while let field = next {
                 digest = Digest.join(digest, Digest.of(input[field.name]))
                 var (first, unlabelled): (Int?, Int?)

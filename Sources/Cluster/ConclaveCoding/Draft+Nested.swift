@@ -52,7 +52,8 @@ extension Draft {
             }
         }
         // The last part may be a run that still grows.
-        (index.nextPart, index.nextByte) = (parts.count - 1, bytes.count)
+        index.nextPart = parts.count - 1
+        index.nextByte = bytes.count
         let found = index.parts[FieldIndex.Name(record: record, bytes: Array(name.utf8))]
         fieldIndex = index
         return found ?? nil

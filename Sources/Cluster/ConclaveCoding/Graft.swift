@@ -126,7 +126,8 @@ struct Graft {
         for index in stride(from: 0, to: sources.count, by: step) {
             groups[old.fingerprint(at: sources[index]), default: ([], 0)].members.append(index)
         }
-        var (matches, hasNewElement) = ([Int?](repeating: nil, count: targets.count), false)
+        var matches = [Int?](repeating: nil, count: targets.count)
+        var hasNewElement = false
         for index in stride(from: 0, to: targets.count, by: step) {
             let key = new.fingerprint(at: targets[index])
             guard let group = groups[key], group.used < group.members.count else {

@@ -9,7 +9,8 @@ enum Payloads {
     @inline(__always)
     static func position(named name: UnsafeRawBufferPointer) -> Int? {
         guard name.count == 2 || name.count == 3, name[0] == UInt8(ascii: "_") else { return nil }
-        let (first, last) = (Int(name[1] &- UInt8(ascii: "0")), Int(name[name.count - 1] &- UInt8(ascii: "0")))
+        let first = Int(name[1] &- UInt8(ascii: "0"))
+        let last = Int(name[name.count - 1] &- UInt8(ascii: "0"))
         if name.count == 2 { return last < 10 ? last : nil }
         return first > 0 && last < 10 && 10 * first + last < 64 ? 10 * first + last : nil
     }

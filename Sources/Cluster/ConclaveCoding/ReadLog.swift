@@ -42,7 +42,8 @@ final class ReadLog {
 
     /// Whether the type has read each value of `input` in order, as most do. This check takes no memory.
     func isPlainlyComplete(for input: WireBytes) -> Bool {
-        var (cursor, index) = (0, 0)
+        var cursor = 0
+        var index = 0
         return Self.follow(reads, &index, input, &cursor)
     }
 

@@ -125,8 +125,12 @@ final class Reading {
         let content = input.content(at: place.offset)
         if tag == Tag.list || content.isEmpty { noteRead(at: place.offset) }
         if tag == Tag.bytes { return (content.count, content.lowerBound) }
-        var (count, cursor) = (0, content.lowerBound)
-        while cursor < content.upperBound { (count, cursor) = (count + 1, input.end(at: cursor)) }
+        var count = 0
+        var cursor = content.lowerBound
+        while cursor < content.upperBound {
+            count += 1
+            cursor = input.end(at: cursor)
+        }
         return (count, content.lowerBound)
     }
 

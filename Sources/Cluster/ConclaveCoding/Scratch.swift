@@ -53,6 +53,7 @@ struct Scratch<Element: BitwiseCopyable>: ~Copyable {
         let larger = UnsafeMutablePointer<Element>.allocate(capacity: capacity)
         larger.moveInitialize(from: start, count: count)
         if isOnHeap { start.deallocate() }
-        (start, isOnHeap) = (larger, true)
+        start = larger
+        isOnHeap = true
     }
 }

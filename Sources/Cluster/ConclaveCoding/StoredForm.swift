@@ -37,7 +37,9 @@ package struct StoredForm<Value: Codable> {
     package mutating func open(_ stored: [UInt8], defaults: () throws -> [UInt8], mayDrop: (UInt64?) -> Bool) throws
         -> Value
     {
-        var (bytes, added, source) = (stored, [[[UInt8]]](), [UInt8]?.none)
+        var bytes = stored
+        var added = [[[UInt8]]]()
+        var source: [UInt8]?
         while true {
             let log = ReadLog(findsPairs: true)
             let decoded: (value: Value, isComplete: Bool)
@@ -49,7 +51,8 @@ package struct StoredForm<Value: Codable> {
                 guard let completed = WireFormat.adding(path, from: all, to: bytes) else {
                     throw Problem.undecodable(error)
                 }
-                (bytes, source) = (completed, all)
+                bytes = completed
+                source = all
                 added.append(path)
                 continue
             }
@@ -76,7 +79,8 @@ package struct StoredForm<Value: Codable> {
                 ? bytes : WriterNote(absentAtTop: log.absences).attached(to: bytes, limit: limit)
         }
         let survey = Survey(bytes, log)
-        var (result, note) = (bytes, WriterNote(survey))
+        var result = bytes
+        var note = WriterNote(survey)
         if let old = kept {
             guard old.hasPlace,
                 let merged = try? Graft.copy(old.unknown, from: old.survey, into: survey, allowsRemoval: true)
@@ -85,7 +89,8 @@ package struct StoredForm<Value: Codable> {
             note.addNilFields(of: old.note)
             let log = ReadLog(findsPairs: true)
             _ = try Self.check(merged, log)
-            let (next, paths) = (Survey(merged, log), Set(old.unknown.map(\.path)))
+            let next = Survey(merged, log)
+            let paths = Set(old.unknown.map(\.path))
             let unknown = next.unread.filter { paths.contains($0.path) }
             kept = unknown.isEmpty ? nil : Kept(survey: next, unknown: unknown, note: old.note)
         } else if !notesDerivedFields && !survey.unread.isEmpty

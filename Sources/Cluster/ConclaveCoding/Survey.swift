@@ -191,7 +191,8 @@ extension WireFormat {
         context: AnyObject?,
         unread: inout [String]
     ) throws -> T {
-        let (bytes, log) = (Array(bytes), ReadLog(findsPairs: false))
+        let bytes = Array(bytes)
+        let log = ReadLog(findsPairs: false)
         let value = try decode(type, from: bytes, context: context, log: log).value
         let survey = Survey(bytes, log)
         unread = survey.names(of: survey.unread)

@@ -100,7 +100,9 @@ struct WireBytes {
     /// The bytes that follow the length at `offset`.
     @inline(__always)
     private func span(at offset: Int) -> Range<Int> {
-        var (cursor, length, shift) = (offset, 0, 0)
+        var cursor = offset
+        var length = 0
+        var shift = 0
         while true {
             let byte = bytes[cursor]
             cursor &+= 1

@@ -133,7 +133,9 @@ private struct ListDecoder: UnkeyedDecodingContainer {
     init(_ reading: Reading, at place: Place) throws {
         let (count, start) = try reading.openList(at: place)
         self.reading = reading
-        (offset, elementCount, cursor) = (Int32(place.offset), Int32(count), Int32(start))
+        offset = Int32(place.offset)
+        elementCount = Int32(count)
+        cursor = Int32(start)
     }
 
     var codingPath: [any CodingKey] { reading.path(to: Int(offset)) }

@@ -79,7 +79,8 @@ extension WireBytes {
         case Tag.string: return quote(try scalar(String.self))
         case Tag.bytes: return "[" + self[content(at: offset)].map { "\($0)" }.joined(separator: ",") + "]"
         case Tag.list:
-            var (cursor, values) = (content(at: offset).lowerBound, [String]())
+            var cursor = content(at: offset).lowerBound
+            var values = [String]()
             while cursor < end(at: offset) {
                 values.append(try json(at: cursor, quote))
                 cursor = end(at: cursor)

@@ -55,7 +55,8 @@ struct WriterNote {
             guard let record = Self.firstRecord(at: 0, in: input) else { return bytes }
             func rewrite(_ offset: Int, into output: inout [UInt8]) {
                 let content = input.content(at: offset)
-                var (head, rest) = ([UInt8](), content)
+                var head = [UInt8]()
+                var rest = content
                 if offset == record {
                     head.reserveCapacity(64 + 4 * entries.count)
                     head += input[content.lowerBound..<Int(input.field(at: content.lowerBound).value)]

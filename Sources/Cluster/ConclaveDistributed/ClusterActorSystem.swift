@@ -96,7 +96,8 @@ extension ClusterActorSystem: DistributedActorSystem {
 
     /// Called by Swift when it makes an actor. After the cluster's system has shut down, the actor works only locally.
     public func assignID<Actor: DistributedActor>(_ actorType: Actor.Type) -> ActorID where Actor.ID == ActorID {
-        let (localActor, remote) = (LocalActor(), cluster.remote)
+        let localActor = LocalActor()
+        let remote = cluster.remote
         guard let host = try? cluster.system.spawn(nil, { CallHost(localActor, self) }) else {
             // Relaxed: only the uniqueness of the number matters.
             let export = lastUnusedExport.subtract(1, ordering: .relaxed).newValue

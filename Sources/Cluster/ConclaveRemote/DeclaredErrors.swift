@@ -9,7 +9,10 @@ package struct EncodedError: Sendable {
     package let name: [UInt8]
     package let bytes: [UInt8]
 
-    package init(name: [UInt8], bytes: [UInt8]) { (self.name, self.bytes) = (name, bytes) }
+    package init(name: [UInt8], bytes: [UInt8]) {
+        self.name = name
+        self.bytes = bytes
+    }
 }
 
 /// The types of errors that keep their type between servers.

@@ -41,7 +41,8 @@ struct BackupSource: ~Copyable {
     }
 
     private mutating func ask(_ words: [String], silentSeconds limit: Int) throws(CommandFailure) -> RESPReply {
-        let (address, options) = (address, options)
+        let address = address
+        let options = options
         return try connection.ask((["RAFT.SNAPSHOT"] + words).map { Array($0.utf8) }) { seconds in
             seconds < limit && Self.isAlive(address, options)
         }

@@ -52,7 +52,8 @@ private func askAny(
 ) throws(CommandFailure) -> RESPReply {
     let addresses = options.firstEndpoints
     let inquiry = Inquiry(words, options, patienceSeconds: questionSeconds)
-    var (asked, answered) = (0, 0)
+    var asked = 0
+    var answered = 0
     var poor: RESPReply?
     var fault: CommandFailure?
     while answered < addresses.count {

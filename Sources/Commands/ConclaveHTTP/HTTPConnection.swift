@@ -65,7 +65,9 @@ package struct HTTPConnection: ConnectionBehavior {
     }
 
     private init(_ connection: Connection, service: any HTTPService, unproven: UnprovenConnections<Message>) {
-        (self.connection, self.service, self.unproven) = (connection, service, unproven)
+        self.connection = connection
+        self.service = service
+        self.unproven = unproven
     }
 
     package mutating func started(_ context: borrowing Context<Message>) {

@@ -48,7 +48,8 @@ package struct HTTPQuery: Equatable {
 
     private static func decode(_ encoded: ArraySlice<UInt8>) throws(HTTPRefusal) -> String {
         let refusal = HTTPRefusal.badRequest("The query is not percent-encoded UTF-8.")
-        var (rest, bytes) = (encoded, [UInt8]())
+        var rest = encoded
+        var bytes = [UInt8]()
         func digit() -> Int? { rest.popFirst().flatMap { Character(Unicode.Scalar($0)).hexDigitValue } }
         while let byte = rest.popFirst() {
             guard byte == UInt8(ascii: "%") else {

@@ -18,7 +18,9 @@ package struct HTTPResponse: Equatable, Sendable {
     ]
 
     package init(status: String = "200 OK", type: String = "text/plain", body: String? = nil) {
-        (self.status, self.type, self.body) = (status, type, body)
+        self.status = status
+        self.type = type
+        self.body = body
     }
 
     /// A file of `PageAssets`, whose text ends with a zero byte.

@@ -67,7 +67,9 @@ struct ActorTree: Scan {
     var size: Int { nodes.count }
 
     init(_ snapshot: SystemSnapshot, at time: ActorClock.Instant, after previous: ActorTree?) {
-        (self.time, isTruncated, hasRates) = (time, snapshot.isTruncated, previous != nil)
+        self.time = time
+        isTruncated = snapshot.isTruncated
+        hasRates = previous != nil
         // Without recursion: a tree may be deeper than the stack.
         var pending = [(actors: [snapshot.root], parent: -1, previousParent: Int?.some(-1))]
         while let (actors, parent, previousParent) = pending.popLast() {
@@ -107,9 +109,8 @@ struct ActorTree: Scan {
         guard let before = isNew ? previous.map({ (messages: 0, at: $0.time) }) : old?.counted, before.at < time else {
             return node
         }
-        let (messages, elapsed) = (
-            count >= before.messages ? count - before.messages : count, before.at.duration(to: time)
-        )
+        let messages = count >= before.messages ? count - before.messages : count
+        let elapsed = before.at.duration(to: time)
         node.rate = Double(messages) / (elapsed / .seconds(1))
         if let old, node.isAwaiting, node.awaitedHandler == old.awaitedHandler, node.restarts == old.restarts {
             node.busyFor = actor.current?.age ?? (old.busyFor ?? .zero) + elapsed
@@ -122,7 +123,8 @@ struct ActorTree: Scan {
         var node = nodes[index]
         let mailbox = node.mailbox ?? 0
         node.totals.stuck = node.isStuck ? 1 : 0
-        (node.totals.mailbox, node.totals.restarts) = (mailbox, node.restarts)
+        node.totals.mailbox = mailbox
+        node.totals.restarts = node.restarts
         node.totals.isMailboxCapped = node.isMailboxCapped
         node.totals.messagesPerSecond = node.rate ?? 0
         node.longestMailbox = mailbox >= Self.longMailbox ? mailbox : 0

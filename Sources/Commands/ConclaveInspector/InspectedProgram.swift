@@ -37,7 +37,8 @@ struct InspectedProgram: Sendable {
         under context: borrowing Context<Never>
     ) throws {
         let system = context.system
-        (self.system, self.allowsChanges) = (system, allowsChanges)
+        self.system = system
+        self.allowsChanges = allowsChanges
         trees = try context.spawn("actors", options: .permanent) {
             SharedScan<ActorTree> { previous in
                 let snapshot = await system.snapshot(

@@ -19,7 +19,8 @@ struct InspectorMetrics {
         add("cluster_voters", "Servers that vote.", cluster.servers.count(where: \.isVoter))
         add("cluster_active_servers", "Servers that may own names and keys.", cluster.servers.count(where: \.isActive))
         add("cluster_names", "Registered names.", cluster.names)
-        let (turns, attempts) = (cluster.turns, cluster.jobAttempts)
+        let turns = cluster.turns
+        let attempts = cluster.jobAttempts
         add("turns_total", "Turns of durable actors on this server.", turns.mapValues(\.total))
         add("turn_failures_total", "Turns that failed on this server.", turns.mapValues(\.failed))
         add("job_attempts_total", "Attempts of jobs on this server.", attempts.mapValues(\.total))
@@ -27,7 +28,8 @@ struct InspectorMetrics {
         func byKind(_ kinds: [KindReport], _ value: (KindReport) -> Int) -> [String: Int] {
             Dictionary(kinds.map { ($0.name, value($0)) }, uniquingKeysWith: +)
         }
-        let (actors, jobs) = (kinds.filter { !$0.isJob }, kinds.filter(\.isJob))
+        let actors = kinds.filter { !$0.isJob }
+        let jobs = kinds.filter(\.isJob)
         add("durable_keys", "Keys with state in the whole cluster.", byKind(actors, \.keys))
         add("durable_waiting_messages", "Sends that wait in inboxes.", byKind(actors, \.waiting))
         add("durable_set_aside_messages", "Messages that were set aside.", byKind(actors, \.setAside))

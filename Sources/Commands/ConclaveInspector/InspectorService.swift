@@ -53,7 +53,8 @@ enum Question: Equatable, Sendable {
         guard allowsChanges else { throw .readOnly }
         if request.path.hasSuffix("-job") {
             let query = try HTTPQuery(request.query, allowed: ["kind", "key"])
-            let (key, kind) = (try query.required("key"), try query.required("kind"))
+            let key = try query.required("key")
+            let kind = try query.required("kind")
             self = .intervene(request.path == "/api/retry-job" ? .retry : .cancel, key: key, kind: kind)
         } else {
             guard let id = try HTTPQuery(request.query, allowed: ["id"]).number("id", in: 1...Int.max) else {

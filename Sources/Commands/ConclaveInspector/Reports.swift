@@ -50,9 +50,13 @@ package struct StatusReport: Codable, Equatable, Sendable {
 
     init(_ system: ActorSystem, _ status: ClusterStatus?, allowsChanges: Bool) {
         let counts = system.counts
-        (self.system, self.allowsChanges) = (system.name, allowsChanges)
-        (deadLetters, failures, restarts) = (counts.deadLetters, counts.failures, counts.restarts)
-        (overflows, lateReplies) = (counts.overflows, counts.lateReplies)
+        self.system = system.name
+        self.allowsChanges = allowsChanges
+        deadLetters = counts.deadLetters
+        failures = counts.failures
+        restarts = counts.restarts
+        overflows = counts.overflows
+        lateReplies = counts.lateReplies
         cluster = status.map { status in
             Cluster(
                 id: status.id.rawValue,

@@ -49,7 +49,8 @@ struct ClusterShell {
         self.directory = directory
         launcher = ClusterLauncher(plan)
         let (occurrences, source) = AsyncStream.makeStream(of: Occurrence.self)
-        (self.occurrences, self.source) = (occurrences, source)
+        self.occurrences = occurrences
+        self.source = source
         // The first event comes before any request of the page.
         source.yield(.event(.begin))
         page = try LauncherPage(plan, options) { source.yield(.page($0)) }
@@ -196,7 +197,8 @@ struct ClusterShell {
                 ignoresHangup: ignoresHangup
             )
         }
-        let (file, isReplaced) = (program.current, program.isReplaced)
+        let file = program.current
+        let isReplaced = program.isReplaced
         do throws(CommandFailure) {
             if isReplaced, let file, file == rejecting, ProgramFile.running != nil {
                 throw CommandFailure(code: .usage, message: "\(program.path) does not accept its arguments or the data")
@@ -238,7 +240,8 @@ struct ClusterShell {
     ///
     /// The child stays a zombie, so that its pid is not reused before the loop has handled its exit.
     private func follow(_ child: ChildProcess, id: NodeID) {
-        let (source, page) = (source, page?.server)
+        let source = source
+        let page = page?.server
         DispatchQueue(label: "conclave.child-\(id.rawValue)").async {
             var lines = LineBuffer(longestLineBytes: Self.longestLineBytes)
             var buffer = [UInt8](repeating: 0, count: Self.longestLineBytes)

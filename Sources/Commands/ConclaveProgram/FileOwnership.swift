@@ -14,7 +14,9 @@ package struct FileOwnership: Equatable {
     package init?(of path: String) {
         var status = stat()
         guard stat(path, &status) == 0 else { return nil }
-        (user, group, mode) = (status.st_uid, status.st_gid, UInt32(status.st_mode & 0o7777))
+        user = status.st_uid
+        group = status.st_gid
+        mode = UInt32(status.st_mode & 0o7777)
     }
 
     /// Durable when it returns. Refuses links, because the directory's owner could point them at any file.

@@ -107,7 +107,8 @@ private struct PlantedRecord {
     /// Prints the summary. After Ctrl-C (`isStopped`), missing results and long scenarios are not failures.
     func close(isStopped: Bool) -> ExitCode {
         progress.clear()
-        var (caught, wanting) = ([PlantedTrial](), [String]())
+        var caught = [PlantedTrial]()
+        var wanting = [String]()
         for (trial, outcome) in trials.indices.map({ (trials[$0], outcomes[$0] ?? .stopped) }) {
             switch outcome {
             case .stopped: break

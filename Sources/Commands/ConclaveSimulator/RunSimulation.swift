@@ -90,7 +90,8 @@ private func judge(_ results: AsyncStream<SeedResult>, _ workers: Int, _ seeds: 
     var tally = SimulationTally()
     var working = workers
     var failure: RaftRunFailure?
-    let (start, processorStart) = (ContinuousClock.now, clock())
+    let start = ContinuousClock.now
+    let processorStart = clock()
     var progress = ProgressLine()
     for await result in results {
         switch result {

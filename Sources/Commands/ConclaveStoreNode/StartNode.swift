@@ -42,7 +42,8 @@ func startNode(
         ),
         in: system
     )
-    let (server, identity) = (node.server, node.identity)
+    let server = node.server
+    let identity = node.identity
     let information = ServerInformation(
         of: server,
         store: store,

@@ -45,7 +45,8 @@ extension Availability {
         func x(_ time: Duration) -> Int { Int(time * secondWidth / .seconds(1)) }
         var drawing = ""
         for (number, episode) in episodes.enumerated() {
-            let (left, right) = (x(episode.start), episode.end.map(x) ?? width)
+            let left = x(episode.start)
+            let right = episode.end.map(x) ?? width
             drawing += """
                 <rect class="open" x="\(left)" y="36" width="\(max(right - left, 1))" height="114"/>\
                 <text x="\(left)" y="\(number.isMultiple(of: 2) ? 15 : 30)">\(episode.kind.rawValue)</text>
@@ -53,7 +54,8 @@ extension Availability {
                 """
         }
         for (second, writes) in writesPerSecond.enumerated() {
-            let (left, height) = (second * secondWidth, writes * 100 / peak)
+            let left = second * secondWidth
+            let height = writes * 100 / peak
             drawing += """
                 <rect class="placed" x="\(left + 3)" y="\(150 - height)" width="\(secondWidth - 6)" height="\(height)">\
                 <title>\(writes) writes in second \(second)</title></rect>

@@ -41,7 +41,9 @@ private func torture(_ options: TortureOptions, _ proxy: FaultProxy, _ interrupt
     let run = try TortureRun(options, directory: directory, proxy: proxy, interrupts: interrupts)
     run.run(seed: seed)
 
-    let (availability, judgement, verdict) = (run.availability, run.archive.judgement, run.findings.verdict)
+    let availability = run.availability
+    let judgement = run.archive.judgement
+    let verdict = run.findings.verdict
     if verdict == .passed { for server in run.members { server.deleteData() } }
     let summary = "\(availability.gapTable)\n\(judgement.counts)\n\(run.findings.report)"
     let page = TimelinePage(

@@ -17,7 +17,8 @@ final class TortureServer {
 
     /// - Parameter joins: the client port of a member, unless this server is a founder.
     init(number: Int, in directory: String, joins: UInt16? = nil) throws {
-        let (client, peer) = (try Socket.reservePort(), try Socket.reservePort())
+        let client = try Socket.reservePort()
+        let peer = try Socket.reservePort()
         reservations = [client.socket, peer.socket]
         plan = ServerPlan(
             id: NodeID(UInt64(number)),

@@ -69,7 +69,8 @@ extension SimulatedMachine {
             return InjectedFault("the disk of \(name) hangs for \(length.secondsText) s")
         case 2:
             // Leases allow two clocks to differ by less than a tenth.
-            let (isFast, before) = (Bool.random(using: &random), clockRate)
+            let isFast = Bool.random(using: &random)
+            let before = clockRate
             setClockRate(partsPerMillion: isFast ? 45_000 : -45_000)
             return InjectedFault(
                 "the clock of \(name) is 4.5 % too \(isFast ? "fast" : "slow")",

@@ -32,7 +32,9 @@ extension Simulation {
         let limit = (seeds: hasNoLimit ? 10_000 : seeds ?? .max, time: hasNoLimit ? .seconds(10) : time)
         return try explore(body) { (exploration) throws(ExplorationFailure) in
             let start = ContinuousClock.now
-            var (runs, seed, nextNotice) = (0, UInt64(0), noticeInterval)
+            var runs = 0
+            var seed = UInt64(0)
+            var nextNotice = noticeInterval
             while true {
                 if try exploration.search(seed: seed, earlierRuns: runs) { runs += 1 }
                 seed += 1

@@ -32,7 +32,8 @@ extension Simulation {
         if faultsEnd > world.now { try advance(by: .nanoseconds(faultsEnd - world.now)) }
         world.locked { $0.isFair = true }
         defer { world.locked { $0.isFair = false } }
-        let (limit, firstStep) = (timeWithoutLateness + time, world.steps)
+        let limit = timeWithoutLateness + time
+        let firstStep = world.steps
         try run(deadline: time + .seconds(3600)) { [self] in
             var backoff = Backoff(minimum: .milliseconds(1), maximum: max(time / 20, .milliseconds(1)))
             while true {

@@ -46,12 +46,14 @@ public final class Simulation: Sendable {
 
     /// Creates a simulation without machines.
     public init(seed: UInt64, _ configuration: Configuration = Configuration()) {
-        (self.seed, world) = (seed, SimulatedWorld(seed: seed, configuration, nil))
+        self.seed = seed
+        world = SimulatedWorld(seed: seed, configuration, nil)
         outside = MachineScheduler(machine: world.addMachine("outside"), world)
     }
 
     init(seed: UInt64, _ configuration: Configuration, _ explored: ExploredRun?) {
-        (self.seed, world) = (seed, SimulatedWorld(seed: seed, configuration, explored))
+        self.seed = seed
+        world = SimulatedWorld(seed: seed, configuration, explored)
         outside = MachineScheduler(machine: world.addMachine("outside"), world)
     }
 

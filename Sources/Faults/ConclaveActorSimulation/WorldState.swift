@@ -67,7 +67,10 @@ struct WorldState {
         /// Lets a story tell a restart from the first start.
         var hasBooted = false
 
-        mutating func forgetAlarm() { (alarm, handler) = (.max, nil) }
+        mutating func forgetAlarm() {
+            alarm = .max
+            handler = nil
+        }
     }
 
     /// The next alarm of a machine, or the end of its pause.
@@ -144,7 +147,8 @@ extension WorldState {
     var isQuiet: Bool { ready.isEmpty && events.isEmpty && (due ?? findDue()).machine < 0 }
 
     mutating func add(_ runnable: Runnable) {
-        let (machine, busyUntil) = (runnable.machine, machines[runnable.machine].workersBusyUntil)
+        let machine = runnable.machine
+        let busyUntil = machines[runnable.machine].workersBusyUntil
         let moment =
             switch runnable {
             case .actor(_, _, usesDisk: true):
@@ -189,7 +193,10 @@ extension WorldState {
 
     /// Removes what may retain the world. The caller releases the result outside of the lock.
     mutating func takeEvents() -> ([Event], ExploredRun?) {
-        defer { (events, explored) = ([], nil) }
+        defer {
+            events = []
+            explored = nil
+        }
         return (events, explored)
     }
 
@@ -210,7 +217,8 @@ extension WorldState {
             return Due(machine: machine, deadline: end, order: 0, isPause: true)
         }
         guard machines[machine].handler != nil else { return nil }
-        let (alarm, order) = (machines[machine].alarm, machines[machine].alarmOrder)
+        let alarm = machines[machine].alarm
+        let order = machines[machine].alarmOrder
         return Due(machine: machine, deadline: alarm, order: order, isPause: false)
     }
 

@@ -22,7 +22,8 @@ private func quoted(_ value: String?) -> String { value?.debugDescription ?? "ni
 extension BidirectionalCollection {
     fileprivate var abridgedList: String {
         guard count > 20 else { return "\(self)".abridgedText }
-        let (start, end) = ("\(Array(prefix(3)))".dropLast(), "\(Array(suffix(8)))".dropFirst())
+        let start = "\(Array(prefix(3)))".dropLast()
+        let end = "\(Array(suffix(8)))".dropFirst()
         return "\(start), … \(count - 11) more …, \(end)".abridgedText
     }
 }

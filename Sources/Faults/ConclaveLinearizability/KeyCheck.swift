@@ -100,11 +100,13 @@ struct KeyCheck<Model: SequentialModel>: AnyKeyCheck {
     func violation(_ hint: ViolationHint, progress: (CheckProgress) -> Void) -> LinearizabilityViolation<Model> {
         let returns = Schedule.returns(at: operations.lazy.map(\.returned))
         // Prefixes are named by their last return. `order` explains `passing`, if it is not nil.
-        var (passing, failing) = (hint.explained - 1, returns.count - 1)
+        var passing = hint.explained - 1
+        var failing = returns.count - 1
         var order: [Int]?
         var stepsLeft = stepLimit
         func probe(_ last: Int) {
-            let (before, candidates) = (stepsLeft, failing - passing)
+            let before = stepsLeft
+            let candidates = failing - passing
             // An undecided prefix leaves steps for the others.
             let steps = before - before / 2
             let decision = withoutActuallyEscaping(progress) { progress in
@@ -120,12 +122,19 @@ struct KeyCheck<Model: SequentialModel>: AnyKeyCheck {
                 return Self.decide(prefix(to: returns[last]), checker.model, &budget)
             }
             switch decision {
-            case .linearizable(let found): (passing, order) = (last, found)
+            case .linearizable(let found):
+                passing = last
+                order = found
             case .violated(let hint):
                 failing = last
-                if hint.explained - 1 > passing { (passing, order) = (hint.explained - 1, nil) }
+                if hint.explained - 1 > passing {
+                    passing = hint.explained - 1
+                    order = nil
+                }
             // Treat an undecided prefix as passing, so that the reported prefix is known to fail.
-            case .interrupted, .outOfMemory: (passing, order) = (last, nil)
+            case .interrupted, .outOfMemory:
+                passing = last
+                order = nil
             }
         }
         let guesses = [hint.explained] + (hint.suspect.map { [$0 - 1, $0] } ?? [])

@@ -49,7 +49,10 @@ struct KeyQueue {
     private mutating func runFirstRound(isLast: Bool) -> [Result] {
         // Short keys come first, because their violations are the easiest to read.
         let entries = new.sorted { $0.check.count < $1.check.count }
-        defer { (new, newOperations) = ([], 0) }
+        defer {
+            new = []
+            newOperations = 0
+        }
         return run(entries, isLast: isLast, inParallel: newOperations >= 2000)
     }
 
@@ -108,7 +111,8 @@ struct KeyQueue {
                 return state.next - 1
             }
             guard isWanted(index) else { return }
-            let (entry, check) = (entries[index], entries[index].check)
+            let entry = entries[index]
+            let check = entries[index].check
             let left = check.stepLimit - entry.spent
             // A further round would be too short to get any further.
             let steps = isLast || entry.allowance > left / 3 ? left : entry.allowance

@@ -45,7 +45,8 @@ extension PlantedBug {
             }
             faultInjection.afterInput = { input, before, core in
                 guard case .change = input, core.role == .leader else { return }
-                (core.leading.termStart, core.commitIndex) = (before.leading.termStart, before.commitIndex)
+                core.leading.termStart = before.leading.termStart
+                core.commitIndex = before.commitIndex
             }
         case .ignoresOutgoingVoters:
             faultInjection.afterInput = { _, _, core in core.changeElectorate { $0.without(.outgoing) } }
@@ -77,7 +78,8 @@ extension PlantedBug {
                 guard case .persisted(let ticket) = input, core.persistedIndex < ticket.last.index,
                     ticket.last.index <= core.lastIndex
                 else { return }
-                (core.persistedIndex, core.persistedTerm) = (ticket.last.index, core.term)
+                core.persistedIndex = ticket.last.index
+                core.persistedTerm = core.term
             }
         default: faultInjection.bugAtSite = self
         }

@@ -44,7 +44,10 @@ struct LeaderWait<Order> {
 
     /// Removes and returns what is held, for another attempt.
     mutating func takeHeld() -> (reads: [ReadID], orders: [Order]) {
-        defer { (reads, orders) = ([], []) }
+        defer {
+            reads = []
+            orders = []
+        }
         return (reads, orders)
     }
 

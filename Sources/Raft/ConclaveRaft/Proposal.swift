@@ -124,7 +124,10 @@ package struct ProposalHeader: Hashable, Sendable {
         guard let id = id(of: payload) else { throw .truncated }
         let (purpose, stamp, start): (ProposalPurpose, UInt64, Int)
         switch payload[0] & ~versionBit {
-        case 0: (purpose, stamp, start) = (.command, 0, stampOffset)
+        case 0:
+            purpose = .command
+            stamp = 0
+            start = stampOffset
         case 1:
             let command = SessionCommand(
                 session: SessionID(rawValue: try number(1, payload)),
@@ -141,10 +144,12 @@ package struct ProposalHeader: Hashable, Sendable {
             start = stampOffset + 8
         case 3:
             purpose = .keepSessionAlive(SessionID(rawValue: try number(1, payload)))
-            (stamp, start) = (try number(0, payload), stampOffset + 16)
+            stamp = try number(0, payload)
+            start = stampOffset + 16
         case 4:
             purpose = .endSession(SessionID(rawValue: try number(1, payload)))
-            (stamp, start) = (try number(0, payload), stampOffset + 16)
+            stamp = try number(0, payload)
+            start = stampOffset + 16
         default: throw .unknownKind(payload[0])
         }
         var header = ProposalHeader(id: id, purpose: purpose, stamp: stamp)

@@ -115,7 +115,10 @@ extension Configuration {
             place = rest.startIndex
         }
         guard place == bytes.count else { return nil }
-        (voters, outgoing, learners, learnersNext) = (lists[0], lists[1], lists[2], lists[3])
+        voters = lists[0]
+        outgoing = lists[1]
+        learners = lists[2]
+        learnersNext = lists[3]
         self.records = records
         guard isSound else { return nil }
     }

@@ -53,7 +53,8 @@ extension MemberRecord {
             (0..<8).reduce(0) { $0 | UInt64(bytes[bytes.startIndex + offset + $1]) << (8 * UInt64($1)) }
         }
         let flags = bytes[bytes.startIndex + 8]
-        let (id, incarnation) = (NodeID(word(0)), word(9))
+        let id = NodeID(word(0))
+        let incarnation = word(9)
         guard flags <= 3, flags & 1 == 1 || incarnation == 0 else { return nil }
         bytes = bytes.dropFirst(17)
         guard let peer = Self.takeAddress(&bytes), let client = Self.takeAddress(&bytes) else { return nil }

@@ -111,7 +111,10 @@ struct Progress: Sendable {
         let grew = index > match
         if grew {
             match = index
-            if match > acknowledged { (acknowledged, acknowledgedTerm) = (match, .zero) }
+            if match > acknowledged {
+                acknowledged = match
+                acknowledgedTerm = .zero
+            }
         }
         switch state {
         case .probe:
@@ -151,7 +154,9 @@ struct Progress: Sendable {
     /// The peer has lost its entries from `index` on, including acknowledged ones (rule P34). It must acknowledge
     /// earlier ones again: a disk that lost its last writes may hold older versions of them.
     mutating func lost(from index: LogIndex) {
-        (match, acknowledged, acknowledgedTerm) = (.zero, .zero, .zero)
+        match = .zero
+        acknowledged = .zero
+        acknowledgedTerm = .zero
         becomeProbe()
         next = index
     }

@@ -41,7 +41,8 @@ package struct Electorate: Sendable {
 
     /// Whether this server and the peers for which `holds` is true are a quorum of each half.
     func isQuorum(_ peers: [Progress], where holds: (Progress) -> Bool) -> Bool {
-        var (inVoters, inOutgoing) = (own.contains(.voters) ? 1 : 0, own.contains(.outgoing) ? 1 : 0)
+        var inVoters = own.contains(.voters) ? 1 : 0
+        var inOutgoing = own.contains(.outgoing) ? 1 : 0
         for place in peers.indices where !peers[place].votes.isEmpty && holds(peers[place]) {
             if peers[place].votes.contains(.voters) { inVoters += 1 }
             if peers[place].votes.contains(.outgoing) { inOutgoing += 1 }

@@ -186,7 +186,8 @@ extension RaftCore {
     mutating func becomeFollower(term newTerm: Term, leader newLeader: NodeID?) {
         let termIsNew = newTerm > term
         if termIsNew {
-            (hardState.term, hardState.vote) = (newTerm, nil)
+            hardState.term = newTerm
+            hardState.vote = nil
             hardStateChanged = true
             answeredRound = .zero
         }
@@ -227,7 +228,8 @@ extension RaftCore {
     /// Changes the role, the leader or both, and reports the change. Waiting reads fail.
     private mutating func enter(_ newState: RoleState, termIsNew: Bool = false) {
         failReads()
-        let (oldRole, oldLeader) = (role, leader)
+        let oldRole = role
+        let oldLeader = leader
         state = newState
         if role != oldRole { output.events.append(.roleChanged(role, term: term)) }
         if leader != oldLeader || (termIsNew && leader != nil) {

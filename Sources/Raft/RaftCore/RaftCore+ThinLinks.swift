@@ -43,7 +43,8 @@ extension RaftCore {
     /// Repeats the term, the commit index and the read round in a heartbeat that overtakes the entries in flight. Read
     /// rounds are frequent, so they get one only behind bulk.
     mutating func overtakeEntries(toPeerAt place: Int) {
-        let (count, bytes) = (leading.peers[place].inflight.count, leading.peers[place].inflight.bytes)
+        let count = leading.peers[place].inflight.count
+        let bytes = leading.peers[place].inflight.bytes
         guard limits.bulkBytes != nil, count > 0, leading.isHeartbeatDue || isBulk(bytes) else { return }
         let match = leading.peers[place].match
         var heartbeat = AppendEntries(

@@ -244,7 +244,8 @@ extension RaftCore {
             following.leader?.isConnected = false
             // All followers notice the disconnect at once. Campaigning in order of id is faster than random delays, and
             // avoids split votes.
-            let (grace, turn) = (timing.disconnectGraceTicks, configuration.voters.count { $0 < id && $0 != peer })
+            let grace = timing.disconnectGraceTicks
+            let turn = configuration.voters.count { $0 < id && $0 != peer }
             timeoutAt = min(timeoutAt, now + UInt64(grace.lowerBound + turn % grace.count))
             failReads()
         case .follower, .preCandidate, .candidate:

@@ -22,7 +22,10 @@ package final class WriteAheadLog {
         /// full disk.
         func adapted(to medium: DiskMedium) -> Options {
             var options = self
-            if medium.copiesOnWrite { (options.zeroAheadBytes, options.recyclesSegments) = (0, false) }
+            if medium.copiesOnWrite {
+                options.zeroAheadBytes = 0
+                options.recyclesSegments = false
+            }
             return options
         }
     }

@@ -64,7 +64,8 @@ package struct ByteReader<Bytes: RandomAccessCollection<UInt8>> where Bytes.Inde
 
     @inlinable
     mutating func longVarint(_ first: UInt8, allowsPadding: Bool) throws(Varint.Failure) -> UInt64 {
-        var (number, shift) = (UInt64(first & 0x7F), UInt64(7))
+        var number = UInt64(first & 0x7F)
+        var shift = UInt64(7)
         while true {
             guard let byte = byte() else { throw .truncated }
             // The tenth byte holds one bit.

@@ -106,7 +106,10 @@ package struct TextLines {
     package mutating func next() throws(TextError) -> TextLine? {
         if isAfterReturn, start < decoded.count {
             isAfterReturn = false
-            if decoded[start] == UInt8(ascii: "\n") { (start, searched) = (start + 1, start + 1) }
+            if decoded[start] == UInt8(ascii: "\n") {
+                searched = start + 1
+                start += 1
+            }
         }
         let other = keepsReturns ? UInt8(ascii: "\n") : UInt8(ascii: "\r")
         let found = decoded[searched...].firstIndex { $0 == UInt8(ascii: "\n") || $0 == other }
@@ -134,7 +137,8 @@ package struct TextLines {
 
     private mutating func decode() {
         decoded.removeFirst(start)
-        (start, searched) = (0, searched - start)
+        searched -= start
+        start = 0
         let known = encoding ?? TextEncoding(start: raw)
         encoding = known
         switch known {

@@ -81,7 +81,8 @@
         @Test("a blocked worker is replaced after any number of cancelled checks")
         func watchdog() async throws {
             let system = try system(watchdog: .milliseconds(10))
-            let (blocked, other) = (Agent(0, in: system), Agent(0, in: system))
+            let blocked = Agent(0, in: system)
+            let other = Agent(0, in: system)
             for wakeUps in 0..<12 {
                 for _ in 0..<wakeUps { await begin(on: other) {} }
                 let gate = DispatchSemaphore(value: 0)

@@ -45,7 +45,8 @@ extension Loopback {
 
         @Test("a client that sends after the actor's end still gets the whole reply", arguments: [true, false])
         func lateByte(finishes: Bool) async throws {
-            let (system, actors) = (ActorSystem("download"), Inbox<ActorRef<Never>>())
+            let system = ActorSystem("download")
+            let actors = Inbox<ActorRef<Never>>()
             let socket = try Socket.listen(on: .loopback(port: 0))
             Self.widen(socket)
             try system.spawn {

@@ -116,7 +116,8 @@ extension Loopback {
             let client = try RawClient(to: address)
             // More than the kernel holds, so that most of it still waits when the end of input is seen.
             let request = [UInt8](repeating: 7, count: 12 << 20)
-            var (sent, answer) = (0, 0)
+            var sent = 0
+            var answer = 0
             while sent < request.count {
                 let transfer = send(Array(request[sent..<min(sent + 65536, request.count)]), on: client.socket)
                 if case .bytes(let count) = transfer {

@@ -82,7 +82,8 @@ struct LinkSenderTests {
     func order() throws {
         var random = TestRandom.seeded()
         let path = Path(bytesPerStep: 1)
-        var (ordinary, urgent): ([[UInt8]], [[UInt8]]) = ([], [])
+        var ordinary: [[UInt8]] = []
+        var urgent: [[UInt8]] = []
         for number in 0..<200 {
             path.bytesPerStep = 1000 << random.below(8)
             let filler = [UInt8](repeating: UInt8(number), count: random.below(2 << random.below(18)))
@@ -125,7 +126,9 @@ struct LinkSenderTests {
         var random = TestRandom.seeded()
         let codec = FrameCodec(maximumSizeBytes: 20).speaking(.v6)
         let kinds: [FrameKind] = [.whole, .piece, .piece, .lastPiece, .mark]
-        var (longest, refusals, confirmations) = (0, 0, 0)
+        var longest = 0
+        var refusals = 0
+        var confirmations = 0
         for _ in 0..<1000 {
             var stream = SendBuffer()
             var copy = ByteQueue()

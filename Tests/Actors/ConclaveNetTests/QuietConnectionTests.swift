@@ -25,7 +25,8 @@ extension Loopback {
     @Suite("Quiet connections") struct QuietConnectionTests {
         @Test("a connection keeps no buffers after a short exchange")
         func noBuffers() async throws {
-            let (system, sizes) = (ActorSystem("quiet", workers: 1), Inbox<Int>())
+            let system = ActorSystem("quiet", workers: 1)
+            let sizes = Inbox<Int>()
             let socket = try Socket.listen(on: .loopback(port: 0))
             try system.spawn { Listener(on: socket) { Reporter(connection: $0, sizes: sizes) } }
             let client = try RawClient(to: try #require(socket.localAddress))

@@ -27,8 +27,10 @@
             /// at most before they had their turns, and whether one that is urgent was notified in the first half.
             private static func crowd() async throws -> (longestQueue: Int, isUrgentEarly: Bool) {
                 let system = ActorSystem("crowd", workers: 1)
-                let (events, urgent) = (try system.socketEvents(), try system.socketEvents(.urgent))
-                let (isWaiting, areReady) = (DispatchSemaphore(value: 0), DispatchSemaphore(value: 0))
+                let events = try system.socketEvents()
+                let urgent = try system.socketEvents(.urgent)
+                let isWaiting = DispatchSemaphore(value: 0)
+                let areReady = DispatchSemaphore(value: 0)
                 let first = try Pair()
                 let firstWatch = try events.watch(first.server, for: .readable) {
                     isWaiting.signal()
@@ -36,7 +38,10 @@
                 }
                 first.client.shutdown()
                 await blocking { isWaiting.wait() }
-                let (waiting, longest, notified, before) = (Count(), Count(), Count(), Count())
+                let waiting = Count()
+                let longest = Count()
+                let notified = Count()
+                let before = Count()
                 let all = Notifications()
                 let pairs = try (0..<count).map { _ in try Pair() }
                 var watches = try pairs.map { pair in

@@ -105,7 +105,8 @@ import Testing
     @Test("neither side accepts a recorded exchange")
     func replay() throws {
         let recorded = try run()
-        var (accepting, connecting) = (side(.accepting), side(.connecting))
+        var accepting = side(.accepting)
+        var connecting = side(.connecting)
         #expect(throws: LinkRefusal.wrongSecret) { try deliver(recorded[0] + recorded[2], to: &accepting) }
         #expect(throws: LinkRefusal.wrongSecret) { try deliver(recorded[1] + recorded[3], to: &connecting) }
     }

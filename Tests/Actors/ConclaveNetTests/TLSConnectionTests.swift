@@ -102,7 +102,10 @@ private final class Wire: ByteStream, SocketWatch {
     @Test("plain bytes on an encrypted connection never reach its owner")
     func injection() throws {
         try io.encrypt(with: pair.connecting.session)
-        wire.state.withLock { ($0.arriving, $0.room) = (Array("CONCLAVE and more".utf8), .max) }
+        wire.state.withLock {
+            $0.arriving = Array("CONCLAVE and more".utf8)
+            $0.room = .max
+        }
         guard case .failed = io.receive() else {
             Issue.record("the connection is still open")
             return

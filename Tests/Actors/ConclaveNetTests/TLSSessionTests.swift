@@ -157,7 +157,8 @@ final class TLSPair {
     func misplacedRecord(kind: Int) throws {
         let pair = try TLSPair()
         try pair.shakeHands()
-        let (first, second) = (try pair.connecting.encrypt([1]), try pair.connecting.encrypt([2]))
+        let first = try pair.connecting.encrypt([1])
+        let second = try pair.connecting.encrypt([2])
         let cases = [(first + first, pair.accepting), (second, pair.accepting), (first, pair.connecting)]
         #expect(throws: TLSError.self) { try cases[kind].1.receive(cases[kind].0) }
     }

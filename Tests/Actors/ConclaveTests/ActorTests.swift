@@ -51,7 +51,8 @@ private struct Nested: Behavior {
     let lowest: AsyncStream<ActorRef<Message>>.Continuation
 
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) throws {
-        let (below, lowest) = (below, lowest)
+        let below = below
+        let lowest = lowest
         if below > 0 {
             try context.spawn { Nested(below: below - 1, lowest: lowest) }.send(.grow)
         } else {

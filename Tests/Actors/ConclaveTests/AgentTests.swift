@@ -128,7 +128,8 @@ import Testing
     @Test("sends of an event's subscriber are not held with the action that caused it")
     func subscriberInside() async throws {
         let system = ActorSystem("agents")
-        let (other, ended) = (Agent(0, in: system), try system.spawn { Puppet() })
+        let other = Agent(0, in: system)
+        let ended = try system.spawn { Puppet() }
         ended.stop()
         _ = try await ended.terminated()
         system.onEvent { if case .deadLetter = $0 { other.send { $0 += 1 } } }
@@ -395,7 +396,8 @@ import Testing
     @Test("a blocking action of an earlier incarnation does not change the next one")
     func blockingOverRestart() async throws {
         let system = ActorSystem("agents")
-        let (first, second) = (DispatchSemaphore(value: 0), DispatchSemaphore(value: 0))
+        let first = DispatchSemaphore(value: 0)
+        let second = DispatchSemaphore(value: 0)
         let journal = Journal<String>()
         let failing = Journal<ActorRef<Puppet.Message>>()
         let made = Journal<Agent<[String]>>()

@@ -215,7 +215,8 @@ import Testing
                 let scene = try Scene()
                 let kept = Journal<Reply<Int>>()
                 let pending = Journal<PendingAsk>()
-                let (server, journal) = (scene.server, scene.journal)
+                let server = scene.server
+                let journal = scene.journal
                 let asker = try scene.world.system.spawn { Puppet(journal) }
                 asker.act { context in
                     pending.note(

@@ -121,7 +121,8 @@ private func outcome(_ body: () async throws -> Int) async -> String {
 
     @Test("a handler can await its asker after it has published the token")
     func published() async {
-        let (topic, tokens) = (Topic<Reply<Int>>(), Journal<Reply<Int>>())
+        let topic = Topic<Reply<Int>>()
+        let tokens = Journal<Reply<Int>>()
         topic.observe { tokens.note($0) }
         askBack { topic.publish($0) }
         world.settle()
@@ -144,7 +145,8 @@ private func outcome(_ body: () async throws -> Int) async -> String {
 
     @Test("a longer cycle is named in order, also through another system", .proves("ask-9"))
     func longer() async throws {
-        let (other, errors) = (SteppedWorld(), Journal<String>())
+        let other = SteppedWorld()
+        let errors = Journal<String>()
         let c = try other.system.spawn("c") { AsyncPuppet() }
         a.act { _ in
             _ = await b.call { held in
@@ -317,7 +319,9 @@ private func outcome(_ body: () async throws -> Int) async -> String {
 
     @Test("a request in a mailbox makes no cycle certain if its closure gave the token away", arguments: [false, true])
     func divertedBeforeReceipt(toTask: Bool) async throws {
-        let (third, gate, tasks) = (try world.system.spawn { Puppet() }, AsyncGate(), Journal<Task<Void, Never>>())
+        let third = try world.system.spawn { Puppet() }
+        let gate = AsyncGate()
+        let tasks = Journal<Task<Void, Never>>()
         b.act { context in
             try await context.sleep(for: .seconds(1))
             results.note(await a.call())
@@ -366,8 +370,10 @@ private func outcome(_ body: () async throws -> Int) async -> String {
     @Test("a handler that has passed its token on can await the actor that awaits it", .proves("ask-11"))
     func passedOn() async throws {
         let system = ActorSystem("cycle")
-        let (first, second) = (try system.spawn { AsyncPuppet() }, try system.spawn { AsyncPuppet() })
-        let (bothAwait, results) = (AsyncGate(), Journal<String>())
+        let first = try system.spawn { AsyncPuppet() }
+        let second = try system.spawn { AsyncPuppet() }
+        let bothAwait = AsyncGate()
+        let results = Journal<String>()
         let askBack: @Sendable (Reply<Int>) async -> Void = { reply in
             Task.detached {
                 await bothAwait.wait()

@@ -45,7 +45,8 @@ import Testing
     func cancellation(isOnExecutor: Bool) async throws {
         let system = ActorSystem("cancellation", failureOutput: .none)
         let actor = try system.spawn { Puppet() }
-        let (gate, begun) = (DispatchSemaphore(value: 0), Journal<Int>())
+        let gate = DispatchSemaphore(value: 0)
+        let begun = Journal<Int>()
         let caller = Self.caller(of: actor, on: isOnExecutor ? system.taskExecutor : nil) {
             await askFailure {
                 try await actor.ask(timeout: .seconds(600)) { (reply: Reply<Int>) in

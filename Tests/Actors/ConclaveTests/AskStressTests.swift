@@ -55,7 +55,8 @@ import Testing
         let system = ActorSystem("stress")
         try await withThrowingTaskGroup(of: Void.self) { group in
             for _ in 0..<askers {
-                let (server, first) = (try system.spawn { Server() }, random.next())
+                let server = try system.spawn { Server() }
+                let first = random.next()
                 group.addTask {
                     var random = TestRandom(seed: first)
                     repeat {

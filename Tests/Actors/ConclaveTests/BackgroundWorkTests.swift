@@ -36,7 +36,8 @@ import Testing
     @Test("background work is cancelled by its actor or its end, and has no result then", .proves("timer-9"))
     func cancelled() async throws {
         let system = ActorSystem("cancelled", failureOutput: .none)
-        let (journal, ends) = (Journal<String>(), Journal<String>())
+        let journal = Journal<String>()
+        let ends = Journal<String>()
         let actor = try system.spawn(options: .permanent) { Puppet(journal) }
         let clock = system.clock
         @Sendable func work(_ name: String) async {

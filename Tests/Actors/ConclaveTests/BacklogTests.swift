@@ -43,7 +43,8 @@ import Testing
     func order() async throws {
         var random = TestRandom.seeded()
         func check<Padding: Sendable>(_ padding: Padding) async throws {
-            let (world, journal) = (SteppedWorld(), Journal<Int>())
+            let world = SteppedWorld()
+            let journal = Journal<Int>()
             let actor = try world.system.spawn { Recorder<Padding>(journal: journal) }
             var sent = 0
             while sent < 3000 {
@@ -115,7 +116,8 @@ import Testing
     @Test("an actor with a backlog runs while the handler that has woken it continues")
     func runsBesideSender() async throws {
         let system = ActorSystem("flood", workers: 2, watchdog: nil)
-        let (caughtUp, results) = (DispatchSemaphore(value: 0), Journal<Bool>())
+        let caughtUp = DispatchSemaphore(value: 0)
+        let results = Journal<Bool>()
         let receiver = try system.spawn { Puppet() }
         try system.spawn { Puppet() }.act { _ in
             for count in [100, 1, 1] {

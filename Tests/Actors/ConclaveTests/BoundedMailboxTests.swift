@@ -14,7 +14,9 @@ import Testing
         init(_ mailbox: Mailbox, restart: RestartType = .temporary) throws {
             let world = SteppedWorld()
             self.world = world
-            let (journal, letters, overflows) = (journal, letters, overflows)
+            let journal = journal
+            let letters = letters
+            let overflows = overflows
             world.system.onEvent { event in
                 switch event {
                 case .deadLetter(let letter): letters.note(letter)
@@ -127,7 +129,8 @@ import Testing
     @Test("a full mailbox still accepts stops, monitors, exits, timers and replies", .proves("mail-11"))
     func systemLane() async throws {
         let scene = try Scene(.bounded(1, overflow: .rejectNewest))
-        let (world, actor) = (scene.world, scene.actor)
+        let world = scene.world
+        let actor = scene.actor
         let mortal = try world.system.spawn { Puppet() }
         actor.act { context in
             context.monitor(mortal) { .note("down \($0)") }
@@ -153,7 +156,8 @@ import Testing
     @Test("a reply arrives before the DOWN of its sender, also in a bounded mailbox", .proves("mail-2"))
     func replyBeforeDown() async throws {
         let scene = try Scene(.bounded(100, overflow: .dropNewest))
-        let (world, actor) = (scene.world, scene.actor)
+        let world = scene.world
+        let actor = scene.actor
         let server = try world.system.spawn { Puppet() }
         actor.act { context in
             context.monitor(server) { .note("down \($0)") }

@@ -33,7 +33,9 @@ import Testing
         arguments: [false, true]
     )
     func pool(timesOut: Bool) async throws {
-        let (world, gate, results) = (SteppedWorld(), AsyncGate(), Journal<String>())
+        let world = SteppedWorld()
+        let gate = AsyncGate()
+        let results = Journal<String>()
         let pool = try WorkerPool(workers: 1, in: world.system, options: PoolOptions(queueLimit: 1)) { (job: Int) in
             await gate.wait()
             return job

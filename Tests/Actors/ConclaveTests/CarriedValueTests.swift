@@ -6,7 +6,10 @@ private enum Trace {
     final class Span: Sendable {
         let name: String
         let ends: Journal<String>?
-        init(_ name: String, ends: Journal<String>?) { (self.name, self.ends) = (name, ends) }
+        init(_ name: String, ends: Journal<String>?) {
+            self.name = name
+            self.ends = ends
+        }
         deinit { ends?.note(name) }
     }
 
@@ -99,7 +102,8 @@ private enum Trace {
                 Trace.within("server") { reply(1) }
             }
         }
-        let (plain, awaiting) = (try world.system.spawn { Puppet() }, try world.system.spawn { AsyncPuppet() })
+        let plain = try world.system.spawn { Puppet() }
+        let awaiting = try world.system.spawn { AsyncPuppet() }
         Trace.within("a") {
             plain.act { context in
                 context.ask(server, { request($0) }) { _ in .act { _ in note("reply") } }

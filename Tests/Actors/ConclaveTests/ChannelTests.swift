@@ -55,7 +55,8 @@ import Testing
     @Test("a channel has room for exactly its capacity, wherever its values are")
     func exactCapacity() async throws {
         let channel = Channel<Int>(capacity: 8)
-        var (sent, received) = (0, 0)
+        var sent = 0
+        var received = 0
         for taken in [1, 3, 8, 2, 7, 5] {
             while channel.trySend(sent) { sent += 1 }
             #expect(sent - received == 8 && channel.count == 8)

@@ -38,7 +38,8 @@ import Testing
                 if order == 0 { world.deadline = CodeDeadline(unread: world.unread.map(Self.mail)) }
             } else {
                 world.deadline.receive(lane.map(Self.mail))
-                (world.unread, world.lane) = (lane, [])
+                world.unread = lane
+                world.lane = []
             }
             if world != self { worlds.append(world) }
             return worlds

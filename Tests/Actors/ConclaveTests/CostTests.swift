@@ -229,7 +229,8 @@ struct CostTests {
         var replaced: [Int?] = []
         let steps = Steps.count {
             for (index, object) in objects.enumerated() {
-                let (before, id) = (entries.all, ObjectIdentifier(object))
+                let before = entries.all
+                let id = ObjectIdentifier(object)
                 replaced.append(index % 2 == 0 ? entries.remove(id) : entries.set(-index, for: id))
                 withExtendedLifetime(before) {}
             }

@@ -18,7 +18,8 @@
             let settings =
                 "enable=\(backtraces ? "yes" : "no"),interactive=no,color=no,output-to=stderr,symbolicate=off"
             process.environment = ProcessInfo.processInfo.environment.merging(["SWIFT_BACKTRACE": settings]) { $1 }
-            let (output, errors) = (Pipe(), Pipe())
+            let output = Pipe()
+            let errors = Pipe()
             process.standardOutput = output
             process.standardError = errors
             try process.run()

@@ -56,7 +56,8 @@ import Testing
     @Test("at the limit of threads, a standby runs at once and a worker in its turn", .proves("task-9"))
     func atTheLimit() async {
         await #expect(processExitsWith: .success) {
-            let (arrived, gate) = (Journal<Int>(), DispatchSemaphore(value: 0))
+            let arrived = Journal<Int>()
+            let gate = DispatchSemaphore(value: 0)
             for _ in 0..<ThreadShares.limit {
                 try ActorSystem("tenant", workers: 1, watchdog: nil).spawn { Puppet() }.act { _ in
                     arrived.note(1)
@@ -64,7 +65,8 @@ import Testing
                 }
             }
             try #require(await arrived.first(ThreadShares.limit).count == ThreadShares.limit)
-            let (system, journal) = (ActorSystem("late"), Journal<String>())
+            let system = ActorSystem("late")
+            let journal = Journal<String>()
             try system.spawn { Puppet(journal) }.send(.note("worker"))
             try system.spawn(options: withStandby) { Puppet(journal) }.send(.note("standby"))
             #expect(await journal.first(1) == ["standby"])
@@ -79,8 +81,10 @@ import Testing
     func blockedHost() async {
         await #expect(processExitsWith: .success) {
             let system = ActorSystem("guest")
-            let (plain, awaiting) = (try system.spawn { Puppet() }, try system.spawn { AsyncPuppet() })
-            let (never, done) = (DispatchSemaphore(value: 0), DispatchSemaphore(value: 0))
+            let plain = try system.spawn { Puppet() }
+            let awaiting = try system.spawn { AsyncPuppet() }
+            let never = DispatchSemaphore(value: 0)
+            let done = DispatchSemaphore(value: 0)
             let block: @Sendable () -> Void = { never.wait() }
             for _ in 0..<300 {
                 Task.detached { block() }
@@ -101,7 +105,8 @@ import Testing
         // Dispatch gives a global queue at most two busy threads for each processor.
         let count = 2 * ProcessInfo.processInfo.activeProcessorCount + 1
         let system = ActorSystem("guest", workers: count, watchdog: nil)
-        let (arrived, hostItems) = (Journal<Int>(), Counter())
+        let arrived = Journal<Int>()
+        let hostItems = Counter()
         for _ in 0..<count {
             try system.spawn { Puppet() }.act { _ in
                 arrived.note(1)
@@ -141,7 +146,8 @@ import Testing
                 note("awaiting")
             }
             try system.spawn(options: SpawnOptions(runsOn: .ownThread)) { Puppet() }.act { _ in note("own thread") }
-            let (other, urgent) = (try system.spawn { Puppet() }, try system.spawn(options: withStandby) { Puppet() })
+            let other = try system.spawn { Puppet() }
+            let urgent = try system.spawn(options: withStandby) { Puppet() }
             try system.spawn { Puppet() }.act { context in
                 let gate = DispatchSemaphore(value: 0)
                 urgent.act { _ in
@@ -165,8 +171,10 @@ import Testing
             await #expect(processExitsWith: .success) {
                 let before = await onSerialQueue { ThreadTraits() }
                 let system = ActorSystem("restored", workers: 1, trapIsolation: .upTo(1))
-                let (threads, gate) = (Journal<pthread_t>(), DispatchSemaphore(value: 0))
-                let (hung, other) = (try system.spawn { Puppet() }, try system.spawn { Puppet() })
+                let threads = Journal<pthread_t>()
+                let gate = DispatchSemaphore(value: 0)
+                let hung = try system.spawn { Puppet() }
+                let other = try system.spawn { Puppet() }
                 hung.act { _ in
                     #expect(ThreadTraits() != before)
                     other.act { _ in }
@@ -226,7 +234,8 @@ private func keepBusy(_ actor: ActorRef<Puppet.Message>, _ work: @escaping @Send
         let blockedSignals: [Int32]
 
         init() {
-            var (stack, mask) = (stack_t(), sigset_t())
+            var stack = stack_t()
+            var mask = sigset_t()
             sigaltstack(nil, &stack)
             pthread_sigmask(SIG_BLOCK, nil, &mask)
             alternateStackBytes = stack.ss_size

@@ -9,7 +9,8 @@ import Testing
         let system = ActorSystem("stress")
         let options = SpawnOptions(mailbox: isBounded ? .bounded(1000, overflow: .suspendSender) : .unbounded)
         repeat {
-            let (actor, received) = (try system.spawn(options: options) { Puppet() }, Counter())
+            let actor = try system.spawn(options: options) { Puppet() }
+            let received = Counter()
             let act: Puppet.Act = { _ in received.up() }
             actor.act { $0.myself.stopAfterMail() }
             var sent = 0

@@ -33,7 +33,8 @@ import Testing
     @Test("onLog receives the events from its level up", .proves("observe-3"))
     func log() async throws {
         let world = SteppedWorld()
-        let (usual, all) = (Journal<String>(), Journal<LogLine.Level>())
+        let usual = Journal<String>()
+        let all = Journal<LogLine.Level>()
         world.system.onLog { usual.note("\($0.level): \($0.text)") }
         world.system.onLog(from: .debug) { all.note($0.level) }
         let actor = try world.system.spawn("a", options: .transient) { Puppet() }

@@ -14,7 +14,8 @@ import Testing
 
     @Test("a busy channel overtakes a waiting value at most once", .proves("channel-5"))
     func busyChannel() async throws {
-        let (orders, cancellations) = (Channel<String>(capacity: 100), Channel<String>(capacity: 1))
+        let orders = Channel<String>(capacity: 100)
+        let cancellations = Channel<String>(capacity: 1)
         for _ in 0..<100 { try await orders.send("order") }
         func next() async throws -> String? {
             try await select(fairly: [.receive(from: orders) { $0 }, .receive(from: cancellations) { $0 }])
@@ -50,7 +51,8 @@ import Testing
     @Test("a value that select had to wait for counts as its channel's turn")
     func turnAfterWaiting() async throws {
         let world = SteppedWorld()
-        let (first, second) = (Channel<Int>(capacity: 1), Channel<Int>(capacity: 1))
+        let first = Channel<Int>(capacity: 1)
+        let second = Channel<Int>(capacity: 1)
         let cases: [SelectCase<Int>] = [
             .receive(from: first) { $0 }, .receive(from: second) { $0 },
             .timeout(after: .seconds(1), clock: world.system.clock) { 0 },

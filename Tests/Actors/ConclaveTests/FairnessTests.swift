@@ -80,7 +80,11 @@ import Testing
         let system = ActorSystem("turns", workers: 1, watchdog: nil)
         let journal = Journal<String>()
         let actors = try (0..<5).map { _ in try system.spawn { Puppet(journal) } }
-        let (slow, local, next, outside, later) = (actors[0], actors[1], actors[2], actors[3], actors[4])
+        let slow = actors[0]
+        let local = actors[1]
+        let next = actors[2]
+        let outside = actors[3]
+        let later = actors[4]
         let sendFromOutside: @Sendable (@escaping @Sendable () -> Void) -> Void = { send in
             let isSent = DispatchSemaphore(value: 0)
             DispatchQueue(label: "outside").async {
@@ -114,7 +118,8 @@ import Testing
             }
         }
         let system = ActorSystem("fair", workers: 1)
-        let (first, second) = (Counter(), Counter())
+        let first = Counter()
+        let second = Counter()
         let busy = [try system.spawn { Endless(count: first) }, try system.spawn { Endless(count: second) }]
         for actor in busy { actor.send(1) }
         let other = try system.spawn { Puppet() }
@@ -128,8 +133,10 @@ import Testing
         @Sendable func stayBusy(_ context: borrowing Context<Puppet.Message>) { context.myself.act(stayBusy) }
 
         let system = ActorSystem("behind", workers: 1, watchdog: .milliseconds(20))
-        let (waiting, busy) = (try system.spawn { Puppet() }, try system.spawn { Puppet() })
-        let (gate, hasRun) = (DispatchSemaphore(value: 0), Journal<Bool>())
+        let waiting = try system.spawn { Puppet() }
+        let busy = try system.spawn { Puppet() }
+        let gate = DispatchSemaphore(value: 0)
+        let hasRun = Journal<Bool>()
         try system.spawn { Puppet() }.act { context in
             // In this order, `waiting` starves unless all of the blocked worker's items are shared.
             if isDeclared { busy.act(stayBusy) }
@@ -144,7 +151,8 @@ import Testing
 
     @Test("an actor that wakes many others lets them run before its batch is over")
     func crowd() async throws {
-        let (woken, seen) = (Counter(), Journal<Int>())
+        let woken = Counter()
+        let seen = Journal<Int>()
         let system = ActorSystem("crowd", workers: 1)
         let others = try (0..<16 * 64).map { _ in try system.spawn { Puppet() } }
         let waker = try system.spawn { Puppet() }
@@ -176,7 +184,8 @@ import Testing
                 for other in crowds[message - 1] { other.act { [woken, seen] _ in seen.note(woken.value) } }
             }
         }
-        let (woken, seen) = (Counter(), Journal<Int>())
+        let woken = Counter()
+        let seen = Journal<Int>()
         let system = ActorSystem("crowd", workers: 1)
         let crowds = try (0..<16).map { _ in try (0..<64).map { _ in try system.spawn { Puppet() } } }
         // All messages wait before the first one is handled.

@@ -9,7 +9,8 @@ import Testing
     func hook() async {
         await #expect(processExitsWith: .success) {
             let system = ActorSystem("guest")
-            let (first, second) = (try system.spawn { AsyncPuppet() }, try system.spawn { AsyncPuppet() })
+            let first = try system.spawn { AsyncPuppet() }
+            let second = try system.spawn { AsyncPuppet() }
             first.act { _ in try await second.settle() }
             try await withThrowingTaskGroup { group in
                 for _ in 0..<16 { group.addTask { for _ in 0..<50 { try await first.settle() } } }
@@ -24,7 +25,8 @@ import Testing
     @Test("the workers of any number of systems leave Dispatch's threads to the host", .proves("task-9"))
     func threads() async {
         await #expect(processExitsWith: .success) {
-            let (arrived, gate) = (DispatchSemaphore(value: 0), DispatchSemaphore(value: 0))
+            let arrived = DispatchSemaphore(value: 0)
+            let gate = DispatchSemaphore(value: 0)
             for _ in 0..<300 {
                 try ActorSystem("tenant", workers: 1, watchdog: nil).spawn { Puppet() }.act { _ in
                     arrived.signal()
@@ -47,7 +49,8 @@ import Testing
                     return try #require(Int(pages)) * Int(getpagesize())
                 }
                 let world = SteppedWorld()
-                let (channel, served) = (Channel<Int>(capacity: 1), Counter())
+                let channel = Channel<Int>(capacity: 1)
+                let served = Counter()
                 // The actor is stepped, so all timeouts of a select sleep before its value comes.
                 let timeouts = (0..<100).map { _ in SelectCase.timeout(after: .seconds(3600)) { 0 } }
                 try world.system.spawn { AsyncPuppet() }.act { _ in

@@ -75,7 +75,9 @@ import Testing
 
     @Test("the answers of one handler wait for the last, and a cancelled ask holds nothing", .proves("ask-13"))
     func several() async throws {
-        let (actor, ask, cancelled) = (try asker(), try asking(), try asking(cancels: true))
+        let actor = try asker()
+        let ask = try asking()
+        let cancelled = try asking(cancels: true)
         actor.act { context in for act in [ask, ask, cancelled] { try act(context) } }
         actor.send(.note("waiting"))
         world.settle()
@@ -91,7 +93,8 @@ import Testing
 
     @Test("a restart ends the hold, and the late answer does not end the next one", .proves("ask-13"))
     func restart() async throws {
-        let (actor, ask) = (try asker(.permanent), try asking())
+        let actor = try asker(.permanent)
+        let ask = try asking()
         for message in [Puppet.Message.act(ask), .note("first"), .act(ask), .note("second")] { actor.send(message) }
         world.settle()
         actor.stop()

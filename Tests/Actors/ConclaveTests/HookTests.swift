@@ -317,7 +317,9 @@ import Testing
     @Test("a hook that hangs before its first await is abandoned and cancelled", arguments: [false, true])
     func hangs(inRestart: Bool) async throws {
         let system = ActorSystem("hangs", failureOutput: .none)
-        let (gate, steps, starts) = (DispatchSemaphore(value: 0), Journal<String>(), Counter())
+        let gate = DispatchSemaphore(value: 0)
+        let steps = Journal<String>()
+        let starts = Counter()
         let block: @Sendable () -> Void = { gate.wait() }
         let hang: Cart.Act = { _ in
             steps.note("begun")

@@ -79,7 +79,8 @@ import Testing
     @Test("a Reply keeps its key running after it has passed through several actors", .proves("key-3"))
     func twoHops() async throws {
         let keyed = try spawn()
-        let (front, middle) = (try world.system.spawn { Puppet() }, try world.system.spawn { AsyncPuppet() })
+        let front = try world.system.spawn { Puppet() }
+        let middle = try world.system.spawn { AsyncPuppet() }
         try ask(front) { [clock = world.system.clock] reply in
             middle.act { _ in
                 try await clock.sleep(for: .seconds(1))
@@ -91,7 +92,8 @@ import Testing
 
     @Test("an ask is followed if an actor stores its Reply and forwards it later", .proves("key-3"))
     func forwardedLater() async throws {
-        let (keyed, stored) = (try spawn(), Journal<Reply<Int>>())
+        let keyed = try spawn()
+        let stored = Journal<Reply<Int>>()
         let front = try world.system.spawn { Puppet() }
         try ask(front) { stored.note($0) }
         front.act { _ in stored.clear { keyed.send(.keep($0[0]), to: 0) } }
@@ -100,7 +102,8 @@ import Testing
 
     @Test("an ask is followed if its Reply travels inside another request")
     func insideRequest() async throws {
-        let (keyed, middle) = (try spawn(), try world.system.spawn { Puppet() })
+        let keyed = try spawn()
+        let middle = try world.system.spawn { Puppet() }
         try world.system.spawn { [journal] in Puppet(journal) }.act { [front = try world.system.spawn { Puppet() }] in
             $0.ask(front, timeout: .seconds(55)) { (reply: Reply<Int>) in
                 .act { context in
@@ -122,8 +125,10 @@ import Testing
 
     @Test("a Reply keeps its key running if a task passed it on while the handler awaits", .proves("key-3"))
     func taskOfSuspendedHandler() async throws {
-        let (keyed, middle) = (try spawn(), try world.system.spawn { Puppet() })
-        let (clock, tasks) = (world.system.clock, Journal<Task<Void, Never>>())
+        let keyed = try spawn()
+        let middle = try world.system.spawn { Puppet() }
+        let clock = world.system.clock
+        let tasks = Journal<Task<Void, Never>>()
         let handle: @Sendable (Reply<Int>) async -> Void = { reply in
             tasks.note(Task { middle.act { _ in keyed.send(.keep(reply), to: 1) } })
             try? await clock.sleep(for: .seconds(60))
@@ -146,7 +151,8 @@ import Testing
 
     @Test("the oldest of many stored asks is still followed")
     func manyStored() async throws {
-        let (keyed, stored) = (try spawn(), Journal<Reply<Int>>())
+        let keyed = try spawn()
+        let stored = Journal<Reply<Int>>()
         let front = try world.system.spawn { Puppet() }
         for _ in 0..<100 {
             try ask(front) { stored.note($0) }
@@ -169,7 +175,8 @@ import Testing
 
     @Test("a Reply from another server keeps its key running")
     func relayed() async throws {
-        let (keyed, root) = (try spawn(), try ActorHandle(rootOf: world.system))
+        let keyed = try spawn()
+        let root = try ActorHandle(rootOf: world.system)
         try world.system.spawn { Puppet() }.act { [journal] _ in
             let (reply, relay) = Reply<Int>.relayed(in: root) { _ in journal.note("settled") }
             relay.limit(to: .seconds(55))
@@ -180,7 +187,8 @@ import Testing
 
     @Test("a request that leads to more keys than the limit reaches them all")
     func scatter() async throws {
-        let (keyed, stored) = (try spawn(limit: 2), Journal<Reply<Int>>())
+        let keyed = try spawn(limit: 2)
+        let stored = Journal<Reply<Int>>()
         try ask(world.system.spawn { Puppet() }) { [journal] reply in
             stored.note(reply)
             for key in 0..<4 { keyed.send(.run { journal.note("\(key)") }, to: key) }

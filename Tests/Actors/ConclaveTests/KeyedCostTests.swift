@@ -42,8 +42,11 @@ struct KeyedCostTests {
     }
 
     static func compareSendsOfTask() async throws {
-        let (world, other, gate) = (SteppedWorld(), SteppedWorld(), AsyncGate())
-        let (replies, keys) = (Journal<Reply<Int>>(), Journal<ActorRef<AsyncPuppet.Message>>())
+        let world = SteppedWorld()
+        let other = SteppedWorld()
+        let gate = AsyncGate()
+        let replies = Journal<Reply<Int>>()
+        let keys = Journal<ActorRef<AsyncPuppet.Message>>()
         let plain = try world.system.spawn { Puppet() }
         let measure = {
             defer { world.settle() }
@@ -86,8 +89,10 @@ struct KeyedCostTests {
 
     @Test("a key without a limit adds no step to the sends of an actor that it asks", .proves("key-10"))
     func sendOfAskedActor() async throws {
-        let (world, steps) = (SteppedWorld(), Journal<Double>())
-        let (store, sink) = (try world.system.spawn { Puppet() }, try world.system.spawn { Puppet() })
+        let world = SteppedWorld()
+        let steps = Journal<Double>()
+        let store = try world.system.spawn { Puppet() }
+        let sink = try world.system.spawn { Puppet() }
         let askStore: AsyncPuppet.Act = { _ in
             try await store.ask { (done: Reply<Void>) in
                 .act { _ in
@@ -108,7 +113,8 @@ struct KeyedCostTests {
 
     @Test("an ask between other actors is followed without a record or a tick", .proves("key-10"))
     func askOfActor() async throws {
-        let (world, replies) = (SteppedWorld(), Journal<Reply<Int>>())
+        let world = SteppedWorld()
+        let replies = Journal<Reply<Int>>()
         _ = try Self.spawnKeyed(in: world)
         let target = try world.system.spawn { Puppet() }
         let before = world.system.openAsks.now
@@ -120,9 +126,11 @@ struct KeyedCostTests {
             }
         }
         world.settle()
-        let (hasRecord, open) = (replies.entries[0].token.promise.keyed != nil, world.system.openAsks.oldestLoose)
+        let hasRecord = replies.entries[0].token.promise.keyed != nil
+        let open = world.system.openAsks.oldestLoose
         replies.entries[0](1)
-        let (now, answered) = (world.system.openAsks.now, world.system.openAsks.oldestLoose)
+        let now = world.system.openAsks.now
+        let answered = world.system.openAsks.oldestLoose
         #expect(!hasRecord && now == before)
         #expect(open == before && answered == .max)
         await world.shutdown()

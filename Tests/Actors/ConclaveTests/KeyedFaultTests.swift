@@ -17,7 +17,10 @@ import Testing
 
         init(_ reply: Reply<Int>?) {
             let owner = Owner()
-            (checked, unchecked, optional, self.reply) = (owner, owner, owner, reply)
+            checked = owner
+            unchecked = owner
+            optional = owner
+            self.reply = reply
             withExtendedLifetime(owner) {}
         }
 
@@ -66,7 +69,8 @@ import Testing
 
     @Test("a keyed actor's sendWhenRoom waits neither for itself nor its ending parent")
     func sendsToOwnParent() async throws {
-        let (system, parent) = (ActorSystem("own"), Journal<Sender.Parent>())
+        let system = ActorSystem("own")
+        let parent = Journal<Sender.Parent>()
         let options = SpawnOptions(mailbox: .bounded(1, overflow: .dropNewest))
         let actors = try system.spawn { [journal] in
             KeyedActors(idleTime: .seconds(600), options: options) { (_: Int) in
@@ -153,7 +157,8 @@ import Testing
         // In a separate process, because other tests share the thread limit.
         await #expect(processExitsWith: .success) {
             let system = ActorSystem("saves", workers: 2, watchdog: nil)
-            let (saving, gate) = (Journal<Int>(), DispatchSemaphore(value: 0))
+            let saving = Journal<Int>()
+            let gate = DispatchSemaphore(value: 0)
             let save: @Sendable (Int) -> Void = { key in
                 saving.note(key)
                 gate.wait()
@@ -180,7 +185,9 @@ import Testing
         func trappedStart() async {
             await #expect(processExitsWith: .success) {
                 let system = ActorSystem("trapped", workers: 2, trapIsolation: .upTo(1))
-                let (starts, loading, gate) = (Counter(), Journal<Int>(), DispatchSemaphore(value: 0))
+                let starts = Counter()
+                let loading = Journal<Int>()
+                let gate = DispatchSemaphore(value: 0)
                 let load: @Sendable (Int) -> Void = { key in
                     loading.note(key)
                     gate.wait()

@@ -37,7 +37,10 @@ import Testing
         let journal: Journal<String>
 
         init(_ key: Int, _ fails: Bool, _ gate: AsyncGate, _ journal: Journal<String>) {
-            (self.key, self.fails, self.gate, self.journal) = (key, fails, gate, journal)
+            self.key = key
+            self.fails = fails
+            self.gate = gate
+            self.journal = journal
         }
 
         mutating func receive(_ number: consuming Int, _ context: borrowing Context<Int>) async throws {

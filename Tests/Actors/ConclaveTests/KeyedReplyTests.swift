@@ -63,7 +63,8 @@ import Testing
 
     @Test("a Reply that background work returns keeps its key running")
     func throughWork() async throws {
-        let (keyed, channel) = (try spawn(), Channel<Reply<Int>>(capacity: 1))
+        let keyed = try spawn()
+        let channel = Channel<Reply<Int>>(capacity: 1)
         keyed.send(.act { $0.run(channel.receive) { (try? $0.get()).map { .keep($0) } ?? .note("lost") } }, to: 0)
         world.settle()
         let reply = try looseReply()
@@ -75,7 +76,8 @@ import Testing
 
     @Test("a Reply that is the value of another reply keeps its key running", arguments: [false, true])
     func throughReply(isFromKey: Bool) async throws {
-        let (keyed, waiting) = (try spawn(), Journal<Reply<Reply<Int>>>())
+        let keyed = try spawn()
+        let waiting = Journal<Reply<Reply<Int>>>()
         let other = try world.system.spawn { Puppet() }
         let take: Puppet.Act = { context in
             context.ask(other) { (reply: Reply<Reply<Int>>) in
@@ -99,8 +101,10 @@ import Testing
 
     @Test("a Reply that one key passes to another keeps that key running", .proves("key-3"), arguments: Way.allCases)
     func betweenKeys(way: Way) async throws {
-        let (keyed, middle) = (try spawn(), try world.system.spawn { Puppet() })
-        let (tasks, gate) = (Journal<Task<Void, Never>>(), AsyncGate())
+        let keyed = try spawn()
+        let middle = try world.system.spawn { Puppet() }
+        let tasks = Journal<Task<Void, Never>>()
+        let gate = AsyncGate()
         try ask(keyed) { reply in
             let give: @Sendable () -> Void = { keyed.send(.keep(reply), to: 1) }
             let forward: @Sendable () -> Void = { middle.act { _ in give() } }
@@ -127,7 +131,8 @@ import Testing
 
     @Test("a Reply keeps its key running if the task that passed it on has already ended")
     func endedTask() async throws {
-        let (keyed, middle) = (try spawn(), try world.system.spawn { Puppet() })
+        let keyed = try spawn()
+        let middle = try world.system.spawn { Puppet() }
         try ask(keyed) { reply in
             let act: Puppet.Act = { _ in
                 Self.runShortTask { middle.act { _ in keyed.send(.keep(reply), to: 1) } }
@@ -139,7 +144,8 @@ import Testing
 
     @Test("a Reply keeps its key running if a short task of the ask's closure passed it on", .proves("key-3"))
     func endedTaskOfClosure() async throws {
-        let (keyed, middle) = (try spawn(), try world.system.spawn { Puppet() })
+        let keyed = try spawn()
+        let middle = try world.system.spawn { Puppet() }
         try ask(keyed) { reply in
             Self.runShortTask { middle.act { _ in keyed.send(.keep(reply), to: 1) } }
             return .to(0, .act { _ in })
@@ -224,7 +230,8 @@ import Testing
     @Test("an answered ask keeps no key running, although its Reply still exists", .proves("key-3"))
     func answeredAsk() async throws {
         let keyed = try spawn()
-        let (older, newer) = (try looseReply(), try looseReply())
+        let older = try looseReply()
+        let newer = try looseReply()
         keyed.send(.act { _ in }, to: 0)
         older(1)
         pass(seconds: 20)
@@ -238,7 +245,8 @@ import Testing
 
     @Test("at the limit, all keys that share a Reply continue, and new keys start", .proves("key-8"))
     func sharedAtLimit() async throws {
-        let (keyed, lines) = (try spawn(limit: 2), Journal<String>())
+        let keyed = try spawn(limit: 2)
+        let lines = Journal<String>()
         world.system.onLog { lines.note($0.text) }
         let reply = try looseReply()
         for key in 0..<4 {

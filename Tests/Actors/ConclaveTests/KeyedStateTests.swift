@@ -35,7 +35,8 @@ import Testing
         // In a separate process, because other tests share the thread limit.
         await #expect(processExitsWith: .success) {
             let system = ActorSystem("slow", workers: 2, watchdog: nil)
-            let (loading, gate) = (Journal<Int>(), DispatchSemaphore(value: 0))
+            let loading = Journal<Int>()
+            let gate = DispatchSemaphore(value: 0)
             let load: @Sendable (Int) -> Void = { key in
                 loading.note(key)
                 gate.wait()
@@ -126,7 +127,9 @@ import Testing
     @Test("sendWhenRoom waits for the mailbox of its key, and other keys continue", .proves("key-7"))
     func backpressure() async throws {
         let system = ActorSystem("backpressure")
-        let (overflows, sent, gate) = (Journal<String>(), Counter(), DispatchSemaphore(value: 0))
+        let overflows = Journal<String>()
+        let sent = Counter()
+        let gate = DispatchSemaphore(value: 0)
         system.onEvent { if case .mailboxOverflowed(let path, _, _) = $0 { overflows.note(path) } }
         let options = SpawnOptions(mailbox: .bounded(2, overflow: .suspendSender))
         let actors = try system.spawn("keyed") { [journal] in
@@ -210,7 +213,9 @@ import Testing
     @Test("under load, keyed actors keep their limit and lose no message", .proves("key-8"))
     func churn() async throws {
         let system = ActorSystem("churn")
-        let (alive, excess, received) = (Counter(), Counter(), Journal<Int>())
+        let alive = Counter()
+        let excess = Counter()
+        let received = Journal<Int>()
         let start: Puppet.Act = { _ in
             alive.up()
             if alive.value > 5 { excess.up() }

@@ -89,7 +89,8 @@ import Testing
             await #expect(processExitsWith: .success) {
                 let system = ActorSystem("keys")
                 let actors = try system.spawn { KeyedActors(idleTime: .seconds(600)) { (_: Int) in Idler() } }
-                let (count, before) = (50_000, try Self.residentBytes())
+                let count = 50_000
+                let before = try Self.residentBytes()
                 for key in 1...count {
                     actors.send(.add(1, nil), to: key)
                     if key % 500 == 0 { _ = try await actors.ask(key, timeout: .seconds(45)) { .add(1, $0) } }

@@ -15,7 +15,8 @@ import Testing
 
     @Test("Mirror reads no runtime state through a public value", .proves("task-10"))
     func publicValues() async throws {
-        let (system, found) = (world.system, Journal<any Sendable>())
+        let system = world.system
+        let found = Journal<any Sendable>()
         let actor = try system.spawn("a") { Puppet() }
         let keyed = try system.spawn { KeyedActors(idleTime: .seconds(1)) { (_: Int) in Puppet() } }
         actor.act { context in

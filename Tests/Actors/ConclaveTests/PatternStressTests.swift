@@ -99,7 +99,8 @@ import Testing
     }
 
     private func channelRound() async throws {
-        let (inputs, output) = ((0..<3).map { _ in Channel<Int>(capacity: 16) }, Channel<Int>(capacity: 16))
+        let inputs = (0..<3).map { _ in Channel<Int>(capacity: 16) }
+        let output = Channel<Int>(capacity: 16)
         await withThrowingTaskGroup(of: Void.self) { group in
             for (first, input) in inputs.enumerated() {
                 group.addTask {

@@ -132,8 +132,10 @@ private func currentThread() -> UInt { UInt(bitPattern: pthread_self().hashValue
         // The watchdog checks every 20 ms.
         let system = ActorSystem("slow", workers: 2)
         let events = PlannedEvents.make(for: system)
-        let (ping, pong) = (try system.spawn { Puppet() }, try system.spawn { Puppet() })
-        let (busy, notified) = (Journal<UInt>(), Journal<UInt>())
+        let ping = try system.spawn { Puppet() }
+        let pong = try system.spawn { Puppet() }
+        let busy = Journal<UInt>()
+        let notified = Journal<UInt>()
         // An event starts them, so that they run on the worker that has waited for events.
         events.add {
             Self.rally(ping, pong) {
@@ -154,7 +156,9 @@ private func currentThread() -> UInt { UInt(bitPattern: pthread_self().hashValue
     func longBatches(hasPoller: Bool) async throws {
         let system = ActorSystem("long", workers: 1, watchdog: .seconds(1000))
         let events = hasPoller ? PlannedEvents.make(for: system) : nil
-        let (batches, seenAt, begun) = (Counter(), Journal<Int>(), Journal<Int>())
+        let batches = Counter()
+        let seenAt = Journal<Int>()
+        let begun = Journal<Int>()
         let busy = try system.spawn { Puppet(batchEnding: { _ in batches.up() }) }
         let others = try (0..<10).map { _ in try system.spawn { Puppet() } }
         let gate = DispatchSemaphore(value: 0)
@@ -175,15 +179,16 @@ private func currentThread() -> UInt { UInt(bitPattern: pthread_self().hashValue
     @Test("a busy worker that looks for events leaves the wait for them to an idle one")
     func lookDuringTakeover() async throws {
         let system = ActorSystem("look", workers: 2, watchdog: nil)
-        let (isOtherBusy, hasLooked) = (Flag(), Flag())
+        let isOtherBusy = Flag()
+        let hasLooked = Flag()
         let events = PlannedEvents.make(for: system) {
             guard isOtherBusy.isSet, !hasLooked.isSet else { return }
             hasLooked.set()
             while system.awakeCount > 1 {}  // the other worker parks, and cannot wait for events
         }
-        let (ping, pong, other) = (
-            try system.spawn { Puppet() }, try system.spawn { Puppet() }, try system.spawn { Puppet() }
-        )
+        let ping = try system.spawn { Puppet() }
+        let pong = try system.spawn { Puppet() }
+        let other = try system.spawn { Puppet() }
         let ends = Journal<Bool>()
         Self.rally(ping, pong) {
             if !hasLooked.isSet { return true }
@@ -214,9 +219,9 @@ private func currentThread() -> UInt { UInt(bitPattern: pthread_self().hashValue
         let actor = try system.spawn { Puppet() }
         let journal = Journal<String>()
         actor.act { context in
-            let (first, second, third) = (
-                DispatchSemaphore(value: 0), DispatchSemaphore(value: 0), DispatchSemaphore(value: 0)
-            )
+            let first = DispatchSemaphore(value: 0)
+            let second = DispatchSemaphore(value: 0)
+            let third = DispatchSemaphore(value: 0)
             try context.blocking {
                 events.add { first.signal() }
                 first.wait()
@@ -238,7 +243,8 @@ private func currentThread() -> UInt { UInt(bitPattern: pthread_self().hashValue
     @Test("a system that waits for events takes nothing from the thread budget")
     func threadBudget() async {
         await #expect(processExitsWith: .success) {
-            let (system, late) = (ActorSystem("budget"), ActorSystem("late"))
+            let system = ActorSystem("budget")
+            let late = ActorSystem("late")
             _ = PlannedEvents.make(for: system)
             #expect(ThreadBudget.inUse == 0)
             while ThreadBudget.take() {}

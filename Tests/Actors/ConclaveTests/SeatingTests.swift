@@ -26,7 +26,8 @@ import Testing
         }
 
         func after(_ step: (inout World, inout Seating) -> Void) -> World {
-            var (world, seating) = (self, seating)
+            var world = self
+            var seating = seating
             step(&world, &seating)
             world.reserved -= seating.takeFreedReservations()
             world.seating = seating

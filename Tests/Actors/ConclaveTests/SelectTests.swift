@@ -10,7 +10,8 @@ import Testing
 
     @Test("select takes one value, from the first channel that has one", .proves("channel-4"))
     func first() async throws {
-        let (numbers, words) = (Channel<Int>(capacity: 2), Channel<String>(capacity: 2))
+        let numbers = Channel<Int>(capacity: 2)
+        let words = Channel<String>(capacity: 2)
         let both: [SelectCase<Event>] = [.receive(from: numbers, Event.number), .receive(from: words, Event.word)]
         #expect(words.trySend("a"))
         #expect(try await select(both) == .word("a"))
@@ -23,7 +24,8 @@ import Testing
 
     @Test("select ends when all channels are closed and empty", .proves("channel-4"))
     func close() async throws {
-        let (numbers, words) = (Channel<Int>(capacity: 2), Channel<String>(capacity: 2))
+        let numbers = Channel<Int>(capacity: 2)
+        let words = Channel<String>(capacity: 2)
         #expect(numbers.trySend(1))
         numbers.close()
         let both: [SelectCase<Event>] = [.receive(from: numbers, Event.number), .receive(from: words, Event.word)]
@@ -101,7 +103,8 @@ import Testing
     @Test("a channel forgets a select that another channel has served")
     func noLeak() async throws {
         final class Value: Sendable {}
-        let (silent, other) = (Channel<Int>(capacity: 1), Channel<Int>(capacity: 0))
+        let silent = Channel<Int>(capacity: 1)
+        let other = Channel<Int>(capacity: 0)
         weak var kept: Value?
         func run() async throws {
             let value = Value()

@@ -73,7 +73,8 @@ import Testing
     func references() async throws {
         func isSendable(_ value: some Sendable & Hashable) {}
         let system = ActorSystem("references")
-        let (a, b) = (try system.spawn("a") { Account() }, try system.spawn("b") { Account() })
+        let a = try system.spawn("a") { Account() }
+        let b = try system.spawn("b") { Account() }
         isSendable(a)
         #expect(MemoryLayout<ActorRef<Account.Message>>.size == MemoryLayout<UInt>.size)
         let copy = a

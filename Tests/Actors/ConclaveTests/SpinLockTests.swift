@@ -50,7 +50,9 @@ import Testing
         @Test("a thread that waits long for a lock sleeps")
         func sleeps() async throws {
             let shared = Shared()
-            let (mayUnlock, steps, waiter) = (DispatchSemaphore(value: 0), Journal<String>(), Journal<String>())
+            let mayUnlock = DispatchSemaphore(value: 0)
+            let steps = Journal<String>()
+            let waiter = Journal<String>()
             Thread {
                 shared.lock.lock()
                 steps.note("held")

@@ -88,7 +88,8 @@ import Testing
     func shardedTimeouts() async {
         let timers = TimerService(source: DispatchTimeSource())
         for round in 0..<1000 {
-            let (fired, shard) = (Journal<Int>(), UInt8(round % ThreadState.shardCount))
+            let fired = Journal<Int>()
+            let shard = UInt8(round % ThreadState.shardCount)
             timers.addTimeout(TimerCallback { _ in fired.note(1) }, deadline: timers.now, in: 0)
             // Each round adds the second timeout at another moment. No later alarm can make up for a missed one.
             let second = timers.deadline(after: .nanoseconds(round * 200))

@@ -10,7 +10,8 @@ import Testing
     )
     func finishes(_ mayFinish: Bool) async throws {
         let system = ActorSystem("finishes")
-        let (journal, gate) = (Journal<String>(), AsyncGate())
+        let journal = Journal<String>()
+        let gate = AsyncGate()
         let options = SpawnOptions(onStop: mayFinish ? .finishHandler : .cancelHandler)
         let actor = try system.spawn(options: options) { AsyncPuppet() }
         actor.act { context in
@@ -30,7 +31,8 @@ import Testing
     @Test("a handler that may finish can still ask its children")
     func children() async throws {
         let system = ActorSystem("children")
-        let (journal, gate) = (Journal<String>(), AsyncGate())
+        let journal = Journal<String>()
+        let gate = AsyncGate()
         let actor = try system.spawn(options: SpawnOptions(shutdown: .infinite, onStop: .finishHandler)) {
             AsyncPuppet()
         }

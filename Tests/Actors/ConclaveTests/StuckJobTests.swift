@@ -220,7 +220,8 @@ import Testing
     func synchronous(threads: ActorThreads) async throws {
         // Only real threads can be abandoned. The test waits for events, however long they take.
         let system = ActorSystem("pool", failureOutput: .none)
-        let (gate, starts) = (DispatchSemaphore(value: 0), Journal<Int>())
+        let gate = DispatchSemaphore(value: 0)
+        let starts = Journal<Int>()
         system.onEvent { if case .actorRestarted = $0 { starts.note(1) } }
         var options = PoolOptions(runsOn: threads)
         options.jobTimeLimit = .milliseconds(1)

@@ -49,7 +49,10 @@ import Testing
             restartIntensity: RestartIntensity(.max, per: .nanoseconds(1)),
             borrowsTaskThreads: true
         )
-        let (overlaps, inline, wrong, asks) = (Counter(), Counter(), Counter(), Counter())
+        let overlaps = Counter()
+        let inline = Counter()
+        let wrong = Counter()
+        let asks = Counter()
         let actors = try (0..<4).map { _ in
             let totals = Totals()
             return try system.spawn(options: .permanent) { Tally(totals: totals, overlaps: overlaps) }

@@ -118,7 +118,8 @@ struct TaskThreadTests {
     )
     func groupRestart(blocks: Bool) async throws {
         let system = ActorSystem("group", borrowsTaskThreads: blocks)
-        let (starts, siblings) = (Journal<ActorRef<Puppet.Message>>(), Journal<ActorRef<Puppet.Message>>())
+        let starts = Journal<ActorRef<Puppet.Message>>()
+        let siblings = Journal<ActorRef<Puppet.Message>>()
         try system.spawn("group") {
             Supervisor(strategy: .oneForAll) { context in
                 siblings.note(try context.spawn(options: .permanent) { Puppet() })
@@ -160,7 +161,8 @@ struct TaskThreadTests {
         let system = ActorSystem("blocked", watchdog: .milliseconds(20), borrowsTaskThreads: true)
         let events = Journal<BlockedWorker>()
         system.onEvent { if case .workerBlocked(let worker) = $0 { events.note(worker) } }
-        let (actor, other) = (try system.spawn("culprit") { Puppet() }, try system.spawn { Puppet() })
+        let actor = try system.spawn("culprit") { Puppet() }
+        let other = try system.spawn { Puppet() }
         let gate = DispatchSemaphore(value: 0)
         #expect(try await Self.borrows(actor))
         #expect(try await Self.borrows(other))

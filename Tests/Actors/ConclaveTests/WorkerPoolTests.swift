@@ -188,7 +188,8 @@ private func text(_ result: Result<Int, any Error>) -> String {
     @Test("a worker takes its next job without the pool, but not after a stop", arguments: [false, true])
     func pullsItself(stops: Bool) async throws {
         let world = SteppedWorld()
-        let (begun, results) = (Journal<Int>(), Journal<String>())
+        let begun = Journal<Int>()
+        let results = Journal<String>()
         let pool = try WorkerPool(workers: 1, in: world.system) { (job: Int) in
             begun.note(job)
             return job
@@ -302,7 +303,9 @@ private func text(_ result: Result<Int, any Error>) -> String {
     )
     func asynchronous(stops: Bool) async throws {
         let system = ActorSystem("pool")
-        let (begun, ended, gate) = (Journal<Int>(), Journal<Int>(), AsyncGate())
+        let begun = Journal<Int>()
+        let ended = Journal<Int>()
+        let gate = AsyncGate()
         let pool = try WorkerPool(workers: 3, in: system) { (job: Int) in
             begun.note(job)
             if job < 0 { throw Planned() }
@@ -341,7 +344,8 @@ private func text(_ result: Result<Int, any Error>) -> String {
     @Test("a stopping pool returns a job's result while another job still runs")
     func resultWhileStopping() async throws {
         let system = ActorSystem("pool")
-        let (begun, gates) = (Journal<Int>(), [AsyncGate(), AsyncGate()])
+        let begun = Journal<Int>()
+        let gates = [AsyncGate(), AsyncGate()]
         let pool = try WorkerPool(workers: 2, in: system, options: PoolOptions(shutdown: .infinite)) { (job: Int) in
             begun.note(job)
             await gates[job].wait()

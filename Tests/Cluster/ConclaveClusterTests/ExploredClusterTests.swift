@@ -23,9 +23,11 @@ private func exploreBug(
     let failure = try #require(throws: ExplorationFailure.self, sourceLocation: sourceLocation) {
         try Simulation.explore(seeds: 100) { try program($0, false) }
     }
-    let (elapsed, lines) = (start.duration(to: .now), failure.description.split(separator: "\n").count)
+    let elapsed = start.duration(to: .now)
+    let lines = failure.description.split(separator: "\n").count
     #expect(lines <= 30, sourceLocation: sourceLocation)
-    let (time, seeds) = (stressDuration(0), Int(TestSettings.seedCount ?? testSize(quick: 2, full: 20)))
+    let time = stressDuration(0)
+    let seeds = Int(TestSettings.seedCount ?? testSize(quick: 2, full: 20))
     let runs = try Simulation.explore(seeds: time > .zero ? nil : seeds, for: time > .zero ? time : nil) {
         try program($0, true)
     }
@@ -131,7 +133,8 @@ private func exploreBug(
         _ simulation: Simulation,
         isFixed: Bool
     ) async {
-        var (placed, attempt) = (0, 0)
+        var placed = 0
+        var attempt = 0
         while placed < count {
             await simulation.sleep(for: .seconds(1))
             attempt += 1

@@ -115,7 +115,8 @@ struct HTTPTests {
 
     @Test("another machine needs the password, and can never inject faults")
     func password() {
-        let (bearer, basic) = ("Authorization: Bearer se:cret", "authorization: basic bWU6c2U6Y3JldA==")
+        let bearer = "Authorization: Bearer se:cret"
+        let basic = "authorization: basic bWU6c2U6Y3JldA=="
         check(open, isFromLoopback: false, .failure(.notLocal), get("/metrics"))
         check(
             locked,
@@ -165,7 +166,8 @@ struct HTTPTests {
                 let noise = random.below(2) == 0 ? random.bytes(random.below(4)) : [bytes[random.below(bytes.count)]]
                 bytes.replaceSubrange(place..<place + random.below(2), with: noise)
             }
-            let (router, cut) = (random.below(2) == 0 ? open : locked, random.below(bytes.count))
+            let router = random.below(2) == 0 ? open : locked
+            let cut = random.below(bytes.count)
             let divided = outcome([Array(bytes[..<cut]), Array(bytes[cut...])], router)
             #expect(divided == outcome([bytes], router))
         }

@@ -161,7 +161,8 @@ struct AdminTests {
         arguments: [nil, "-TIMEOUT no answer\r\n", "-UNKNOWN stopped\r\n"]
     )
     func unknownOutcome(reply: String?) throws {
-        let (odd, next) = (try OddServer(answering: reply), try OddServer(answering: "+OK\r\n"))
+        let odd = try OddServer(answering: reply)
+        let next = try OddServer(answering: "+OK\r\n")
         defer {
             odd.stop()
             next.stop()

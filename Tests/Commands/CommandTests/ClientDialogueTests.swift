@@ -63,7 +63,8 @@ struct ClientDialogueTests {
     @Test("a RESP2 subscriber receives messages and may use only a few commands")
     func subscriberMode() async throws {
         try await ClientSocketTests.withServer { address in
-            let (client, other) = (try RawClient(address), try RawClient(address))
+            let client = try RawClient(address)
+            let other = try RawClient(address)
             try client.expect("SUBSCRIBE a;PSUBSCRIBE ?", "*3 $9 subscribe $1 a :1 *3 $10 psubscribe $1 ? :2")
             try other.expect("PUBLISH a x;PUBSUB NUMSUB a;PUBSUB NUMPAT;PUBSUB CHANNELS", ":2 *2 $1 a :1 :1 *1 $1 a")
             try client.expect("PING y", "*3 $7 message $1 a $1 x *4 $8 pmessage $1 ? $1 a $1 x *2 $4 pong $1 y")
@@ -90,7 +91,8 @@ struct ClientDialogueTests {
     @Test("a subscriber that does not read is disconnected")
     func slowSubscriber() async throws {
         try await ClientSocketTests.withServer { address in
-            let (slow, other) = (try RawClient(address), try RawClient(address))
+            let slow = try RawClient(address)
+            let other = try RawClient(address)
             try other.expect("CONFIG SET client-output-buffer-limit 'pubsub 1mb 0 0'", "+OK")
             try slow.expect("SUBSCRIBE a", "*3 $9 subscribe $1 a :1")
             let publish = "*3\r\n$7\r\nPUBLISH\r\n$1\r\na\r\n$200000\r\n" + String(repeating: "x", count: 200_000)
@@ -102,7 +104,8 @@ struct ClientDialogueTests {
     @Test("a client that sends after QUIT still gets all replies")
     func inputAfterQuit() async throws {
         try await ClientSocketTests.withServer { address in
-            let (client, size) = (try RawClient(address), 1_000_000)
+            let client = try RawClient(address)
+            let size = 1_000_000
             try client.send("*2\r\n$4\r\nECHO\r\n$\(size)\r\n\(String(repeating: "x", count: size))\r\nQUIT\r\n")
             var count = 0
             for _ in 0..<2 {
@@ -170,7 +173,8 @@ struct ClientDialogueTests {
     @Test("a WAIT without a timeout ends with CLIENT UNBLOCK or with the client's input")
     func endOfWait() async throws {
         try await ClientSocketTests.withServer { address in
-            let (client, other) = (try RawClient(address), try RawClient(address))
+            let client = try RawClient(address)
+            let other = try RawClient(address)
             let id = try client.ask("CLIENT ID").filter(\.isNumber)
             try client.send("WAIT 1 0\r\n")
             while try !other.wholeReply("INFO clients").contains("blocked_clients:1") {}
@@ -204,7 +208,8 @@ struct ClientDialogueTests {
         let board = try #require(cluster.service(id)).information.store
         try await onOwnThread {
             let address = cluster.clientAddress(id)
-            let (subscriber, other) = (try RawClient(address), try RawClient(address))
+            let subscriber = try RawClient(address)
+            let other = try RawClient(address)
             try subscriber.expect("SUBSCRIBE a", "*3 $9 subscribe $1 a :1")
             try other.expect("UNSUBSCRIBE", "*3 $11 unsubscribe $-1 :0")
             var machine = KeyValueMachine(board: board)
@@ -218,7 +223,8 @@ struct ClientDialogueTests {
     @Test("CLIENT LIST and CLIENT KILL select the clients that meet all filters")
     func listAndKill() async throws {
         try await ClientSocketTests.withServer { address in
-            let (client, other) = (try RawClient(address), try RawClient(address))
+            let client = try RawClient(address)
+            let other = try RawClient(address)
             try other.expect("CLIENT SETNAME bob;CLIENT NO-EVICT on;SUBSCRIBE a", "+OK +OK *3 $9 subscribe $1 a :1")
             let list = try client.wholeReply("CLIENT LIST TYPE pubsub")
             for field in ["name=bob", "flags=Pe", "sub=1", "cmd=subscribe"] { #expect(list.contains(" \(field) ")) }

@@ -40,7 +40,8 @@ struct ClientSocketTests {
     /// The client's server has no memory limit, so it proposes all writes together. The leader refuses them.
     @Test("a deletion is not refused with a write that does not fit in the leader's memory")
     func deletionBesideLargeWrite() async throws {
-        let (full, other) = (NodeID(1), NodeID(2))
+        let full = NodeID(1)
+        let other = NodeID(2)
         let cluster = try TestCluster.ofStore(
             3,
             memoryLimits: [full: MemoryLimit(totalBytes: MemoryLimit.minimumBytes)]
@@ -56,7 +57,8 @@ struct ClientSocketTests {
             #expect(client.readLine() == "+OK\r\n")
             // Afterwards there is no room for 20,000 bytes.
             for sizeBytes in [3_000_000, 200_000, 20_000] {
-                var (key, reply) = (0, "+OK\r\n")
+                var key = 0
+                var reply = "+OK\r\n"
                 while reply == "+OK\r\n" {
                     key += 1
                     try client.send(set("\(sizeBytes) \(key)", sizeBytes))

@@ -82,7 +82,8 @@ struct InspectTests {
 
     @Test("the client sends its password, and the tree says how to see more children")
     func client() async throws {
-        let (system, password) = (ActorSystem.pauseless("inspected"), Secret("se:cret \u{1}".utf8))
+        let system = ActorSystem.pauseless("inspected")
+        let password = Secret("se:cret \u{1}".utf8)
         _ = try system.spawnSupervisor("team") { context in
             for number in 0..<12 { try context.spawn("n\(number)") { Idle() } }
         }

@@ -33,7 +33,8 @@ import Testing
 
     @Test("P28: the only founder starts without data only if the cluster is new")
     func onlyFounder() throws {
-        let (disk, peers) = (MemoryDisk(), "--peers 1=127.0.0.1:1")
+        let disk = MemoryDisk()
+        let peers = "--peers 1=127.0.0.1:1"
         let refusal = #expect(throws: CommandFailure.self) { try open(peers, disk) }
         #expect(refusal?.code == .dataError && refusal?.message.contains("pass --new-cluster") == true)
         #expect(try open("\(peers) --new-cluster", disk).isUnused)
@@ -47,7 +48,8 @@ import Testing
 
     @Test("P28: --adopt-term gives no term to a server without data, which would then vote")
     func adoptedTerm() throws {
-        let (disk, peers) = (MemoryDisk(), "--peers 1=127.0.0.1:1,2=127.0.0.1:3")
+        let disk = MemoryDisk()
+        let peers = "--peers 1=127.0.0.1:1,2=127.0.0.1:3"
         let refusal = #expect(throws: CommandFailure.self) { try open("\(peers) --adopt-term 9", disk) }
         #expect(refusal?.message.contains("--adopt-term is for a server with data") == true)
         let (log, recovered) = try openLog(options(peers), on: disk)

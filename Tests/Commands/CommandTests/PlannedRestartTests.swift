@@ -40,7 +40,8 @@ import Testing
         let silent = try Socket.listen(on: .loopback(port: 0), backlog: 0)
         let working = try Socket.listen(on: .loopback(port: 0))
         let lists = try [silent, working].map { listener in
-            var (hints, list) = (addrinfo(), UnsafeMutablePointer<addrinfo>?.none)
+            var hints = addrinfo()
+            var list = UnsafeMutablePointer<addrinfo>?.none
             hints.ai_socktype = streamSocketType
             _ = getaddrinfo("127.0.0.1", "\(listener.localAddress?.port ?? 0)", &hints, &list)
             return try #require(list)

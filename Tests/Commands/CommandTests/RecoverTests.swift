@@ -71,7 +71,8 @@ import Testing
         defer { try? FileManager.default.removeItem(atPath: path) }
         let old = try makeCluster(path)
         let options = RecoverOptions(dataDirectory: "\(path)/node-3", isConfirmed: true)
-        var (steps, text) = (0, "")
+        var steps = 0
+        var text = ""
         func run(crashingAt last: Int?) async throws {
             steps = 0
             _ = try await recoverCluster(options, ask: { _ in false }, write: { text += $0 }) {

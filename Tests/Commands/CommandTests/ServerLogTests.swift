@@ -59,7 +59,8 @@ struct ServerLogTests {
         }
         let text = String(decoding: try #require(result).standardErrorContent, as: UTF8.self)
         let line = try #require(text.split(separator: "\n").first { $0.contains("disk") }, "\(text)")
-        let (time, message) = (line.prefix { $0 != " " }, line.drop { $0 != " " })
+        let time = line.prefix { $0 != " " }
+        let message = line.drop { $0 != " " }
         #expect(message.hasPrefix(" the disk of server 7 has not finished a write"), "\(line)")
         let date = try Date(String(time), strategy: Date.ISO8601FormatStyle(includingFractionalSeconds: true))
         #expect(start <= date && date <= Date.now + 0.001, "\(line)")

@@ -117,7 +117,8 @@ struct ActorTreeTests {
     func changes() throws {
         struct Numbered: Scan { let size = 0, number: Int }
         final class Count: Sendable { let value = Atomic(0) }
-        let (count, clock) = (Count(), system.clock)
+        let count = Count()
+        let clock = system.clock
         let scans = try system.spawn {
             SharedScan<Numbered> { _ in
                 let number = count.value.add(1, ordering: .relaxed).newValue
@@ -139,7 +140,8 @@ struct ActorTreeTests {
     func pages() throws {
         let team = try team()
         #expect((team.childCount, team.children.count) == (30, 10))
-        var (names, next) = ([String](), String?.some("0"))
+        var names = [String]()
+        var next = String?.some("0")
         while let after = next {
             let page = try tree("under=\(team.id)&limit=7&after=\(after)")
             names += page.top.children.map(\.name)
@@ -177,7 +179,8 @@ struct ActorTreeTests {
     func sharing() throws {
         struct Numbered: Scan { let size: Int, number: Int, hadPrevious: Bool }
         final class Count: Sendable { let value = Atomic(0) }
-        let (count, clock) = (Count(), system.clock)
+        let count = Count()
+        let clock = system.clock
         let scans = try system.spawn {
             SharedScan<Numbered> { previous in
                 let number = count.value.add(1, ordering: .relaxed).newValue

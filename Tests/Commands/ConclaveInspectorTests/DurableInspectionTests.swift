@@ -132,7 +132,8 @@ struct DurableInspectionTests {
         #expect(try show(key).stateJSON == nil)
         try ask(key) { .fill(price, $0) }
         try ask(key) { .remind($0) }
-        let (typed, stored) = (try show(key), try show(key, on: 3))
+        let typed = try show(key)
+        let stored = try show(key, on: 3)
         #expect(typed.key == key && typed.isTyped && [1, 2].contains(typed.owner))
         let json = try #require(typed.stateJSON)
         #expect(json.hasPrefix(#"{"credit":19.99,"lookalike":{"exponent":-2,"#), "\(json)")
@@ -150,7 +151,8 @@ struct DurableInspectionTests {
     func keys() throws {
         let all = (0..<45).map { "k\($0)" } + ["other"]
         for key in all { try ask(key) { .fill(1, $0) } }
-        var (pages, query) = ([[String]](), String?.some(""))
+        var pages = [[String]]()
+        var query = String?.some("")
         while let after = query {
             let page: ReportPage<String> = try viewer(3).get("/api/keys?kind=wallet&prefix=k&limit=15" + after)
             pages.append(page.rows)
@@ -211,7 +213,8 @@ struct DurableInspectionTests {
     @Test("the next page of an inbox skips no row after earlier rows have left")
     func inboxPages() throws {
         try ask("a") { .order((1...4).map { .pay(Decimal($0)) }, $0) }
-        let (all, first) = (try show("a").inbox.rows.map(\.id), try show("a", "&limit=2").inbox)
+        let all = try show("a").inbox.rows.map(\.id)
+        let first = try show("a", "&limit=2").inbox
         try ask("a") { .fill(1, $0) }
         while try show("a").inbox.total == 4 { try simulation.advance(by: .milliseconds(50)) }
         let second = try show("a", "&after=\(try #require(first.next))").inbox

@@ -164,7 +164,8 @@ struct InspectorSocketTests {
     func garbage() async throws {
         var random = TestRandom.seeded()
         var options = ActorClusterOptions(directory: "", isNewCluster: true)
-        (options.storage, options.lease) = (.memory(), .seconds(20))
+        options.storage = .memory()
+        options.lease = .seconds(20)
         let cluster = try await ActorCluster(options, in: system)
         let inspector = try Inspector.start(on: .loopback(port: 0), in: system, cluster: cluster, allowsChanges: true)
         let samples = [

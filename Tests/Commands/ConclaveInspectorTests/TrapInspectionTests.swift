@@ -48,7 +48,8 @@ import Testing
 
     private func start(_ isolation: TrapIsolation) async throws -> (ActorCluster, InspectedProgram) {
         var options = ActorClusterOptions(directory: "", isNewCluster: true)
-        (options.storage, options.lease) = (.memory(), .seconds(20))
+        options.storage = .memory()
+        options.lease = .seconds(20)
         let system = ActorSystem("traps", workers: 2, trapIsolation: isolation)
         let cluster = try await ActorCluster(options, in: system)
         let program = try system.spawnSupervisor("inspector") {
@@ -70,7 +71,8 @@ import Testing
         func values() async {
             await #expect(processExitsWith: .success) {
                 let (cluster, program) = try await start(.off)
-                let (actors, last) = (try cluster.host(Fragile.self), ReadableJSON.failureLimit + 2)
+                let actors = try cluster.host(Fragile.self)
+                let last = ReadableJSON.failureLimit + 2
                 for key in -1...last { _ = try await actors.ask("\(key)", timeout: long) { .set(key, $0) } }
                 let reports = [try await show(1, program), try await show(1, program), try await show(-1, program)]
                 precondition(reports.map(\.isTyped) == [false, false, true] && traps.load(ordering: .relaxed) == 1)

@@ -14,7 +14,10 @@ struct MeasurementTests {
         // Enough data to outweigh the 40 to 50 page faults that the code of a debug build causes.
         let size = Size(numbers: 0, transfers: 500_000, conversations: 0)
         let copied = try await Question.copyOnWrite.measure(size).rows.map { $0.values[0].amount }
-        let (plain, objects, marked, table) = (copied[0], copied[1], copied[2], copied[3])
+        let plain = copied[0]
+        let objects = copied[1]
+        let marked = copied[2]
+        let table = copied[3]
         #expect(objects > 10 * plain)
         #expect(marked > 10 * plain)
         #expect(marked > 3 * table)

@@ -49,7 +49,8 @@ struct TransactionTests {
 
     @Test("a reader neither blocks a writer nor sees half of its changes")
     func readersDoNotBlock() throws {
-        let (first, second) = (TVar(1), TVar(1))
+        let first = TVar(1)
+        let second = TVar(1)
         let runs = Counter()
         let seen = try memory.atomically { transaction in
             _ = runs.next()
@@ -70,7 +71,8 @@ struct TransactionTests {
 
     @Test("a transaction that retries waits for a change of what it read")
     func retry() throws {
-        let (stock, sold) = (TVar(0), TVar(0))
+        let stock = TVar(0)
+        let sold = TVar(0)
         try onThreads([true, false]) { isBuyer in
             for _ in 0..<1_000 {
                 try memory.atomically { transaction in
@@ -89,7 +91,9 @@ struct TransactionTests {
 
     @Test("the second alternative runs if the first one retries, without its changes")
     func either() throws {
-        let (cash, credit, attempts) = (TVar(5), TVar(100), TVar(0))
+        let cash = TVar(5)
+        let credit = TVar(100)
+        let attempts = TVar(0)
         let paid = try memory.atomically { transaction in
             try transaction.either { transaction in
                 transaction[attempts] += 1
@@ -122,7 +126,8 @@ struct TransactionTests {
     @Test("an action after the commit runs once, although the transaction ran twice")
     func afterCommit() throws {
         let number = TVar(0)
-        let (runs, actions) = (Counter(), Counter())
+        let runs = Counter()
+        let actions = Counter()
         try memory.atomically { transaction in
             transaction[number] += 1
             transaction.afterCommit { _ = actions.next() }

@@ -45,7 +45,8 @@ struct CheckerComparison<Model: SequentialModel> {
         ) { makeCall(&$0, texts) }
         var operations = generator.history(operations: 1 + random.below(count), &random).operations
         for _ in 0..<random.below(4) {
-            let (index, other) = (random.below(operations.count), random.below(operations.count))
+            let index = random.below(operations.count)
+            let other = random.below(operations.count)
             let operation = operations[index]
             switch random.below(4) {
             case 0: operations[index].call = makeCall(&random, texts)
@@ -125,7 +126,8 @@ struct CheckerComparison<Model: SequentialModel> {
 
     /// Checks an order by the definition.
     private func explains(_ order: [Int], _ operations: Operations) -> Bool {
-        var (state, latest) = (model.initialState, UInt64.min)
+        var state = model.initialState
+        var latest = UInt64.min
         for operation in order.map({ operations[$0] }) {
             let answer = model.apply(operation.call, to: &state)
             latest = max(latest, operation.invoked)

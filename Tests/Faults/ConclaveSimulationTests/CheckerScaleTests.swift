@@ -59,7 +59,8 @@ import Testing
     func overlappingAppends() throws {
         var random = TestRandom(seed: 1)
         let generator = HistoryGenerator(model: JepsenModel(), clients: 50, keys: 1) { random in
-            let (kind, text) = (random.below(20), "x\(random.below(1 << 30))y")
+            let kind = random.below(20)
+            let text = "x\(random.below(1 << 30))y"
             return kind < 9 ? .get : kind < 19 ? .append(text) : .register(.write(text))
         }
         var history = generator.history(operations: 400, &random)
@@ -122,7 +123,8 @@ import Testing
 
     @Test("a composed and a decomposed letter differ, as keys and as values")
     func bytes() {
-        let (composed, decomposed) = ("\u{E9}", "e\u{301}")
+        let composed = "\u{E9}"
+        let decomposed = "e\u{301}"
         func passes(_ operations: [RecordedOperation<RegisterModel>]) -> Bool {
             let verdict = LinearizabilityChecker(RegisterModel()).check(History(operations))
             return verdict.isPass

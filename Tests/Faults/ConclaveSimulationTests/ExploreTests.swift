@@ -209,7 +209,8 @@ private func failure(seeds: Int = 300, _ body: (Simulation) throws -> Void) thro
     @Test("a crash lets an interrupted handler end first")
     func crashWhileInterrupted() throws {
         try Simulation.explore(seeds: 150) { simulation in
-            let (office, sent) = (try Office(simulation), Shared(0))
+            let office = try Office(simulation)
+            let sent = Shared(0)
             try simulation.run {
                 office.one.perform {
                     for _ in 0..<3 {
@@ -227,7 +228,8 @@ private func failure(seeds: Int = 300, _ body: (Simulation) throws -> Void) thro
     @Test("a task that an actor starts is noticed on any thread")
     func escape() throws {
         let failure = try failure { simulation in
-            let (office, isInside) = (try Office(simulation), Shared(false))
+            let office = try Office(simulation)
+            let isInside = Shared(false)
             office.one.perform {
                 isInside.value.withLock { $0 = true }
                 office.journal.send(.add("a"))
@@ -241,7 +243,8 @@ private func failure(seeds: Int = 300, _ body: (Simulation) throws -> Void) thro
 
 @Suite struct ExploredVerdictTests {
     private static func poll(_ simulation: Simulation) throws {
-        let (office, isDone) = (try Office(simulation), Shared(false))
+        let office = try Office(simulation)
+        let isDone = Shared(false)
         try simulation.run {
             try office.machine.system.spawn { Poller(isDone: isDone) }.send(true)
             office.one.perform { office.two.perform { isDone.value.withLock { $0 = true } } }
@@ -260,7 +263,8 @@ private func failure(seeds: Int = 300, _ body: (Simulation) throws -> Void) thro
     @Test("a backlog of messages does not use up the time of eventually")
     func backlog() throws {
         try Simulation.explore(seeds: 1) { simulation in
-            let (office, count) = (try Office(simulation), Shared(0))
+            let office = try Office(simulation)
+            let count = Shared(0)
             for _ in 0..<8_000 { office.one.perform { count.value.withLock { $0 += 1 } } }
             try simulation.eventually("all are handled", within: .milliseconds(5)) { count.current == 8_000 }
         }
@@ -269,7 +273,8 @@ private func failure(seeds: Int = 300, _ body: (Simulation) throws -> Void) thro
     @Test("time passes for an actor that polls for a timer", arguments: [0, 60])
     func pollingForTimer(idleSeconds: Int) throws {
         try Simulation.explore(seeds: 2) { simulation in
-            let (system, isDone) = (try simulation.machine("app") { _ in }.system, Shared(false))
+            let system = try simulation.machine("app") { _ in }.system
+            let isDone = Shared(false)
             try simulation.advance(by: .seconds(idleSeconds))
             try simulation.run {
                 try system.spawn { Poller(isDone: isDone) }.send(true)
@@ -492,7 +497,8 @@ private func failure(seeds: Int = 300, _ body: (Simulation) throws -> Void) thro
     @Test("a failure that is noticed late keeps the lines around its fault")
     func lateFailure() throws {
         let failure = try failure { simulation in
-            let (office, starts) = (try Office(simulation), Shared(0))
+            let office = try Office(simulation)
+            let starts = Shared(0)
             let machine = try simulation.machine("app") { _ in starts.value.withLock { $0 += 1 } }
             machine.injectFaults(for: .seconds(30))
             try simulation.run {
@@ -527,7 +533,8 @@ private func failure(seeds: Int = 300, _ body: (Simulation) throws -> Void) thro
             machine.injectFaults(for: .seconds(20))
             try simulation.advance(by: .seconds(20))
             try simulation.eventually("disk and clock are right", within: .zero) {
-                let (start, ownStart) = (simulation.time, machine.system.clock.now)
+                let start = simulation.time
+                let ownStart = machine.system.clock.now
                 let journal = try machine.system.spawn(options: SpawnOptions(runsOn: .ownThread)) { Journal() }
                 _ = try await journal.ask { .read($0) }
                 await simulation.sleep(for: .seconds(1))

@@ -24,7 +24,8 @@ func exploreBug(
     let failure = try #require(throws: ExplorationFailure.self, sourceLocation: sourceLocation) {
         try Simulation.explore(seeds: 3_000) { try program($0, false) }
     }
-    let (elapsed, lines) = (start.duration(to: .now), failure.description.split(separator: "\n").count)
+    let elapsed = start.duration(to: .now)
+    let lines = failure.description.split(separator: "\n").count
     #expect(lines <= 30, sourceLocation: sourceLocation)
     let runs = try exploreCorrect { try program($0, true) }
     if TestSettings.measures {
@@ -293,7 +294,8 @@ extension ExploredBugTests {
     @Test("a reply that comes before its write is found")
     func earlyReply() throws {
         let report = try exploreBug { simulation, isFixed in
-            let (system, disk) = (try simulation.machine("app") { _ in }.system, Disk())
+            let system = try simulation.machine("app") { _ in }.system
+            let disk = Disk()
             try simulation.run {
                 _ = try await system.spawn("saver") { Saver(disk: disk, isFixed: isFixed) }.ask { $0 }
                 if disk.saved.withLock({ $0 }) == 0 { throw Complaint("confirmed, but not saved") }
@@ -311,7 +313,8 @@ extension ExploredBugTests {
     @Test("a subscription that may come after the event is found")
     func lateSubscription() throws {
         let report = try exploreBug { simulation, isFixed in
-            let (system, news) = (try simulation.machine("app") { _ in }.system, Topic<Int>())
+            let system = try simulation.machine("app") { _ in }.system
+            let news = Topic<Int>()
             let books = try system.spawn("books") { Books() }
             try simulation.run {
                 if isFixed { news.subscribe(books) { .post([$0]) } }
@@ -355,7 +358,8 @@ extension ExploredBugTests {
         let isFixed: Bool
 
         func receive(_ name: consuming String, _ context: borrowing Context<String>) throws {
-            let (name, registry) = (copy name, context.system.registry)
+            let name = copy name
+            let registry = context.system.registry
             guard registry.lookup(name, of: Books.Message.self) == nil else { return }
             do { try registry.register(name, try context.spawn { Books() }) } catch RegistryError.nameTaken
                 where isFixed

@@ -40,7 +40,8 @@ import Testing
     @Test("keyed actors lose no message while idle ones stop")
     func keyedActors() throws {
         try exploreCorrect { simulation in
-            let (system, totals) = (try simulation.machine("app") { _ in }.system, Totals())
+            let system = try simulation.machine("app") { _ in }.system
+            let totals = Totals()
             let counters = try system.spawn {
                 KeyedActors(idleTime: .milliseconds(10)) { (key: Int) in Counter(key: key, totals: totals) }
             }
@@ -60,7 +61,8 @@ import Testing
     func pool() throws {
         try exploreCorrect { simulation in
             simulation.allowFailures { _, error in error is Complaint }
-            let (system, attempts) = (try simulation.machine("app") { _ in }.system, Totals())
+            let system = try simulation.machine("app") { _ in }.system
+            let attempts = Totals()
             let pool = try WorkerPool(workers: 2, in: system, options: PoolOptions(retries: 1)) {
                 (job: Int) async throws in
                 if job == 1, attempts.saved.withLock({ $0.updateValue(1, forKey: job) }) == nil {
@@ -79,7 +81,9 @@ import Testing
     func agentTopicAndGroup() throws {
         try exploreCorrect { simulation in
             let system = try simulation.machine("app") { _ in }.system
-            let (agent, topic, group) = (Agent(0, in: system), Topic<Int>(), Group<Counter.Message>())
+            let agent = Agent(0, in: system)
+            let topic = Topic<Int>()
+            let group = Group<Counter.Message>()
             let counters = try (0..<2).map { key in try system.spawn { Counter(key: key, totals: Totals()) } }
             for counter in counters {
                 topic.subscribe(counter) { _ in .add }
@@ -100,7 +104,8 @@ import Testing
     @Test("senders that wait for room lose nothing in a bounded mailbox and a channel")
     func boundedQueues() throws {
         try exploreCorrect { simulation in
-            let (system, channel) = (try simulation.machine("app") { _ in }.system, Channel<Int>(capacity: 1))
+            let system = try simulation.machine("app") { _ in }.system
+            let channel = Channel<Int>(capacity: 1)
             let options = SpawnOptions(mailbox: .bounded(1, overflow: .suspendSender))
             let counter = try system.spawn(options: options) { Counter(key: 0, totals: Totals()) }
             try simulation.run {

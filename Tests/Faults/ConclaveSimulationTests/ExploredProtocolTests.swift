@@ -58,7 +58,8 @@ import Testing
     @Test("two tasks whose pairs of values mix in a channel are found")
     func mixedPairs() throws {
         let report = try exploreBug { simulation, isFixed in
-            let (system, channel) = (try simulation.machine("app") { _ in }.system, Channel<[Int]>(capacity: 4))
+            let system = try simulation.machine("app") { _ in }.system
+            let channel = Channel<[Int]>(capacity: 4)
             let producer = try system.spawn("producer") { Producer(channel: channel, isFixed: isFixed) }
             for number in [1, 2] { producer.send(number) }
             try simulation.run {
@@ -92,7 +93,8 @@ import Testing
         mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
             switch message {
             case .tick:
-                (round, unanswered) = (round + 1, 1)
+                round += 1
+                unanswered = 1
                 node.send((round, context.myself))
             case .pong(let number): if !isFixed || number == round { unanswered -= 1 }
             }

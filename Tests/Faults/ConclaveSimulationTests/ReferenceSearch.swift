@@ -175,7 +175,9 @@ struct ReferenceSearch<Model: SequentialModel> {
                         isForced: isForced
                     )
                 )
-                (state, pending, candidates) = (after, pendingAfter, .answered)
+                state = after
+                pending = pendingAfter
+                candidates = .answered
                 lift(operation)
                 entry = next[0]
                 continue
@@ -197,7 +199,8 @@ struct ReferenceSearch<Model: SequentialModel> {
                 }
                 unlift(last.operation)
                 remove(last.operation, &placed, &unknown)
-                (state, pending) = (last.stateBefore, last.pendingBefore)
+                state = last.stateBefore
+                pending = last.pendingBefore
             } while last.isForced
             candidates = last.candidates
             entry = next[2 * last.operation + 1]

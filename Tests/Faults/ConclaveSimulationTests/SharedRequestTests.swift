@@ -31,7 +31,9 @@ private final class Store {
         var configuration = Simulation.Configuration()
         configuration.messagesPerBatch = 1024
         configuration.earlyAlarmsPerMille = 0
-        let (simulation, shift, started) = (Simulation(seed: 1, configuration), Shift(), Started())
+        let simulation = Simulation(seed: 1, configuration)
+        let shift = Shift()
+        let started = Started()
         let time: AgreedClock.Reading = {
             Int64(simulation.world.now / 1000) + shift.microseconds.load(ordering: .relaxed)
         }
@@ -58,7 +60,8 @@ private final class Store {
                 started.service.withLock { $0 = service }
             }
         )
-        (self.simulation, self.shift) = (simulation, shift)
+        self.simulation = simulation
+        self.shift = shift
         service = try #require(started.service.withLock { $0 })
         for _ in 0..<count { connect() }
         try simulation.advance(by: .seconds(1))

@@ -39,7 +39,9 @@ struct ThinLinkTests {
             }
             _ = try simulation.run { try await cluster.submit([1], to: cluster.nodes[0]) }
             let leader = try #require(cluster.status(of: cluster.nodes[0])?.leader)
-            (self.cluster, self.leader, term) = (cluster, leader, cluster.status(of: leader)?.term)
+            self.cluster = cluster
+            self.leader = leader
+            term = cluster.status(of: leader)?.term
             follower = try #require(cluster.nodes.first { $0 != leader })
         }
 

@@ -9,7 +9,10 @@ final class BankLoad: Sendable {
     private let journal: Journal
     private let callers = Mutex<[Task<Void, Never>]>([])
 
-    init(cluster: ActorCluster, journal: Journal) { (self.cluster, self.journal) = (cluster, journal) }
+    init(cluster: ActorCluster, journal: Journal) {
+        self.cluster = cluster
+        self.journal = journal
+    }
 
     /// Starts one caller for each account. With `usesTimers`, a timer delays every second transfer by up to 5 s.
     func start(usesTimers: Bool = false) throws {
@@ -103,7 +106,8 @@ final class BankLoad: Sendable {
 
     /// Retries with one request id until there is an answer. A call without a second line has an unknown outcome.
     private func pay(from account: Int, afterMilliseconds delay: Int?, _ accounts: Accounts) async {
-        let (amount, other) = (Int.random(in: 1...1000), Int.random(in: 0..<AuditedAccount.count))
+        let amount = Int.random(in: 1...1000)
+        let other = Int.random(in: 0..<AuditedAccount.count)
         let id = "\(cluster.id.rawValue)-\(account)-\(now())"
         journal.note("pay \(id) \(account) \(amount)")
         repeat {

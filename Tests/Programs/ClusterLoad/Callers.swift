@@ -30,7 +30,8 @@ func repeating(
     _ request: @escaping @Sendable (inout QuickRandom) async throws -> Void
 ) async throws -> Int {
     try await sum(of: callers) { _ in
-        var (random, count) = (QuickRandom(), 0)
+        var random = QuickRandom()
+        var count = 0
         while now() < end {
             try await request(&random)
             count += 1

@@ -73,7 +73,8 @@ struct Failure: Error, CustomStringConvertible {
     }
 
     private func run(_ command: String, _ numbers: [Int]) async throws -> Figures {
-        let (remote, durable) = (RemoteLoad(cluster: cluster), DurableLoad(cluster: cluster))
+        let remote = RemoteLoad(cluster: cluster)
+        let durable = DurableLoad(cluster: cluster)
         switch (command, numbers.count) {
         case ("status", 0): return await status()
         case ("serve", 0): return try await remote.serve()

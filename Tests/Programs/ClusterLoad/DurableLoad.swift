@@ -9,7 +9,8 @@ struct DurableLoad {
     /// Hosts the kinds, and reports the fewest shards that one server owns of any.
     func host() async throws -> Figures {
         _ = (try cluster.host(Cell.self), try cluster.host(Account.self))
-        let (kinds, members) = (try await cluster.durableActors.kinds(), cluster.status.members)
+        let kinds = try await cluster.durableActors.kinds()
+        let members = cluster.status.members
         let shares = [Cell.kind, Account.kind].flatMap { name in
             members.map { member in kinds.first { $0.name == name }?.shards[member.id] ?? 0 }
         }
@@ -55,7 +56,8 @@ struct DurableLoad {
 
     /// Creates the actors with these numbers, each with a value of 16 bytes.
     func fill(_ numbers: Range<Int>, callers: Int) async throws -> Figures {
-        let (cells, value) = (try cluster.host(Cell.self), [UInt8](repeating: 7, count: 16))
+        let cells = try cluster.host(Cell.self)
+        let value = [UInt8](repeating: 7, count: 16)
         _ = try await sum(of: callers) { caller in
             for number in stride(from: numbers.lowerBound + caller, to: numbers.upperBound, by: callers) {
                 _ = try await cells.ask("key:\(number)", timeout: Self.timeout) { .set(value, $0) }

@@ -27,7 +27,10 @@ struct MachineLoad {
             guard let leader = status.leader else { return ["ready": 0] }
             return ["ready": Double(status.configuration.voters.count), "leader": Double(leader.rawValue)]
         case ("write", 4), ("read", 4):
-            let (callers, keys, sizeBytes, writes) = (numbers[1], numbers[2], numbers[3], command == "write")
+            let callers = numbers[1]
+            let keys = numbers[2]
+            let sizeBytes = numbers[3]
+            let writes = command == "write"
             return try await system.onWorkers { [client] in
                 try await rate(milliseconds: numbers[0]) { end in
                     try await repeating(callers, until: end) { random in

@@ -45,7 +45,8 @@ struct RemoteLoad {
 
     /// One pair pings with pauses of 1 ms. Another sends large messages, each when the last one is acknowledged.
     func pings(milliseconds: Int, besideBytes size: Int) async throws -> Figures {
-        let (echoes, bytes) = (try await remoteEchoes(2), [UInt8](repeating: 7, count: size))
+        let echoes = try await remoteEchoes(2)
+        let bytes = [UInt8](repeating: 7, count: size)
         defer { for echo in echoes { echo.stop() } }
         let pinger = try cluster.system.spawn { Pinger(echo: echoes[0]) }
         let hauler = try cluster.system.spawn { Hauler(echo: echoes[1], bytes: bytes) }
@@ -130,7 +131,8 @@ private struct Bouncer: Behavior {
     mutating func receive(_ message: consuming Measuring, _ context: borrowing Context<Measuring>) {
         switch consume message {
         case .run(let time, let reply):
-            (end, result) = (time, reply)
+            end = time
+            result = reply
             echo.send(.ping(context.myself, 1))
         case .pong(let count) where count % 16 == 0 && now() >= end: result.take()?(count)
         case .pong(let count): echo.send(.ping(context.myself, count + 1))
@@ -149,7 +151,8 @@ private struct Pinger: Behavior {
     mutating func receive(_ message: consuming Measuring, _ context: borrowing Context<Measuring>) {
         switch consume message {
         case .run(let time, let reply):
-            (end, result) = (time, reply)
+            end = time
+            result = reply
             context.myself.send(.next)
         case .next: echo.send(.ping(context.myself, Int(now())))
         case .pong(let start):
@@ -173,7 +176,9 @@ private struct Hauler: Behavior {
 
     mutating func receive(_ message: consuming Measuring, _ context: borrowing Context<Measuring>) {
         switch consume message {
-        case .run(let time, let reply): (end, result) = (time, reply)
+        case .run(let time, let reply):
+            end = time
+            result = reply
         case .pong: count += 1
         case .next: break
         }

@@ -44,7 +44,8 @@ struct Guest: Behavior {
             print("usage: CrowdLoad ACTORS")
             exit(2)
         }
-        let (system, tally) = (ActorSystem("crowd"), Tally())
+        let system = ActorSystem("crowd")
+        let tally = Tally()
         let (_, players) = try system.spawnSupervisor("players") { context in
             try (0..<64).map { _ in try context.spawn { Player(tally: tally) } }
         }

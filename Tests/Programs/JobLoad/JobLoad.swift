@@ -19,7 +19,8 @@ struct Failure: Error, CustomStringConvertible {
     let shop: ShopLoad
 
     static func main() async throws {
-        let (words, environment) = (Array(CommandLine.arguments.dropFirst()), ProcessInfo.processInfo.environment)
+        let words = Array(CommandLine.arguments.dropFirst())
+        let environment = ProcessInfo.processInfo.environment
         guard words.count >= 4, let id = UInt64(words[0]) else {
             print("usage: JobLoad ID DIRECTORY SECRET-FILE ADDRESS...")
             exit(2)

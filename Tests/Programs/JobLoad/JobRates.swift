@@ -24,7 +24,8 @@ final class JobRates: Sendable {
                 while !isReleased.load(ordering: .relaxed) { try await Task.sleep(for: .milliseconds(200)) }
             }
         }
-        let (kinds, members) = (try await cluster.durableActors.kinds(), cluster.status.members)
+        let kinds = try await cluster.durableActors.kinds()
+        let members = cluster.status.members
         let shares = kinds.flatMap { kind in members.map { kind.shards[$0.id] ?? 0 } }
         return ["shards": Double(kinds.count < 4 ? 0 : shares.min() ?? 0)]
     }
@@ -34,7 +35,8 @@ final class JobRates: Sendable {
         let cells = try cluster.host(Cell.self)
         return try await rate(milliseconds: milliseconds) { end in
             try await self.sum(of: callers) { _ in
-                var (count, random) = (0, UInt64.random(in: 1 ... .max))
+                var count = 0
+                var random = UInt64.random(in: 1 ... .max)
                 while Self.now < end {
                     // Xorshift, because the system's generator makes a system call for each number.
                     random ^= random << 13
@@ -104,7 +106,8 @@ final class JobRates: Sendable {
 
     /// Starts jobs that wait until `release`, 100 with each turn.
     func queue(_ count: Int) async throws {
-        let (starters, turns) = (try cluster.host(Starter.self), count / 100)
+        let starters = try cluster.host(Starter.self)
+        let turns = count / 100
         _ = try await sum(of: 8) { caller in
             for turn in stride(from: caller, to: turns, by: 8) {
                 _ = try await starters.ask("queue-\(turn)", timeout: Self.timeout) { .startWaiting(100, $0) }

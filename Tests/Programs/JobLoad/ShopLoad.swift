@@ -19,7 +19,10 @@ final class ShopLoad: Sendable {
     private let callers = Mutex<[Task<Void, Never>]>([])
     private let watches = Mutex(Watches())
 
-    init(_ cluster: ActorCluster, service: String) { (self.cluster, self.service) = (cluster, service) }
+    init(_ cluster: ActorCluster, service: String) {
+        self.cluster = cluster
+        self.service = service
+    }
 
     /// Starts one caller and one watcher for each customer.
     func start() throws {
@@ -78,7 +81,8 @@ final class ShopLoad: Sendable {
                             // The log outlives this process.
                             FileHandle.standardError.write(Data("a watcher went back\n".utf8))
                         }
-                        ($0.latest[key], $0.changes) = (customer, $0.changes + 1)
+                        $0.latest[key] = customer
+                        $0.changes += 1
                     }
                 }
             } catch {}
@@ -142,7 +146,8 @@ private func send(_ text: String, to service: String) async throws -> Done {
     guard descriptor >= 0 else { throw Failure(description: "no socket: error \(errno)") }
     defer { close(descriptor) }
     var address = sockaddr_in()
-    (address.sin_family, address.sin_port) = (sa_family_t(AF_INET), port.bigEndian)
+    address.sin_family = sa_family_t(AF_INET)
+    address.sin_port = port.bigEndian
     address.sin_addr.s_addr = inet_addr(words[0])
     // SAFETY: each pointer is used only during its call, with the size of its value.
     let isSent = withUnsafePointer(to: address) {

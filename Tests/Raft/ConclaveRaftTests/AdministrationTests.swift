@@ -27,7 +27,8 @@ struct AdministrationTests {
 
     @Test("a late answer to a request from before a restart is ignored")
     func processes() throws {
-        var (before, now) = (Administration<Int>(process: 1 << 40), Administration<Int>(process: .max))
+        var before = Administration<Int>(process: 1 << 40)
+        var now = Administration<Int>(process: .max)
         let old = try passedOn(by: &before)
         let new = try passedOn(by: &now)
         #expect(now.answered(old, by: NodeID(2), .success(())).isEmpty)

@@ -32,7 +32,9 @@ private final class SteppedClient {
 
     let servers = [RecordingServer(), RecordingServer()]
     let requester: ClientRequester
-    private let (steps, clock, ended) = (TestSteps(), TestClock(), Outcomes())
+    private let steps = TestSteps()
+    private let clock = TestClock()
+    private let ended = Outcomes()
     private let system: ActorSystem
 
     init() throws {

@@ -57,7 +57,8 @@ struct ClusterTests {
         let tallies = await withTaskGroup(of: (UInt8, done: Int, unknown: Int).self) { group in
             for (id, number) in clients {
                 group.addTask {
-                    var (done, unknown) = (0, 0)
+                    var done = 0
+                    var unknown = 0
                     for _ in 0..<60 {
                         switch await cluster.insist({ await cluster.propose(number, on: id) }) {
                         case .success: done += 1

@@ -131,7 +131,8 @@ private func startNode(
     private func runLeases() async throws {
         var options = RaftNodeOptions(cluster: "leases", id: NodeID(1), members: [NodeID(1)])
         options.isNewCluster = true
-        let (system, transport) = (ActorSystem("leases"), RaftTransport.inMemory(RaftNetwork()))
+        let system = ActorSystem("leases")
+        let transport = RaftTransport.inMemory(RaftNetwork())
         let node = try RaftNode(options, machine: Leases(), storage: .memory(), transport: transport, in: system)
         let client = try RaftClient([node], in: system)
         #expect(try await !client.query("printer", timeout: .seconds(30)))

@@ -9,7 +9,8 @@ import Testing
 @Suite("Operating embedded nodes", .timeLimit(.minutes(2)), .serialized) final class EmbeddedOperationTests {
     private typealias Node = RaftNode<CountingMachine>
 
-    private let (one, two) = (NodeID(1), NodeID(2))
+    private let one = NodeID(1)
+    private let two = NodeID(2)
     private let patience = Duration.seconds(60)
     private let folder = FileManager.default.temporaryDirectory.path + "/conclave-\(UUID().uuidString)"
     private let network = RaftNetwork()
@@ -54,8 +55,10 @@ import Testing
 
     @Test("a node is added by its address, while the secret is being changed")
     func addByAddress() async throws {
-        let (first, second) = (try RaftPort(), try RaftPort(on: HostAddress("127.0.0.1:0")))
-        let (old, new) = (Secret("old".utf8), Secret("new".utf8))
+        let first = try RaftPort()
+        let second = try RaftPort(on: HostAddress("127.0.0.1:0"))
+        let old = Secret("old".utf8)
+        let new = Secret("new".utf8)
         let founder = try start(one, of: [one], .memory(), .tcp(first, addresses: [one: address(first)], secret: old))
         let joining = try start(two, of: [], .memory(), .tcp(second, addresses: [:], secret: new, oldSecret: old))
         #expect(try await client(founder).submit([7], timeout: patience) == 1)
@@ -160,7 +163,8 @@ import Testing
 
     /// Starts the only member of the new cluster, adds a second one, and submits a command there.
     private func grow(_ storage: RaftStorage, expecting count: Int) async throws {
-        let (first, second) = (try RaftPort(), try RaftPort())
+        let first = try RaftPort()
+        let second = try RaftPort()
         let node = try start(one, of: [one], cluster: "new", storage, .tcp(first, addresses: [:], secret: nil))
         let joining = try start(two, of: [], cluster: "new", .memory(), .tcp(second, addresses: [:], secret: nil))
         try await client(node).add(two, at: address(second), timeout: patience)

@@ -180,7 +180,8 @@ private final class Embedded {
                 in: system
             )
         }
-        let (system, other) = (ActorSystem.pauseless("first"), ActorSystem.pauseless("second"))
+        let system = ActorSystem.pauseless("first")
+        let other = ActorSystem.pauseless("second")
         try start("a", NodeID(1), in: system)
         #expect { try start("a", NodeID(1), in: other) } throws: { "\($0)".contains("in use") }
         await system.shutdown()

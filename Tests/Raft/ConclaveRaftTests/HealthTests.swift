@@ -101,7 +101,8 @@ extension SteppedCluster {
     func limits() {
         var core = RaftCore(id: NodeID(1), voters: [NodeID(1), NodeID(2)], seed: 1)
         var checks = HealthChecks<Int>()
-        var (begun, questions) = (0, 0)
+        var begun = 0
+        var questions = 0
         for client in 0...HealthChecks<Int>.bound {
             if checks.begin(for: client, &core, at: 0) { begun += 1 }
             if checks.asksForFiles() { questions += 1 }

@@ -55,7 +55,8 @@ import Testing
     func cancelled() async throws {
         let system = ActorSystem.pauseless("cancelled")
         let node = try start(in: system)
-        let (cancelled, patient) = (Task { try await node.terminated() }, Task { try await node.terminated() })
+        let cancelled = Task { try await node.terminated() }
+        let patient = Task { try await node.terminated() }
         cancelled.cancel()
         await #expect(throws: CancellationError.self) { try await cancelled.value }
         await system.shutdown()
@@ -65,7 +66,8 @@ import Testing
     @Test("the options for the log tail reach the server")
     func logTail() {
         var options = RaftNodeOptions(joining: "sum", id: NodeID(1))
-        (options.logTailEntries, options.logTailBytes) = (3, 4)
+        options.logTailEntries = 3
+        options.logTailBytes = 4
         #expect(options.consensus.logTail == LogTail(entries: 3, bytes: 4))
     }
 
@@ -92,7 +94,8 @@ import Testing
         let directory = FileManager.default.temporaryDirectory.appending(path: "sum-\(UUID())")
         defer { try? FileManager.default.removeItem(at: directory) }
         let lines = Mutex<[LogLine]>([])
-        let (first, second) = (ActorSystem.pauseless("first"), ActorSystem.pauseless("second"))
+        let first = ActorSystem.pauseless("first")
+        let second = ActorSystem.pauseless("second")
         for system in [first, second] { system.onLog { line in lines.withLock { $0.append(line) } } }
         let client = try RaftClient([start(in: first, .directory(directory.path))], in: first)
         _ = try await client.submit(.add(1), timeout: .seconds(30))

@@ -169,7 +169,9 @@ struct LeaderWaitTests {
 
     @Test("a command whose link breaks after it was sent is not sent again")
     func brokenLink() throws {
-        let (links, results, forwards) = (LateLinks(), Results(), Results())
+        let links = LateLinks()
+        let results = Results()
+        let forwards = Results()
         let cluster = try unlinked(links)
         cluster.network.setFilter { message, _, _ in
             guard case .proposal = message else { return true }
@@ -192,7 +194,8 @@ struct LeaderWaitTests {
             $0.setTimes(heartbeat: .seconds(1), electionTimeout: .seconds(3))
             $0.requestTimeout = .milliseconds(1200)
         }
-        let (leader, results) = (cluster.elect(), Results())
+        let leader = cluster.elect()
+        let results = Results()
         cluster.network.setFilter { _, _, _ in false }
         write(to: cluster.server(leader), results)
         cluster.pass(.milliseconds(1450))
@@ -221,7 +224,8 @@ struct LeaderWaitTests {
     @Test("a long command that reaches the leader after the timeout succeeds")
     func slowLink() throws {
         let cluster = try SteppedCluster(3) { $0.requestTimeout = .milliseconds(200) }
-        let (leader, results) = (cluster.elect(), Results())
+        let leader = cluster.elect()
+        let results = Results()
         let follower = try #require(cluster.ids.first { $0 != leader })
         let underWay = Mutex<WireMessage?>(nil)
         cluster.network.setFilter { message, _, _ in

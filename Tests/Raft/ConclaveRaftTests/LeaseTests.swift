@@ -46,7 +46,8 @@ import Testing
         let cluster = try cluster()
         let leader = cluster.elect()
         cluster.pass(.milliseconds(300))
-        let (follower, other) = (cluster.ids.first { $0 != leader }!, cluster.ids.last { $0 != leader }!)
+        let follower = cluster.ids.first { $0 != leader }!
+        let other = cluster.ids.last { $0 != leader }!
         // Both wait in the mailbox: the first opens the batch, then comes the pause, then the leader's message.
         let term = cluster.status(leader).term
         let last = LogPosition(index: cluster.status(leader).lastIndex, term: term)

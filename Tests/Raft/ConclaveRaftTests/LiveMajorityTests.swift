@@ -13,7 +13,8 @@ import Testing
         cluster = try SteppedCluster(3) { _ in }
         leader = cluster.elect()
         let followers = cluster.ids.filter { [leader] in $0 != leader }
-        (healthy, down) = (followers[0], followers[1])
+        healthy = followers[0]
+        down = followers[1]
         cluster.pass(.milliseconds(200))
     }
 

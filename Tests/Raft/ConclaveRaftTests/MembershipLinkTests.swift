@@ -56,7 +56,8 @@ struct MembershipLinkTests {
 
     @Test("a member that has moved is recorded at its new address, despite its old link")
     func moved() {
-        var (core, membership) = (leader(), membership(at: 8001))
+        var core = leader()
+        var membership = membership(at: 8001)
         membership.follow(core)
         membership.receive(.linkUp(n2, incarnation: 7), &core, deadline: 0)
         membership.receive(.introduced(record(n2, 9002, incarnation: 7)), &core, deadline: 0)
@@ -70,7 +71,8 @@ struct MembershipLinkTests {
     @Test("P28: a member's record from before a change of its data directory is not written")
     func otherDirectory() {
         for comesBack in [false, true] {
-            var (core, membership) = (leader(), membership(at: 8001))
+            var core = leader()
+            var membership = membership(at: 8001)
             membership.follow(core)
             membership.receive(.linkUp(n2, incarnation: 7), &core, deadline: 0)
             membership.receive(.introduced(record(n2, 8002, incarnation: 7)), &core, deadline: 0)
@@ -84,7 +86,8 @@ struct MembershipLinkTests {
 
     @Test("P28: a member that was met is refused with another data directory")
     func metBefore() {
-        let (two, members) = (NodeID(2), [n1, n2, n3])
+        let two = NodeID(2)
+        let members = [n1, n2, n3]
         let known = KnownIncarnations(Configuration(voters: members))
         #expect(known.admit(two, 7) && !known.admit(two, 8) && known.admit(two, 7))
         // The incarnation in the log takes precedence, as on all servers.

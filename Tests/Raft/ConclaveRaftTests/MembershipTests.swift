@@ -111,7 +111,8 @@ struct MembershipTests {
         let cluster = try await foundedCluster()
         let leader = await cluster.leader()
         let others = cluster.ids.filter { $0 != leader }
-        let (wiped, behind) = (others[0], others[1])
+        let wiped = others[0]
+        let behind = others[1]
         // The server that will be behind has acknowledged the incarnations: without it there is no majority.
         await cluster.stop(wiped)
         #expect(await cluster.count(8, on: leader) == 1)
@@ -256,7 +257,8 @@ struct MembershipTests {
     @Test("two servers, one of them the leader, are replaced in one step")
     func replacedTogether() async throws {
         let cluster = try await foundedCluster()
-        let (four, five) = (NodeID(4), NodeID(5))
+        let four = NodeID(4)
+        let five = NodeID(5)
         for id in [four, five] { try cluster.start(id) }
         #expect(await cluster.count(7, on: cluster.ids[0]) == 1)
         let leader = await cluster.leader()

@@ -33,7 +33,8 @@ struct NetworkRefusalTests {
 
     @Test("a refused node is notified once, until one of the two nodes restarts")
     func toldOnce() throws {
-        let (network, steps) = (RaftNetwork(), TestSteps())
+        let network = RaftNetwork()
+        let steps = TestSteps()
         let system = ActorSystem("refusals", scheduler: steps, time: TestClock())
         let told = Mutex<[NodeID]>([])
         func place(_ id: UInt64, isShut: Bool) throws -> any Transport {
@@ -44,7 +45,8 @@ struct NetworkRefusalTests {
             return transport
         }
         let frame = WireCodec.encode(.notMember(.zero))
-        let (refused, refuser) = (try place(1, isShut: false), try place(2, isShut: true))
+        let refused = try place(1, isShut: false)
+        let refuser = try place(2, isShut: true)
         for _ in 0..<3 {
             refused.send(frame, to: NodeID(2))
             refuser.send(frame, to: NodeID(1))

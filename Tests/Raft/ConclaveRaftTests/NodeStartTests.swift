@@ -31,7 +31,8 @@ private struct ForgetfulMachine: StateMachine {
 
     @Test("P28: an only member starts without data only if its cluster is new")
     func onlyMember() async throws {
-        let (storage, network) = (RaftStorage.memory(), RaftNetwork())
+        let storage = RaftStorage.memory()
+        let network = RaftNetwork()
         func start(isNew: Bool, in system: ActorSystem) throws -> RaftNode<CountingMachine> {
             var options = options(one, of: [one])
             options.isNewCluster = isNew
@@ -43,7 +44,8 @@ private struct ForgetfulMachine: StateMachine {
                 in: system
             )
         }
-        let (first, second) = (ActorSystem.pauseless("first"), ActorSystem.pauseless("second"))
+        let first = ActorSystem.pauseless("first")
+        let second = ActorSystem.pauseless("second")
         let error = #expect(throws: RaftNodeError.self) { try start(isNew: false, in: first) }
         #expect(error?.reason == .storage && error?.cause is UnconfirmedFounder)
         #expect(try await RaftClient([try start(isNew: true, in: first)], in: first).submit([1]) == 1)
@@ -64,7 +66,9 @@ private struct ForgetfulMachine: StateMachine {
 
         @Test("a node in an occupied system fails, and leaves its storage and port free")
         func nothingIsLeft() async throws {
-            let (system, storage, port) = (ActorSystem.pauseless("start"), RaftStorage.memory(), try RaftPort())
+            let system = ActorSystem.pauseless("start")
+            let storage = RaftStorage.memory()
+            let port = try RaftPort()
             _ = try RaftNode(
                 options(one, of: [one]),
                 machine: CountingMachine(),
@@ -102,7 +106,9 @@ private struct ForgetfulMachine: StateMachine {
 
     @Test("a machine that cannot read its snapshot fails the start with its own error")
     func machine() async throws {
-        let (storage, network, first) = (RaftStorage.memory(), RaftNetwork(), ActorSystem.pauseless("first"))
+        let storage = RaftStorage.memory()
+        let network = RaftNetwork()
+        let first = ActorSystem.pauseless("first")
         var options = options(one, of: [one])
         options.snapshotAfterEntries = 5
         func start(in system: ActorSystem) throws -> RaftNode<CountingMachine> {

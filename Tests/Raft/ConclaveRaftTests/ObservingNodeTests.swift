@@ -28,7 +28,9 @@ private struct Versioned: CodableStateMachine {
 }
 
 @Suite("Time and progress of embedded nodes", .timeLimit(.minutes(2)), .serialized) final class ObservingNodeTests {
-    private let (one, two, three) = (NodeID(1), NodeID(2), NodeID(3))
+    private let one = NodeID(1)
+    private let two = NodeID(2)
+    private let three = NodeID(3)
     private let patience = Duration.seconds(60)
     private let right = Duration.seconds(1_000_000)
     private let network = RaftNetwork()
@@ -71,7 +73,8 @@ private struct Versioned: CodableStateMachine {
 
     @Test("only the leader reports how far the other members have synced")
     func progress() async throws {
-        let (leader, learner) = (try start(one, of: [one]), try start(two, of: []))
+        let leader = try start(one, of: [one])
+        let learner = try start(two, of: [])
         let client = try RaftClient([leader], in: systems[0])
         try await client.add(two, as: .learner, timeout: patience)
         let index = leader.status.appliedIndex

@@ -71,7 +71,8 @@ struct QuarantineTests {
         for id in cluster.ids { #expect(await cluster.insist { await cluster.read(9, on: id) } == .success(1)) }
         // Two servers miss the next entries. The three others acknowledge them.
         let others = cluster.ids.filter { $0 != leader }
-        let (behind, damaged) = (Array(others[..<2]), others[2])
+        let behind = Array(others[..<2])
+        let damaged = others[2]
         for id in behind { await cluster.stop(id) }
         try await propose([Self.marked, [9], [9]], on: leader, cluster)
         #expect(await cluster.insist { await cluster.read(9, on: damaged) } == .success(4))

@@ -67,7 +67,8 @@ private struct StoppedMachine: StateMachine {
             in: system
         )
         while server.status.current.commitIndex == .zero { await Task.yield() }
-        let (results, rounds) = (Results(), 10)
+        let results = Results()
+        let rounds = 10
         for round in 1...rounds {
             for _ in 0..<50 {
                 server.propose(

@@ -192,10 +192,9 @@ struct SnapshotTests {
         let info = SnapshotInfo(position: LogPosition(index: LogIndex(5), term: Term(1)), sizeBytes: 300, checksum: 7)
         let stream = SnapshotStream(info)
         let read = { (_: Int, count: Int) in [UInt8](repeating: 1, count: count) }
-        let (first, last, beyond) = (
-            stream.chunk(at: 0, upTo: 100, read), stream.chunk(at: 300, upTo: 100, read),
-            stream.chunk(at: 400, upTo: 100, read)
-        )
+        let first = stream.chunk(at: 0, upTo: 100, read)
+        let last = stream.chunk(at: 300, upTo: 100, read)
+        let beyond = stream.chunk(at: 400, upTo: 100, read)
         #expect(first.bytes.count == 100 && !first.isLast)
         #expect(last.bytes.count == 12 && last.isLast)
         #expect(beyond.bytes.isEmpty && beyond.isLast)
@@ -254,7 +253,8 @@ struct SnapshotTests {
         try log.adopt(second, replacingLog: true)
         let first = SnapshotInfo(position: LogPosition(index: LogIndex(5), term: Term(1)), sizeBytes: 0, checksum: 0)
 
-        let (system, files) = (ActorSystem("applier", workers: 2), log.snapshotFiles)
+        let system = ActorSystem("applier", workers: 2)
+        let files = log.snapshotFiles
         let status = StatusBoard(RaftStatus(id: NodeID(1), configuration: members))
         let outbox = Outbox(
             transport: RaftNetwork().transport(of: Handshake(cluster: 1, node: NodeID(1), incarnation: 3))

@@ -7,7 +7,10 @@ import Testing
     @Test("the status never shows an applied entry that is not committed and in the log")
     func order() {
         let board = StatusBoard(RaftStatus(id: NodeID(1), configuration: .unknown))
-        board.update { ($0.lastIndex, $0.commitIndex) = (LogIndex(4), LogIndex(2)) }
+        board.update {
+            $0.lastIndex = LogIndex(4)
+            $0.commitIndex = LogIndex(2)
+        }
         for applied in 1...UInt64(6) {
             board.setApplied(LogIndex(applied), sizeBytes: 0)
             let status = board.current

@@ -122,7 +122,9 @@ let randomHistories = _isDebugAssertConfiguration() ? 4000 : 100_000
     func changes() throws {
         var random = TestRandom(seed: 4)
         let subsets = subsets()
-        var (done, joint, wrong) = (0, 0, 0)
+        var done = 0
+        var joint = 0
+        var wrong = 0
         for round in 0..<randomHistories / 2 {
             var before = configuration(&random)
             if before.isJoint { before = before.left }

@@ -35,7 +35,8 @@ import Testing
         }
         let name = file.url.lastPathComponent
         #expect(!played.text.contains("VIOLATION"), "\(name)")
-        let (wanted, found) = (text.split(separator: "\n"), played.text.split(separator: "\n"))
+        let wanted = text.split(separator: "\n")
+        let found = played.text.split(separator: "\n")
         let difference = zip(wanted, found).first { $0 != $1 }
         #expect(
             text == played.text,

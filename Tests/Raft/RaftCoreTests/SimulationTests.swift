@@ -19,7 +19,11 @@ import Testing
 
     /// Counts events, because a run in which nothing happens proves nothing.
     private struct Met {
-        var (elections, commits, reads, changes, installations) = (0, 0, 0, 0, 0)
+        var elections = 0
+        var commits = 0
+        var reads = 0
+        var changes = 0
+        var installations = 0
 
         mutating func add(_ checker: Checker) {
             elections += checker.elections

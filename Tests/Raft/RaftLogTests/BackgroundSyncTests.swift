@@ -66,7 +66,8 @@ import Testing
         var writesOfZeros = 0
         for index in 1...40 {
             try log.append(entries: [entry(index)])
-            (disk.syncs, disk.writtenBytes) = (0, 0)
+            disk.syncs = 0
+            disk.writtenBytes = 0
             try #require(try log.startSync())
             try log.finishSync()
             #expect(disk.syncs == 1)

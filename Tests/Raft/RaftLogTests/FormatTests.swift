@@ -110,7 +110,8 @@ struct FormatTests {
         let written = try FormatFixture(of: disk)
         if TestSettings.rewrites { return try written.save(sample) }
         let expected = try FormatFixture.read(sample)
-        let (old, new) = (expected.text.split(separator: "\n"), written.text.split(separator: "\n"))
+        let old = expected.text.split(separator: "\n")
+        let new = written.text.split(separator: "\n")
         let difference = zip(old, new).first { $0 != $1 }.map { "\"\($0)\" has become \"\($1)\"" } ?? "other lengths"
         #expect(
             expected.text == written.text,

@@ -15,7 +15,8 @@ import Testing
 
     /// A log whose entries share sectors, as release 0.1.0 wrote it.
     private func oldLog(on medium: DiskMedium, entries count: Int = 3) throws -> MemoryDisk {
-        let (old, disk) = (MemoryDisk(), MemoryDisk(medium: medium))
+        let old = MemoryDisk()
+        let disk = MemoryDisk(medium: medium)
         var acknowledged = 0
         try write(1...count, to: open(old, options: options).log, acknowledged: &acknowledged)
         for name in try old.list() {
@@ -28,11 +29,13 @@ import Testing
     @Test("P33: a power failure that destroys sectors loses no acknowledged entry", arguments: [false, true])
     func destroyedSectors(isInBackground: Bool) throws {
         let start = try oldLog(on: DiskMedium(sectorBytes: 4096))
-        var (operation, acknowledged) = (start.operationCount, 3)
+        var operation = start.operationCount
+        var acknowledged = 3
         while acknowledged < 8 {
             let disk = start.copy()
             disk.cutPower(atOperation: operation)
-            (operation, acknowledged) = (operation + 1, 3)
+            operation += 1
+            acknowledged = 3
             // With a restart in between, which must not rewrite the last batch.
             for indexes in [4...6, 7...8] {
                 guard let log = try? open(disk, options: options).log else { break }
@@ -129,7 +132,8 @@ import Testing
 
     @Test("a power failure while the last segment is shortened or extended loses nothing")
     func shortenedSegment() throws {
-        var (offset, isComplete) = (0, false)
+        var offset = 0
+        var isComplete = false
         while !isComplete {
             let disk = MemoryDisk(medium: DiskMedium(sectorBytes: 4096))
             let (log, _) = try open(disk, options: options)

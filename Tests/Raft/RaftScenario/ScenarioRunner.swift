@@ -232,7 +232,8 @@ struct ScenarioRunner {
     }
 
     private func close(_ words: inout ScenarioWords, _ world: inout World) throws {
-        let (one, other) = (try words.takeID(), try words.takeID())
+        let one = try words.takeID()
+        let other = try words.takeID()
         try world.act(one) { $0.peerDisconnected(other) }
         try world.act(other) { $0.peerDisconnected(one) }
     }
@@ -286,13 +287,16 @@ struct ScenarioRunner {
         let wanted: String
         if words.take("no") {
             guard words.take("leader") else { throw words.failure("no what?") }
-            (found, wanted) = (world.leader.map { "leader \($0)" } ?? "no leader", "no leader")
+            found = world.leader.map { "leader \($0)" } ?? "no leader"
+            wanted = "no leader"
         } else if words.take("leader") {
             let id = try words.takeID()
-            (found, wanted) = (world.leader.map { "leader \($0)" } ?? "no leader", "leader \(id)")
+            found = world.leader.map { "leader \($0)" } ?? "no leader"
+            wanted = "leader \(id)"
         } else if words.take("committed") {
             let count = try words.takeNumber()
-            (found, wanted) = ("\(world.checker.committed.count) committed", "\(count) committed")
+            found = "\(world.checker.committed.count) committed"
+            wanted = "\(count) committed"
         } else {
             let id = try words.takeID()
             guard let core = world[id].core else { throw words.failure("\(id) is down") }
@@ -304,7 +308,9 @@ struct ScenarioRunner {
             case "last":
                 found = "\(core.lastIndex)"
                 wanted = "\(LogIndex(UInt64(try words.takeNumber())))"
-            default: (found, wanted) = (core.role.traceText, what)
+            default:
+                found = core.role.traceText
+                wanted = what
             }
         }
         if found != wanted { throw words.failure("found \(found)") }

@@ -193,7 +193,8 @@ struct CommandTests {
     func arity() throws {
         var client = LoneClient()
         for name in CommandName.allCases where name != .exec {
-            let (word, specification) = (name.word, name.specification)
+            let word = name.word
+            let specification = name.specification
             let refusal = "-ERR wrong number of arguments for '\(word)' command\r\n"
             let least = abs(specification.arity)
             if least > 1 {

@@ -44,7 +44,8 @@ struct LogTimeTests {
 
     @Test("after a repair, absolute deadlines work again and keys keep their remaining time")
     func repair() throws {
-        let (ticks, day): (Ticks, Int64) = (Ticks(), 86_400_000)
+        let ticks: Ticks = Ticks()
+        let day: Int64 = 86_400_000
         var machine = ticks.machine(timeOfDay: 1_000_000)
         func run(_ writes: KeyValueWrite...) throws -> [RESPReply] {
             var entry = WriteBatch(writes).bytes
@@ -63,7 +64,8 @@ struct LogTimeTests {
         #expect(try run(.repairTime(timeOfDay: 0)) == [.integer(day)])
         #expect(try run(.repairTime(timeOfDay: 0)) == [.integer(0)])
         _ = try run(absolute)
-        let (bytes, hash) = (try snapshot(of: machine), machine.contentHash)
+        let bytes = try snapshot(of: machine)
+        let hash = machine.contentHash
         #expect(bytes.first == 3)
 
         // Time passes while the server is down.

@@ -6,7 +6,8 @@ import Testing
 struct ReplyStreamTests {
     /// The bytes that a client receives in chunks of this size, and the size of the longest chunk.
     private static func read(_ stream: inout ReplyStream, chunkBytes: Int) -> (bytes: [UInt8], longest: Int) {
-        var (bytes, longest) = ([UInt8](), 0)
+        var bytes = [UInt8]()
+        var longest = 0
         while true {
             stream.encode(upTo: chunkBytes)
             if stream.bytes.isEmpty { return (bytes, longest) }

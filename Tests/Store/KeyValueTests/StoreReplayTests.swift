@@ -27,7 +27,8 @@ struct StoreReplayTests {
 
     private func batch(at step: Int, _ random: inout TestRandom) -> Bytes {
         let writes = (0..<random.below(5)).compactMap { _ in
-            let (key, other) = (Bytes(text: "\(random.below(5))"), Bytes(text: "\(random.below(5))"))
+            let key = Bytes(text: "\(random.below(5))")
+            let other = Bytes(text: "\(random.below(5))")
             let numbers = [.min, .max, random.below(9), random.below(9), step + 9, step - random.below(20)]
             return Self.writes(key, other, Int64(numbers[random.below(6)]), random.below(2) == 0)
                 .randomElement(using: &random)
@@ -59,8 +60,10 @@ struct StoreReplayTests {
     @Test("a server that restores snapshots agrees with one that applies every entry")
     func replay() throws {
         var random = TestRandom.seeded()
-        var (steady, restored) = (KeyValueStore(), KeyValueStore())
-        let (steadyEvents, restoredEvents) = (EventRecorder(), EventRecorder())
+        var steady = KeyValueStore()
+        var restored = KeyValueStore()
+        let steadyEvents = EventRecorder()
+        let restoredEvents = EventRecorder()
         steady.listener = steadyEvents
         for step in 0..<1_500 {
             if random.below(10) == 0 {
@@ -68,7 +71,8 @@ struct StoreReplayTests {
                 try #require(restored.contentHash == steady.contentHash)
             }
             restored.listener = restoredEvents
-            let (entry, wantsReplies) = (batch(at: step, &random), random.below(2) == 0)
+            let entry = batch(at: step, &random)
+            let wantsReplies = random.below(2) == 0
             let replies = try steady.apply(batch: entry, wantsReplies: true)
             try #require(restored.apply(batch: entry, wantsReplies: wantsReplies) == (wantsReplies ? replies : []))
             try #require(restoredEvents.take() == steadyEvents.take())

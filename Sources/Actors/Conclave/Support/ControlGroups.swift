@@ -124,7 +124,8 @@ func countProcessors() -> Int {
 package func systemFileText(_ path: String) -> String {
     guard let file = fopen(path, "r") else { return "" }
     defer { fclose(file) }
-    var (text, chunk) = ([UInt8](), [UInt8](repeating: 0, count: 4096))
+    var text = [UInt8]()
+    var chunk = [UInt8](repeating: 0, count: 4096)
     while true {
         let count = fread(&chunk, 1, chunk.count, file)
         if count == 0 { return String(decoding: text, as: UTF8.self) }

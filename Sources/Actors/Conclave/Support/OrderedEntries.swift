@@ -61,7 +61,8 @@ extension OrderedEntries: Sendable where Entry: Sendable {}
 
 /// Binary search: the first index below `count` from which on `isReached` is true, or else `count`.
 func partitionPoint(below count: Int, _ isReached: (Int) -> Bool) -> Int {
-    var (low, high) = (0, count)
+    var low = 0
+    var high = count
     while low < high {
         let middle = (low + high) / 2
         if isReached(middle) { high = middle } else { low = middle + 1 }

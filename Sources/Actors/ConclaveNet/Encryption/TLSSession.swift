@@ -35,16 +35,19 @@ package final class TLSSession {
         let library = try OpenSSL.shared.get()
         library.clearErrors()
         guard let connection = library.newConnection(library.context) else { throw .handshake(library.takeReason()) }
-        let (incoming, outgoing) = (
-            library.newBuffer(library.memoryMethod()), library.newBuffer(library.memoryMethod())
-        )
+        let incoming = library.newBuffer(library.memoryMethod())
+        let outgoing = library.newBuffer(library.memoryMethod())
         library.setBuffers(connection, incoming, outgoing)
         guard let incoming, let outgoing else {
             library.freeConnection(connection)
             throw .handshake(library.takeReason())
         }
-        (self.library, self.terms, self.recordsPerKey) = (library, terms, recordsPerKey)
-        (self.connection, self.incoming, self.outgoing) = (connection, incoming, outgoing)
+        self.library = library
+        self.terms = terms
+        self.recordsPerKey = recordsPerKey
+        self.connection = connection
+        self.incoming = incoming
+        self.outgoing = outgoing
         // SAFETY: OpenSSL uses the pointer only in callbacks, which run inside this object's methods.
         guard library.setData(connection, 0, Unmanaged.passUnretained(self).toOpaque()) == 1 else {
             throw .handshake(library.takeReason())

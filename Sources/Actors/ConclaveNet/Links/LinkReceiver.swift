@@ -29,7 +29,8 @@ struct LinkReceiver {
                         mark = FrameCodec.position(ofMark: payload)
                         if mark == nil { failure = .unexpectedBytes }
                     case .piece, .lastPiece:
-                        let (size, limit) = (pieces.count + payload.count, codec.maximumSizeBytes)
+                        let size = pieces.count + payload.count
+                        let limit = codec.maximumSizeBytes
                         guard size <= limit else {
                             return failure = .badFrame(.tooLong(sizeBytes: size, maximumSizeBytes: limit))
                         }

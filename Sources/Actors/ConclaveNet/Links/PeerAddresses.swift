@@ -60,7 +60,8 @@ package struct PeerAddresses: Sendable {
             isResolved = false
             return known.isEmpty ? .fail(failure) : .proceed
         case .success(let found):
-            (isResolved, observed) = (true, nil)
+            isResolved = true
+            observed = nil
             // Name servers shuffle their answers. Keeping the order gives each address its turn.
             let before = current
             known = known.filter(found.contains) + found.filter { !known.contains($0) }

@@ -193,7 +193,8 @@ package struct PeerLink: Behavior {
 
     private mutating func connect(_ context: borrowing Context<Message>) {
         if addresses.beginLookup() {
-            let (myself, name) = (context.myself, addresses.peer)
+            let myself = context.myself
+            let name = addresses.peer
             configuration.resolver.resolve(name) { myself.send(.resolved(name, $0)) }
         }
         dial(context)
@@ -235,7 +236,8 @@ package struct PeerLink: Behavior {
         // If the buffer is full, skip the keepalive. The peer also answers the frames that are already queued.
         _ = sender.sendUrgent([], to: &io.outgoing)
         // All links check at the same moments, so that an idle server wakes less often.
-        let (now, period) = (context.now.nanoseconds, (configuration.patience / Self.checks).nanoseconds)
+        let now = context.now.nanoseconds
+        let period = (configuration.patience / Self.checks).nanoseconds
         let next = ((now + period / 2) / period + 1) * period
         nextCheck = context.after(.nanoseconds(next - now), send: .check)
     }
@@ -347,7 +349,8 @@ package struct PeerLink: Behavior {
             }
             configuration.backoff.reset()
             state = .up(io, version)
-            (openChecks, lateAnswers) = (0, 0)
+            openChecks = 0
+            lateAnswers = 0
             sender = LinkSender(configuration.codec.speaking(version), patience: configuration.patience)
             // The kernel's timeout is only a fallback. It also ends connections that lose packets but make progress.
             if version >= .v4 { check(context) } else { try? io.setUserTimeout(configuration.patience) }

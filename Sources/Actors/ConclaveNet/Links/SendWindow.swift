@@ -29,7 +29,9 @@ struct SendWindow {
     /// Nothing is sent until all marks are confirmed. The next mark then measures the round trip.
     private var isDraining = false
     /// Bytes since the connection opened. Invariant: `confirmed <= marked <= sent`.
-    private var (sent, marked, confirmed): (UInt64, UInt64, UInt64) = (0, 0, 0)
+    private var sent: UInt64 = 0
+    private var marked: UInt64 = 0
+    private var confirmed: UInt64 = 0
     /// The marks without an echo, oldest first.
     private var marks: [Mark] = []
     /// Confirmed bytes, which count less as they age, and when that was last computed.
@@ -58,7 +60,10 @@ struct SendWindow {
     mutating func takeDueMark(at now: UInt64) -> UInt64? {
         guard isDraining ? marks.isEmpty : sent - marked >= sizeBytes(at: now) / 4 else { return nil }
         marks.append(Mark(position: sent, sentAt: now, measures: isDraining))
-        if isDraining { (isDraining, measuredAt) = (false, now) }
+        if isDraining {
+            isDraining = false
+            measuredAt = now
+        }
         marked = sent
         return sent
     }

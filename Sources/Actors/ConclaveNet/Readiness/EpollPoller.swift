@@ -69,7 +69,8 @@
         private func read(_ set: EpollSocketEvents, _ limit: Int, timeout: Int32) -> Bool {
             let count = Int(conclave_epoll_wait(set.epoll, &events, Int32(limit), timeout))
             precondition(count >= 0, "epoll_wait failed: \(SocketError.last(.watch))")
-            var (hasSockets, hasOrdinary) = (false, false)
+            var hasSockets = false
+            var hasOrdinary = false
             for index in 0..<count {
                 switch events[index].token {
                 case Token.interruption: break

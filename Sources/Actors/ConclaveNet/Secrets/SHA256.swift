@@ -34,14 +34,21 @@ package enum SHA256 {
         var w = [UInt32](repeating: 0, count: 64)
         for (offset, byte) in block.enumerated() { w[offset / 4] = (w[offset / 4] << 8) | UInt32(byte) }
         for t in 16..<64 {
-            let (early, late) = (w[t - 15], w[t - 2])
+            let early = w[t - 15]
+            let late = w[t - 2]
             let sigma0: UInt32 = rotate(early, 7) ^ rotate(early, 18) ^ (early >> 3)
             let sigma1: UInt32 = rotate(late, 17) ^ rotate(late, 19) ^ (late >> 10)
             w[t] = w[t - 16] &+ sigma0
             w[t] &+= w[t - 7] &+ sigma1
         }
-        var (a, b, c, d) = (state[0], state[1], state[2], state[3])
-        var (e, f, g, h) = (state[4], state[5], state[6], state[7])
+        var a = state[0]
+        var b = state[1]
+        var c = state[2]
+        var d = state[3]
+        var e = state[4]
+        var f = state[5]
+        var g = state[6]
+        var h = state[7]
         for t in 0..<64 {
             let sum0 = rotate(a, 2) ^ rotate(a, 13) ^ rotate(a, 22)
             let sum1 = rotate(e, 6) ^ rotate(e, 11) ^ rotate(e, 25)
@@ -49,8 +56,14 @@ package enum SHA256 {
             let majority: UInt32 = (a & b) ^ (a & c) ^ (b & c)
             let t1: UInt32 = h &+ sum1 &+ choice &+ roundConstants[t] &+ w[t]
             let t2 = sum0 &+ majority
-            (h, g, f, e) = (g, f, e, d &+ t1)
-            (d, c, b, a) = (c, b, a, t1 &+ t2)
+            h = g
+            g = f
+            f = e
+            e = d &+ t1
+            d = c
+            c = b
+            b = a
+            a = t1 &+ t2
         }
         for (place, word) in [a, b, c, d, e, f, g, h].enumerated() { state[place] &+= word }
     }

@@ -37,7 +37,9 @@ final class ClosingSockets: @unchecked Sendable {
     ///   - checks: after this many checks, the socket is closed anyway.
     ///   - limit: the maximum number of sockets. A further one is closed at once.
     init(interval: DispatchTimeInterval, checks: Int, limit: Int) {
-        (self.interval, self.checks, self.limit) = (interval, checks, limit)
+        self.interval = interval
+        self.checks = checks
+        self.limit = limit
     }
 
     /// Takes over a connected socket that no watch observes.

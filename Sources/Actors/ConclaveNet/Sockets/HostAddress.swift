@@ -83,7 +83,8 @@ public struct HostAddress: Hashable, Sendable {
     private static func isName(_ bytes: [UInt8]) -> Bool {
         let dot = UInt8(ascii: ".")
         let labels = bytes.dropLast(bytes.last == dot ? 1 : 0).split(separator: dot, omittingEmptySubsequences: false)
-        let (digits, letters) = (UInt8(ascii: "0")...UInt8(ascii: "9"), UInt8(ascii: "a")...UInt8(ascii: "z"))
+        let digits = UInt8(ascii: "0")...UInt8(ascii: "9")
+        let letters = UInt8(ascii: "a")...UInt8(ascii: "z")
         for label in labels {
             guard (1...longestLabelBytes).contains(label.count), label.first != UInt8(ascii: "-"),
                 label.allSatisfy({ digits.contains($0) || letters.contains($0) || "-_".utf8.contains($0) })

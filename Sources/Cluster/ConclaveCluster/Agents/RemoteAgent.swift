@@ -26,7 +26,8 @@ public struct RemoteAgent<State: RemoteAgentState>: Behavior {
     public mutating func receive(_ message: consuming AgentCall<State>, _ context: borrowing Context<AgentCall<State>>)
     {
         do { try message.body.run(on: &state) } catch {
-            let (path, reason) = (context.myself.path, "\(error)".printable)
+            let path = context.myself.path
+            let reason = "\(error)".printable
             let text = "a function that was cast to \(path) failed: \(reason)"
             context.system.logLines.publish(LogLine(.warning, text, event: "cluster", ["actor": path]))
         }

@@ -62,10 +62,12 @@ extension ActorCluster {
         -> ActorRef<KeyedMessage<String, Actor.Message>>
     {
         guard !parts.isStopped else { throw ClusterError.stopped }
-        let (kind, router) = (try ClusterName(Actor.kind, as: "a kind"), actors.durable.router)
+        let kind = try ClusterName(Actor.kind, as: "a kind")
+        let router = actors.durable.router
         var options = SpawnOptions(restart: .transient, mailbox: .bounded(10_000, overflow: .suspendSender))
         // The router decides how long a stop waits for messages.
-        (options.stopsAfterMail, options.shutdown) = (true, .infinite)
+        options.stopsAfterMail = true
+        options.shutdown = .infinite
         let new = try system.spawn(options: options) { [parts, room = actors.durable.room, directory = durableActors] in
             DurableFront<Actor>(kind: kind, parts: parts, router: router, room: room, directory: directory)
         }

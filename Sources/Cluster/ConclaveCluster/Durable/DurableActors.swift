@@ -57,7 +57,9 @@ struct DurableActors: Sendable {
         try Self.beforeStop("durable-farewell", parts, context) {
             try await owner.ask(timeout: $0) { .announceShutdown($0) }
         }
-        (self.owner, self.router, self.room) = (owner, router, room)
+        self.owner = owner
+        self.router = router
+        self.room = room
     }
 
     /// Call this last, so that a stop first delivers the messages of this server's callers.

@@ -90,7 +90,8 @@ public struct DurableDirectory: Sendable {
         limit: Int,
         timeout: Duration = .seconds(10)
     ) async throws -> [String] {
-        let (kind, prefix) = (try ClusterName(kind, as: "a kind"), Array(prefix.utf8))
+        let kind = try ClusterName(kind, as: "a kind")
+        let prefix = Array(prefix.utf8)
         let after = try after.map { try ClusterName($0, as: "a key") }
         var page = Lowest<ClusterName>(limit: limit, by: <)
         var shards = try await read(timeout) { $0.keyedParts(of: kind) }

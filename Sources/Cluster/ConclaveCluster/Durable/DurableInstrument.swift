@@ -46,7 +46,11 @@ public struct DurableWork: Sendable {
     public let trace: String?
 
     /// Makes a value, for a test that calls an instrument itself.
-    public init(kind: String, key: String, trace: String?) { (self.kind, self.key, self.trace) = (kind, key, trace) }
+    public init(kind: String, key: String, trace: String?) {
+        self.kind = kind
+        self.key = key
+        self.trace = trace
+    }
 }
 
 // An instrument is the user's code. Whatever it does, the work runs once and keeps its result.

@@ -29,7 +29,8 @@ extension ClusterParts {
 
     /// When the ask began by the agreed clock, or earlier. A process's clock may be slow by up to a tenth.
     private func agreedStart(of request: Call.Request) -> Microseconds {
-        let (timeOfDay, age) = (replicaView.timeOfDay, UInt64(clamping: Int64(clamping: now) - request.askedAt) / 1000)
+        let timeOfDay = replicaView.timeOfDay
+        let age = UInt64(clamping: Int64(clamping: now) - request.askedAt) / 1000
         return timeOfDay - min(timeOfDay, age + age / 10)
     }
 }

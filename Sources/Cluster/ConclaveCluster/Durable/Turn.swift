@@ -30,7 +30,9 @@ public struct Turn<Actor: DurableBehavior>: ~Copyable {
     private var sizeBytes = 0
 
     init(key: String, at time: Microseconds, in cluster: ActorCluster) {
-        (self.key, self.time, self.cluster) = (key, time, cluster)
+        self.key = key
+        self.time = time
+        self.cluster = cluster
     }
 
     /// Sends a message to a durable actor. It takes effect exactly once, after this actor's earlier sends to that one.

@@ -27,7 +27,8 @@ extension ActorCluster {
     /// Returns the group of the call that came first, or nil at the limit.
     private func addGroup<Message: Codable & Sendable>(_ name: ClusterName, of type: Message.Type) -> (any AnyGroup)? {
         // A broadcast may follow at once, and must reach the members that this server knows.
-        let (new, known) = (TypedGroup<Message>(), parts.foreignMembers.withLock { $0.members(of: name) })
+        let new = TypedGroup<Message>()
+        let known = parts.foreignMembers.withLock { $0.members(of: name) }
         for address in known { new.set(address, isMember: true, remote) }
         new.report(as: name, to: parts.groupChanges)
         let found = parts.groups.withLock { $0.open(name, new) }

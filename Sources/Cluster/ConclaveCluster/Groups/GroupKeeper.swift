@@ -84,11 +84,13 @@ struct GroupKeeper: Behavior {
         if let group = group(name), let address = candidate.address(in: group, parts.remote) {
             guard address.server == parts.id, own[name, default: [:]].updateValue(address, forKey: candidate.key) == nil
             else { return }
-            (update, ownCount) = (.joined(group: name.bytes, address), ownCount + 1)
+            update = .joined(group: name.bytes, address)
+            ownCount += 1
         } else {
             guard let address = own[name]?.removeValue(forKey: candidate.key) else { return }
             if own[name]?.isEmpty == true { own[name] = nil }
-            (update, ownCount) = (.left(group: name.bytes, address), ownCount - 1)
+            update = .left(group: name.bytes, address)
+            ownCount -= 1
         }
         for server in Array(backlogs.keys) {
             backlogs[server]?.append(update)

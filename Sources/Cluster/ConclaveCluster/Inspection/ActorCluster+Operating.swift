@@ -45,7 +45,8 @@ extension ActorCluster {
     package func resolve(_ message: DurableDirectory.SetAsideMessage, discards: Bool, timeout: Duration) async throws
         -> Bool
     {
-        let (actor, id) = (try ActorKey(kind: message.kind, key: message.key), message.id)
+        let actor = try ActorKey(kind: message.kind, key: message.key)
+        let id = message.id
         let command: DurableCommand = discards ? .discard(actor, item: id) : .retry(actor, item: id)
         let answer: ClusterAnswer
         do { answer = try await client.submit(command.encoded, timeout: timeout) } catch {

@@ -41,7 +41,8 @@ package struct DurableInspection: Sendable {
 
     /// Throws what `DurableDirectory` throws.
     package init(of cluster: ActorCluster, timeout: Duration) async throws {
-        (self.cluster, readAt) = (cluster, cluster.system.clock.now)
+        self.cluster = cluster
+        readAt = cluster.system.clock.now
         let (table, ownership) = try await cluster.durableActors.read(timeout) { [parts = cluster.parts] table in
             let contents = table.shards.map { id, content in
                 (id, content.states.count, content.inboxes, id.kind.isKindOfJob ? content.states : [:])
@@ -106,7 +107,8 @@ package struct DurableInspection: Sendable {
 
     package func failingJobs(after key: String, limit: Int) -> ReportPage<JobFailureReport> {
         let rest = failingJobs.drop { !key.utf8.lexicographicallyPrecedes($0.actor.key.bytes) }
-        let (ownership, now) = (cluster.parts.replicaView.content.ownership, cluster.parts.replicaView.timeOfDay)
+        let ownership = cluster.parts.replicaView.content.ownership
+        let now = cluster.parts.replicaView.timeOfDay
         let rows = rest.prefix(limit).map { actor, job in
             let due = job.status.claimsAt(ownership)
             return JobFailureReport(
@@ -176,9 +178,11 @@ package struct DurableInspection: Sendable {
         -> [MessageReport]
     {
         let now = cluster.parts.replicaView.timeOfDay
-        var (rows, shownBytes) = ([MessageReport](), 0)
+        var rows = [MessageReport]()
+        var shownBytes = 0
         for (actor, item) in items where shownBytes < pageBytes {
-            let (isShown, isSetAside) = (item.message.count <= shownMessageBytes, !item.reason.isEmpty)
+            let isShown = item.message.count <= shownMessageBytes
+            let isSetAside = !item.reason.isEmpty
             shownBytes += item.reason.count + (isShown ? item.message.count : 0)
             rows.append(
                 MessageReport(

@@ -10,7 +10,10 @@ package struct ReportPage<Row: Codable & Equatable & Sendable>: Codable, Equatab
     package var ageSeconds: Double?
 
     package init(rows: [Row], total: Int? = nil, next: String? = nil, ageSeconds: Double? = nil) {
-        (self.rows, self.total, self.next, self.ageSeconds) = (rows, total, next, ageSeconds)
+        self.rows = rows
+        self.total = total
+        self.next = next
+        self.ageSeconds = ageSeconds
     }
 }
 

@@ -4,7 +4,10 @@ package struct KindName: Equatable, Sendable {
     package let name: String
     package let isJob: Bool
 
-    package init(_ name: String, isJob: Bool) { (self.name, self.isJob) = (name, isJob) }
+    package init(_ name: String, isJob: Bool) {
+        self.name = name
+        self.isJob = isJob
+    }
 
     init(_ stored: ClusterName) {
         let bytes = stored.text.utf8.dropFirst(stored.isKindOfJob ? ClusterName.jobPrefix.utf8.count : 0)

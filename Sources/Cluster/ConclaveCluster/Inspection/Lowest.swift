@@ -7,7 +7,8 @@ struct Lowest<Element> {
     private var bound: Element?
 
     init(limit: Int, by isLower: @escaping (Element, Element) -> Bool) {
-        (self.limit, self.isLower) = (max(limit, 0), isLower)
+        self.limit = max(limit, 0)
+        self.isLower = isLower
     }
 
     var sorted: [Element] { Array(elements.sorted(by: isLower).prefix(limit)) }

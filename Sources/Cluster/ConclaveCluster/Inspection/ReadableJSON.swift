@@ -65,7 +65,8 @@ package struct ReadableJSON: Behavior {
 
     /// - Parameter isSimulated: A simulation has no second system, so the values are decoded without isolation.
     package init(_ cluster: ActorCluster, isSimulated: Bool) {
-        (self.cluster, guardedSystem) = (cluster, isSimulated ? cluster.system : nil)
+        self.cluster = cluster
+        guardedSystem = isSimulated ? cluster.system : nil
     }
 
     package mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {

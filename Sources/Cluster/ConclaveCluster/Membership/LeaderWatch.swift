@@ -44,7 +44,9 @@ struct LeaderWatch {
 
     /// The epochs whose leases are certainly over, and when the next one will be. Call it after each change.
     mutating func evictions(in memberships: [MembershipEntry], at now: UInt64) -> (due: [UInt64], next: UInt64?) {
-        var (seen, due, next) = ([UInt64: UInt64](), [UInt64](), UInt64?.none)
+        var seen = [UInt64: UInt64]()
+        var due = [UInt64]()
+        var next: UInt64?
         for membership in memberships where membership.phase == .suspended {
             let since = suspendedAt[membership.epoch] ?? now
             seen[membership.epoch] = since

@@ -59,7 +59,8 @@ struct Lease: Sendable {
     }
 
     mutating func surrender() {
-        (isSurrendered, surrenderedUntil) = (true, held?.until ?? 0)
+        isSurrendered = true
+        surrenderedUntil = held?.until ?? 0
         end(through: .max)
     }
 }

@@ -118,7 +118,8 @@ struct MembershipActor: Behavior {
     }
 
     mutating func batchEnded(_ context: borrowing Context<Message>) throws {
-        let (ownership, now) = (parts.replicaView.content.ownership, context.now.nanoseconds)
+        let ownership = parts.replicaView.content.ownership
+        let now = context.now.nanoseconds
         let own = ownership.membership(of: parts.id)
         followLease(own, at: now, context)
         // A server that has left still passes its waiting messages to the new owners.
@@ -286,7 +287,8 @@ struct MembershipActor: Behavior {
 
     /// Does not wait for singletons that will get no owner.
     private func flush(_ reply: Reply<Void>) {
-        let (placed, hasMajority) = (parts.replicaView.content.ownership.singletons, parts.hasMajority)
+        let placed = parts.replicaView.content.ownership.singletons
+        let hasMajority = parts.hasMajority
         singletons.keepBehindMail(MailMarker { reply() }) { hasMajority && (stop == nil || placed[$0]?.owner != nil) }
     }
 

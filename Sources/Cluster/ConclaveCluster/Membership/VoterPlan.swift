@@ -25,7 +25,9 @@ struct VoterPlan {
     /// The next step toward as many running voters as possible, up to `mostVoters`.
     mutating func nextStep(from configuration: Configuration, _ ownership: Ownership) -> ConfigurationStep? {
         guard !configuration.isJoint else { return nil }
-        let (voters, silence, times) = (configuration.voters, silence, times)
+        let voters = configuration.voters
+        let silence = silence
+        let times = times
         func isActive(_ server: NodeID) -> Bool { ownership.membership(of: server)?.phase == .active }
         func isAbsent(_ server: NodeID) -> Bool { !isActive(server) && silence[server] ?? 0 >= times.absence }
         // A voter may restart with `mayVote` cleared.

@@ -29,7 +29,8 @@ extension ActorCluster {
         as name: String,
         timeout: Duration = .seconds(10)
     ) async throws -> UInt64 {
-        let (name, address) = (try ClusterName(name), remote.export(actor))
+        let name = try ClusterName(name)
+        let address = remote.export(actor)
         guard address.server == id, address.process == parts.process else {
             throw ClusterError(.invalid, "the actor for \(name) lives in another process. Register it there")
         }
@@ -86,7 +87,9 @@ extension ActorCluster {
         timeout: Duration,
         waitsForConnection: Bool
     ) async throws -> ActorRef<Message> {
-        let (name, start, pause) = (try ClusterName(name), system.clock.now, Duration.nanoseconds(parts.times.tick))
+        let name = try ClusterName(name)
+        let start = system.clock.now
+        let pause = Duration.nanoseconds(parts.times.tick)
         var remaining: Duration { timeout - start.duration(to: system.clock.now) }
         while true {
             guard case .bound(let binding) = try await query(.name(name.bytes), timeout: max(remaining, .zero)),

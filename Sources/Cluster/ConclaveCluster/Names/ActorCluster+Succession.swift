@@ -11,7 +11,8 @@ extension ActorCluster {
     ///
     /// - Throws: `CancellationError`; `ClusterError` with `stopped`.
     func becomesFree(_ name: ClusterName, within timeout: Duration) async throws -> Bool {
-        let (start, tick) = (system.clock.now, Duration.nanoseconds(parts.times.tick))
+        let start = system.clock.now
+        let tick = Duration.nanoseconds(parts.times.tick)
         var waited: Duration { start.duration(to: system.clock.now) }
         var backoff = Backoff(minimum: .milliseconds(2), maximum: tick)
         while waited < timeout {

@@ -55,7 +55,8 @@ struct NameClaims {
     /// Begins or ends a lease. All names are lost, and waiting requests continue under the next lease.
     mutating func setEpoch(_ epoch: UInt64?) -> [Step] {
         self.epoch = epoch
-        (attempts, failedTickets) = ([:], [])
+        attempts = [:]
+        failedTickets = []
         claims = claims.compactMapValues { claim in
             let awaited = claim.operations.filter { $0.request != nil }
             return awaited.isEmpty
@@ -101,7 +102,8 @@ struct NameClaims {
             failedTickets.append(ticket)
             return []
         }
-        (attempts[ticket], claim.ticket) = (nil, nil)
+        attempts[ticket] = nil
+        claim.ticket = nil
         let request = claim.operations.removeFirst().request
         var steps: [Step] = []
         if case .bound(let binding) = answer, let request {
@@ -160,9 +162,11 @@ struct NameClaims {
                 store(claim, name)
                 continue
             }
-            (lastTicket, claim.ticket) = (ticket, ticket)
+            lastTicket = ticket
+            claim.ticket = ticket
             claim.operations[0].attemptCount += 1
-            (attempts[ticket], claims[name]) = (name, claim)
+            attempts[ticket] = name
+            claims[name] = claim
             steps.append(.propose(ticket: ticket, command))
         }
         return steps

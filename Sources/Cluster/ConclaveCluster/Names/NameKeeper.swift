@@ -103,7 +103,9 @@ struct NameKeeper: Behavior {
 
     /// After a surrender, the actors may stop by themselves for as long as their names are safe.
     private mutating func endHolders(_ context: borrowing Context<Message>) {
-        let (until, now, myself) = (parts.shared.withLock { $0.lease.surrenderedUntil }, parts.now, context.myself)
+        let until = parts.shared.withLock { $0.lease.surrenderedUntil }
+        let now = parts.now
+        let myself = context.myself
         guard until > now else {
             for (_, actor) in takeHolders() { actor.kill() }
             return

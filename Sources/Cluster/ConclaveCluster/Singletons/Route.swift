@@ -43,7 +43,8 @@ final class Route<Message: Codable & Sendable>: AnyRoute {
     init(_ parts: ClusterParts, membershipActor: ActorRef<MembershipActor.Message>) throws {
         var options = SpawnOptions(mailbox: .bounded(RouterLimit.waiting, overflow: .suspendSender))
         // A shutdown stops the router before the cluster, which can then still carry its mail.
-        (options.stopsAfterMail, options.shutdown) = (true, .timeout(.nanoseconds(parts.times.patience)))
+        options.stopsAfterMail = true
+        options.shutdown = .timeout(.nanoseconds(parts.times.patience))
         router = try parts.system.spawn(options: options) { [destination] in
             SingletonRouter(destination: destination, membershipActor: membershipActor)
         }
@@ -153,7 +154,9 @@ struct SingletonRouter<Message: Sendable>: AsyncBehavior {
     var isBlocked = false
 
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) async {
-        let (sent, kept, myself) = (copy message, copy message, context.myself)
+        let sent = copy message
+        let kept = copy message
+        let myself = context.myself
         var hasWaited = false
         var target = destination.beginSending(of: myself)
         do {

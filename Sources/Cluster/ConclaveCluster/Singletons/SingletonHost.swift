@@ -24,7 +24,8 @@ struct SingletonHost: Behavior {
     }
 
     /// During a handover, an instance is killed if it begins no message for five seconds.
-    private static let (checkInterval, idleCheckLimit) = (Duration.milliseconds(250), 20)
+    private static let checkInterval = Duration.milliseconds(250)
+    private static let idleCheckLimit = 20
 
     private let offer: SingletonOffer
     private let token: UInt64
@@ -35,7 +36,9 @@ struct SingletonHost: Behavior {
     private var idleChecks = 0
 
     init(offer: SingletonOffer, token: UInt64, onStart: @escaping @Sendable (StoredAddress) -> Void) {
-        (self.offer, self.token, self.onStart) = (offer, token, onStart)
+        self.offer = offer
+        self.token = token
+        self.onStart = onStart
     }
 
     /// `started` runs on the membership actor's thread, where the user's code could delay a renewal.

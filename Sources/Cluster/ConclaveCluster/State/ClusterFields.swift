@@ -128,7 +128,8 @@ struct FieldReader {
         guard let phase = MembershipEntry.Phase(rawValue: bits & ~FieldWriter.noVoteBit) else {
             throw UnreadableClusterData()
         }
-        (membership.phase, membership.mayVote) = (phase, bits & FieldWriter.noVoteBit == 0)
+        membership.phase = phase
+        membership.mayVote = bits & FieldWriter.noVoteBit == 0
         return membership
     }
 

@@ -20,7 +20,8 @@ struct ClusterName: Hashable, Comparable, Sendable, CustomStringConvertible {
         guard (1...Self.limitBytes).contains(count) else { return nil }
         var head: (UInt64, UInt64) = (0, 0)
         withUnsafeMutableBytes(of: &head) { $0.copyBytes(from: bytes.prefix(Self.headBytes)) }
-        (high, low) = (UInt64(bigEndian: head.0), UInt64(bigEndian: head.1) | UInt64(count))
+        high = UInt64(bigEndian: head.0)
+        low = UInt64(bigEndian: head.1) | UInt64(count)
         if count > Self.headBytes { tail = Array(bytes.dropFirst(Self.headBytes)) }
     }
 

@@ -225,14 +225,16 @@ extension ClusterState {
             ownership.memberships.append(try from.membership())
             try from.require(ownership.memberships.count <= Self.serverLimit)
         case 2:
-            let (name, owner) = (try from.name(), try from.binding())
+            let name = try from.name()
+            let owner = try from.binding()
             var placement = Placement(candidates: [], token: owner.token, address: owner.address)
             if owner.epoch != 0 { placement.owner = owner.epoch }
             for _ in 0..<(try from.byte()) { placement.candidates.append(try from.number()) }
             try from.require((1...Self.serverLimit).contains(placement.candidates.count))
             ownership.singletons[name] = placement
         case 3:
-            let (name, binding) = (try from.name(), try from.binding())
+            let name = try from.name()
+            let binding = try from.binding()
             try from.require(names[name] == nil && ownership.membership(epoch: binding.epoch) != nil)
             bind(name, binding)
         case 20: ownership.restoreTime = try from.restoreTime()

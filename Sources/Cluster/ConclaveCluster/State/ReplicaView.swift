@@ -47,7 +47,9 @@ package final class ReplicaView: Sendable {
         let isListCurrent = isOnlyNames && !hasReleases && latest.withLock { $0.someNames.count == wanted }
         let someNames = isListCurrent ? nil : Array(state.names.prefix(wanted))
         latest.withLock {
-            ($0.ownership, $0.shards, $0.nameCount) = (state.ownership, shards, state.names.count)
+            $0.ownership = state.ownership
+            $0.shards = shards
+            $0.nameCount = state.names.count
             if let someNames { $0.someNames = someNames }
             if isRestored { $0.restores += 1 }
         }

@@ -89,7 +89,8 @@ final class Exports: Sendable {
         let other: Export? = state.withLock { state in
             if state.isClosed { return export }
             if let raced = state.complete(actor, recipient, isClaim) { return raced }
-            (state.byActor[actor], state.byNumber[number]) = (export, export)
+            state.byActor[actor] = export
+            state.byNumber[number] = export
             return nil
         }
         if let other { return other.address }

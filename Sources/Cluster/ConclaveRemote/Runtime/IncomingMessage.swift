@@ -19,11 +19,14 @@ final class IncomingMessage: @unchecked Sendable {
         self.session = session
         self.header = header
         if header.kind == .value {
-            (export, recipient) = (nil, session.openReply(header.target))
+            export = nil
+            recipient = session.openReply(header.target)
         } else if let found = session.directory.exports.find(header.target) {
-            (export, recipient) = (found.export, found.recipient)
+            export = found.export
+            recipient = found.recipient
         } else {
-            (export, recipient) = (nil, nil)
+            export = nil
+            recipient = nil
         }
     }
 

@@ -116,7 +116,8 @@ struct PeerBehavior: Behavior {
 
     private mutating func flush() {
         guard heartbeat != nil else { return }
-        var (sentBytes, hasMore) = (0, true)
+        var sentBytes = 0
+        var hasMore = true
         while hasMore, association.hasCredit, let session {
             records.removeAll(keepingCapacity: true)
             hasMore = session.takeRecords(into: &records)
@@ -125,7 +126,8 @@ struct PeerBehavior: Behavior {
             if PlantedBug.twiceAfterReconnect.fires, records.count < 4096 { resent = resent.suffix(15) + [records] }
         }
         if association.isFrameDue { _ = send([]) }
-        let (received, partialBytes) = (messagesReceived, pieces.sizeBytes)
+        let received = messagesReceived
+        let partialBytes = pieces.sizeBytes
         messagesReceived = 0
         peer.count { traffic in
             traffic.bytesSent += sentBytes
@@ -217,7 +219,8 @@ struct PeerBehavior: Behavior {
             }
         }
         let header = try head.get()
-        let (incoming, offset) = (IncomingMessage(header, session), whole.count - header.sizeBytes)
+        let incoming = IncomingMessage(header, session)
+        let offset = whole.count - header.sizeBytes
         guard whole.count > WireLimit.inlineBytes else {
             pieces.close(stream)
             return whole.withUnsafeBytes { deliver(incoming, UnsafeRawBufferPointer(rebasing: $0[offset...])) }

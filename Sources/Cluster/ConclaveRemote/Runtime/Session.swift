@@ -62,7 +62,8 @@ final class Session: Sendable {
     /// Runs `body` under the lock. Then wakes the peer's actor if there is something new to send.
     func update<Result: Sendable>(_ body: (inout State) -> Result) -> Result {
         let (result, wakes) = state.withLock { state in
-            let (size, phase) = (state.queue.sizeBytes, state.phase)
+            let size = state.queue.sizeBytes
+            let phase = state.phase
             let result = body(&state)
             let wakes = state.phase != phase || (!state.isFlushDue && state.queue.sizeBytes > size)
             if wakes { state.isFlushDue = true }

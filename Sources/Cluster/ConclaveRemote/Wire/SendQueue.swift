@@ -116,8 +116,10 @@ struct SendQueue<Sender: Equatable & Sendable> {
     }
 
     private mutating func takePiece(of lane: Int, into bytes: inout [UInt8]) {
-        let (item, start) = (lanes[lane].large, lanes[lane].sentBytes)
-        let (end, split) = (min(start + WireLimit.pieceBytes, item.sizeBytes), item.head.count)
+        let item = lanes[lane].large
+        let start = lanes[lane].sentBytes
+        let end = min(start + WireLimit.pieceBytes, item.sizeBytes)
+        let split = item.head.count
         FrameRecord.piece(stream: item.number, totalBytes: item.sizeBytes, sizeBytes: end - start).write(to: &bytes)
         bytes.append(contentsOf: item.head[min(start, split)..<min(end, split)])
         bytes.append(contentsOf: item.payload[max(start - split, 0)..<max(end - split, 0)])

@@ -61,7 +61,8 @@ struct ConnectionAttempts: ~Copyable {
         guard poll(&pending, count, milliseconds) > 0, let place = pending.firstIndex(where: { $0.revents != 0 })
         else { return nil }
         let descriptor = pending.remove(at: place).fd
-        var (error, size) = (Int32(0), socklen_t(MemoryLayout<Int32>.size))
+        var error = Int32(0)
+        var size = socklen_t(MemoryLayout<Int32>.size)
         if getsockopt(descriptor, SOL_SOCKET, SO_ERROR, &error, &size) != 0 { error = errno }
         guard error == 0 else {
             fault = error

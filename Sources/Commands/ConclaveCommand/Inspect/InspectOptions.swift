@@ -36,8 +36,10 @@ struct InspectOptions: Equatable {
         let host = try arguments.host("--host")
         address = host?.with(port: port) ?? HostAddress(.loopback(port: port))
         let passwordFile = try SecretFile("--password-file", in: arguments)
-        (password, warning) = (passwordFile?.secret, passwordFile?.warning)
-        (json, after) = (arguments.has("--json"), arguments.values["--after"])
+        password = passwordFile?.secret
+        warning = passwordFile?.warning
+        json = arguments.has("--json")
+        after = arguments.values["--after"]
         limit = try arguments.integer("--limit", in: 1...1000)
         isJob = arguments.has("--job")
         if isJob, !["keys", "show"].contains(arguments.words.first) {

@@ -83,7 +83,8 @@ struct InspectorClient {
         guard request.withUnsafeBytes({ writeFully($0.baseAddress, count: $0.count, to: descriptor) }) else {
             throw CommandFailure(code: .unavailable, message: "the connection failed: \(errorText(errno))")
         }
-        var (response, chunk) = ([UInt8](), [UInt8](repeating: 0, count: 64 << 10))
+        var response = [UInt8]()
+        var chunk = [UInt8](repeating: 0, count: 64 << 10)
         while true {
             let count = chunk.withUnsafeMutableBytes { read(descriptor, $0.baseAddress, $0.count) }
             let fault = errno

@@ -26,7 +26,8 @@ extension DataDirectory {
     static func restore(_ file: String, _ options: ClusterOptions, onStep: () throws -> Void = {})
         throws(CommandFailure) -> LogIndex
     {
-        let (path, backup) = (options.dataDirectory, try openBackup(file))
+        let path = options.dataDirectory
+        let backup = try openBackup(file)
         try makeDirectory(path)
         // Check first, to leave no lock file among other data. Check again under the lock.
         try requireNoData(path)

@@ -31,7 +31,8 @@ struct ClusterDisplay {
     static func introduction(_ plan: ClusterPlan, _ options: ClusterOptions, program: String) -> String {
         let first = plan.servers[0].clientPort
         let last = plan.servers[plan.servers.count - 1].clientPort
-        let (address, local) = (plan.access.host.with(port: first), plan.access.localAddress(port: first))
+        let address = plan.access.host.with(port: first)
+        let local = plan.access.localAddress(port: first)
         let host = local == .loopback(port: first) ? "" : " -h \(local.host)"
         let file = plan.access.passwordFile?.path
         let redis = (file.map { "REDISCLI_AUTH=$(cat \($0)) " } ?? "") + "redis-cli\(host)"

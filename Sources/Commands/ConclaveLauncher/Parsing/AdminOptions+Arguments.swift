@@ -10,7 +10,8 @@ extension AdminOptions {
         json = arguments.has("--json")
         host = try arguments.host("--host") ?? host
         let passwordFile = try SecretFile("--password-file", in: arguments)
-        (password, warning) = (passwordFile?.secret, passwordFile?.warning)
+        password = passwordFile?.secret
+        warning = passwordFile?.warning
         if verb == .snapshot, let backup = arguments.words.last, let path = arguments.values["--password-file"],
             InputFile(path).isReplaced(by: backup)
         {

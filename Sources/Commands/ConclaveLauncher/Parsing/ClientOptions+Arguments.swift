@@ -9,7 +9,8 @@ extension ClientOptions {
         port = try arguments.integer("--port", in: portRange).map(UInt16.init) ?? port
         resp3 = arguments.has("--resp3")
         let passwordFile = try SecretFile("--password-file", in: arguments)
-        (password, warning) = (passwordFile?.secret, passwordFile?.warning)
+        password = passwordFile?.secret
+        warning = passwordFile?.warning
         command = arguments.words
     }
 }

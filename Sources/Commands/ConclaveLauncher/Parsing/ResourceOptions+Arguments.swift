@@ -63,7 +63,8 @@ extension ServerTimes {
     init(_ arguments: ScannedArguments) throws(UsageError) {
         self = .defaults
         let heartbeat = try arguments.time("--heartbeat", unit: .milliseconds, in: Self.heartbeatRange) ?? 100
-        let (least, most) = (Self.electionTimeoutRange.lowerBound, Self.electionTimeoutRange.upperBound)
+        let least = Self.electionTimeoutRange.lowerBound
+        let most = Self.electionTimeoutRange.upperBound
         let range = least * heartbeat...most * heartbeat
         self.heartbeat = .milliseconds(heartbeat)
         let timeout = try arguments.time("--election-timeout", unit: .milliseconds, in: range)

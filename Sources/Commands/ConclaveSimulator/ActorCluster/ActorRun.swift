@@ -26,7 +26,8 @@ extension ActorWorkload {
                 case let unsettled as Unsettled: (.liveness, "after the repair: \(unsettled)")
                 default: (.broken, "\(error)")
                 }
-            let (seed, time) = (simulation.seed, simulation.time)
+            let seed = simulation.seed
+            let time = simulation.time
             throw RaftRunFailure(kind: kind, seed: seed, complaint: complaint, time: time, trace: runState.journal)
         }
     }
@@ -67,7 +68,8 @@ private final class Rounds<Workload: ActorWorkload> {
     private var now: Duration { runState.simulation.time }
 
     init(_ workload: Workload, _ servers: SimulatedActorCluster<Workload.Program>, _ runState: RunState) {
-        (self.workload, self.runState) = (workload, runState)
+        self.workload = workload
+        self.runState = runState
         person = Operator(servers, runState)
         random = runState.simulation.makeRandom()
     }
@@ -76,7 +78,8 @@ private final class Rounds<Workload: ActorWorkload> {
     func run(_ plan: FaultPlan, for duration: Duration) async throws -> Int {
         if Workload.startUpTime > .zero { await pass(Workload.startUpTime) }
         let last = FaultPlan.Step(time: max(duration, plan.steps.last?.time ?? .zero), fault: .check)
-        let (seed, steps) = (random.next(), plan.steps + [last])
+        let seed = random.next()
+        let steps = plan.steps + [last]
         for (before, step) in zip([.zero] + steps.map(\.time), steps) {
             await work(for: step.time - before)
             // The load around a fault stays the same when shrinking leaves out earlier faults.

@@ -35,7 +35,8 @@ final class Operator<Program: Sendable> {
     private(set) var faultCount = 0
 
     init(_ servers: SimulatedActorCluster<Program>, _ runState: RunState) {
-        (self.servers, self.runState) = (servers, runState)
+        self.servers = servers
+        self.runState = runState
         founderCount = servers.servers.count
         random = runState.simulation.makeRandom()
         for server in servers.servers { watch(server) }

@@ -84,7 +84,8 @@ final class RunState: Sendable {
 
     /// Records something that must end exactly once, unless its process crashes. Returns the number for `endWait`.
     func beginWait(_ what: String, in process: SimulatedProcess) -> Int {
-        let (now, isRunning) = (simulation.time, isRunning(process))
+        let now = simulation.time
+        let isRunning = isRunning(process)
         return state.withLock { state in
             state.lastWait += 1
             if isRunning { state.waits[state.lastWait] = (what, process, now) }

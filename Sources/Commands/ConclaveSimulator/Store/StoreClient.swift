@@ -144,7 +144,10 @@ struct StoreClient {
             isWatchLost = reply != .ok
             if Bool.random(using: &random) { await pause(upTo: 150) }
             if draw(0...3) == 0 { await pipeline(on: &connection) }
-            if draw(0...9) == 0, await connection.ask(["UNWATCH"]) == .ok { (watched, isWatchLost) = (nil, false) }
+            if draw(0...9) == 0, await connection.ask(["UNWATCH"]) == .ok {
+                watched = nil
+                isWatchLost = false
+            }
         }
         guard connection.isOpen else { return }
         let calls = (0..<draw(1...4)).map { _ in drawCall() }

@@ -100,7 +100,8 @@ package final class StoreWorkload: ClusterWorkload {
         until end: Duration
     ) async {
         var random = random
-        let (forCommands, forMessages) = (SimulationRandom(seed: random.next()), SimulationRandom(seed: random.next()))
+        let forCommands = SimulationRandom(seed: random.next())
+        let forMessages = SimulationRandom(seed: random.next())
         await withTaskGroup { group in
             if client % 2 == 0 { group.addTask { await self.subscribe(on: servers, forMessages, until: end) } }
             var client = StoreClient(self, servers, forCommands, usesSession: client % 2 == 1)

@@ -250,7 +250,8 @@ struct Exploration {
         _ story: Story? = nil,
         hurrying condition: String? = nil
     ) -> Outcome {
-        var (timeouts, stuckStep) = (Self.stepTimeoutsMilliseconds[...], Int?.none)
+        var timeouts = Self.stepTimeoutsMilliseconds[...]
+        var stuckStep: Int?
         while true {
             let run = ExploredRun(schedule, story: story, stepTimeoutMilliseconds: timeouts.removeFirst())
             run.hurriedCondition = condition

@@ -80,7 +80,8 @@ final class ExploredRun {
     var unmetCondition: UnmetCondition?
 
     init(_ schedule: ExploredSchedule, story: Story?, stepTimeoutMilliseconds: Int) {
-        (self.schedule, self.story) = (schedule, story)
+        self.schedule = schedule
+        self.story = story
         self.stepTimeoutMilliseconds = stepTimeoutMilliseconds
     }
 

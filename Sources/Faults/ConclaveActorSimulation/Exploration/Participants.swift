@@ -58,7 +58,8 @@ struct Participants {
 
     mutating func number(of actor: ActorInfo) -> Int {
         if let known = actors[actor] { return known }
-        let (path, role) = (actor.path, role(of: actor.behaviorType))
+        let path = actor.path
+        let role = role(of: actor.behaviorType)
         hasCluster = hasCluster || role == .cluster
         let isNumbered = role == .user && path.hasSuffix("/" + actor.behaviorName)
         actors[actor] = add(path, on: actor.systemName, role, isNumbered: isNumbered)

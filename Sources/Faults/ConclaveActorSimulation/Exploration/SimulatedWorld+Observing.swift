@@ -29,23 +29,23 @@ extension SimulatedWorld {
         case .asks(let id):
             let asker = source()
             locked { state in
-                let (now, lateness) = (state.clock, state.explored?.lateness ?? 0)
+                let now = state.clock
+                let lateness = state.explored?.lateness ?? 0
                 state.explored?.asks[id] = asker.map { .init(asker: $0, start: now, latenessAtStart: lateness) }
                 if state.recordsStory, let asker { state.explored?.unsentAsks[asker] = id }
             }
         case .willReply(let value, let id):
             offerInterruption()
-            let (sender, ask) = (source(), endAsk(id, isTimeout: false))
+            let sender = source()
+            let ask = endAsk(id, isTimeout: false)
             noteMessage(from: sender, to: ask?.asker)
             // A cluster only passes the reply on, so the story has it from the actor that was asked.
             let role = locked { state in sender.flatMap { state.explored?.schedule.participants.all[$0].role } }
             let replier = role == .cluster ? ask?.asked ?? sender : sender
             addToStory(from: replier, to: ask?.asker) { "reply " + messageText(value) }
         case .askFailed(let error, let id, let asked):
-            let (asker, target) = (
-                endAsk(id, isTimeout: error.isAskTimeout)?.asker,
-                locked { $0.explored?.schedule.participants.number(of: asked) }
-            )
+            let asker = endAsk(id, isTimeout: error.isAskTimeout)?.asker
+            let target = locked { $0.explored?.schedule.participants.number(of: asked) }
             addToStory(from: target, to: asker) { "the ask fails: \(error)" }
         }
     }
@@ -103,7 +103,8 @@ extension SimulatedWorld {
         locked { state in
             guard let run = state.explored else { return true }
             if run.story != nil {
-                let (all, path) = (run.schedule.participants.all, path())
+                let all = run.schedule.participants.all
+                let path = path()
                 run.story?.inspected.formUnion(all.indices.filter { all[$0].name.prefix { $0 != "#" } == path })
             }
             // In a run that a lock has stopped, several threads finish their steps at once.

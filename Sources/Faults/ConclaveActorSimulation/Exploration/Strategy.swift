@@ -29,7 +29,8 @@ struct Strategy {
         // Not the simulation's own numbers, which must stay the same when a replay draws none of these.
         random = SimulationRandom(seed: ~seed)
         guard seed != 0 else { return }
-        let (steps, sends) = (max(steps, 4), max(sends, 4))
+        let steps = max(steps, 4)
+        let sends = max(sends, 4)
         switch pick([0, 1, 1, 2, 2]) {
         case 0: order = .random
         case 1: order = .switching(at: drawSteps(pick([1, 1, 2, 3, 6]), below: steps))

@@ -30,7 +30,10 @@ extension WorldState {
 
     mutating func next(in run: ExploredRun, until deadline: UInt64) -> Next {
         let next = chooseNext(in: run, until: deadline)
-        if case .call = next { (run.running, run.isFiring) = (nil, true) }
+        if case .call = next {
+            run.running = nil
+            run.isFiring = true
+        }
         return next
     }
 
@@ -48,7 +51,9 @@ extension WorldState {
         if failure != nil || !run.waiting.isEmpty { return finishInterruptedStep(in: run) }
         guard !ready.isEmpty else {
             let next = nextAlarm(until: deadline)
-            (run.busySteps, run.busySince, run.lastIdleStep) = (0, clock, stepCount)
+            run.busySteps = 0
+            run.busySince = clock
+            run.lastIdleStep = stepCount
             return next
         }
         run.busySteps += 1

@@ -11,8 +11,11 @@ public struct ExplorationFailure: Error, CustomStringConvertible {
     private let isRepeatable: Bool
 
     init(seed: UInt64, cause: any Error, runs: Int, story: Story?, isRepeatable: Bool) {
-        (self.seed, self.cause, self.runs) = (seed, cause, runs)
-        (self.story, self.isRepeatable) = (story, isRepeatable)
+        self.seed = seed
+        self.cause = cause
+        self.runs = runs
+        self.story = story
+        self.isRepeatable = isRepeatable
     }
 
     /// The report, in at most 30 lines: the cause, who sent what to whom, the faults, and how to repeat the run.

@@ -24,7 +24,9 @@ extension KeyedMessage: AddressedMessage {
     }
 }
 
-private let (depthLimit, childLimit, characterLimit) = (4, 6, 40)
+private let depthLimit = 4
+private let childLimit = 6
+private let characterLimit = 40
 
 /// Nil for a reply token.
 private func text(of value: Any, depth: Int) -> String? {

@@ -1,7 +1,10 @@
 import ConclaveText
 
 extension Story {
-    private static let (lineLimit, rowHeight, characterWidth, margin) = (200, 28, 8, 90)
+    private static let lineLimit = 200
+    private static let rowHeight = 28
+    private static let characterWidth = 8
+    private static let margin = 90
 
     /// An SVG image with a column for each participant and a row for each line.
     var sequenceDiagram: String {
@@ -38,7 +41,8 @@ extension Story {
             }
             switch line.kind {
             case .message(let sender, let receiver):
-                let (from, to) = (x(sender), x(receiver))
+                let from = x(sender)
+                let to = x(receiver)
                 let path = from == to ? "M\(from),\(y - 8) h-20 v8 h20" : "M\(from),\(y) H\(to)"
                 image += "<path class=\"arrow\" d=\"\(path)\"/>\n"
                 image += label(line.text, x: min(from, to) + 10, y: y - 5, "message")

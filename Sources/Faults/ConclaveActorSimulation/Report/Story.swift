@@ -121,7 +121,8 @@ struct Story: Sendable {
         -> [Line]
     {
         let keys = lines.map { Line(time: .zero, kind: $0.kind, text: key($0)) }
-        var (result, start) = ([Line](), 0)
+        var result = [Line]()
+        var start = 0
         while start < lines.count {
             var best = (period: 1, hidden: 0)
             for period in 1...longestPeriod {
@@ -164,7 +165,8 @@ struct Story: Sendable {
             }
             return Self.keep(kept.union(endStart..<lines.count), of: lines)
         }
-        var (fitting, tooFar) = (0, limit)
+        var fitting = 0
+        var tooFar = limit
         while tooFar - fitting > 1 {
             let reach = (fitting + tooFar) / 2
             if excerpt(reach: reach).count <= limit { fitting = reach } else { tooFar = reach }
@@ -174,7 +176,9 @@ struct Story: Sendable {
 
     /// The lines at these indices. A gap stands for the others, after the faults that are kept from among them.
     private static func keep(_ kept: Set<Int>, of lines: [Line]) -> [Line] {
-        var (result, gap, adjacent) = ([Line](), (first: Duration, last: Duration)?.none, 0)
+        var result = [Line]()
+        var gap = (first: Duration, last: Duration)?.none
+        var adjacent = 0
         for (index, line) in lines.enumerated() {
             // A fold must not refer to lines that are left out.
             guard kept.contains(index), line.period <= adjacent else {

@@ -19,13 +19,15 @@ struct ByteScanner {
     var peek: UInt8? { position < bytes.endIndex ? bytes[position] : nil }
 
     mutating func skip(while isSkipped: (UInt8) -> Bool) {
-        var (position, line) = (position, line)
+        var position = position
+        var line = line
         let end = bytes.endIndex
         while position < end, case let byte = bytes[position], isSkipped(byte) {
             if byte == UInt8(ascii: "\n") { line += 1 }
             position += 1
         }
-        (self.position, self.line) = (position, line)
+        self.position = position
+        self.line = line
     }
 
     /// Takes the bytes up to the first that `isEnd` accepts, but only if they are one of the keywords.

@@ -128,7 +128,8 @@ struct EDNParser {
         if input.take("\\"), input.peek?.isSpace == false { input.position += 1 }
         input.skip { !Self.endsAtom($0) }
         guard input.position > start else { throw input.error("a value was expected") }
-        let (first, last) = (input.bytes[start], input.bytes[input.position - 1])
+        let first = input.bytes[start]
+        let last = input.bytes[input.position - 1]
         let text = input.text(from: start)
         if first.folded == UInt8(ascii: "n"), text == "nil" || text.folded == "nil" { return .null }
         // +5 and 5N are 5.

@@ -35,8 +35,13 @@ struct EDNLines {
 
     /// Counts the braces of a line. Returns where its comment begins, or else its end.
     private mutating func scan(_ line: ArraySlice<UInt8>) -> Int {
-        var (isEscaped, isInString, openBraces) = (false, isInString, openBraces)
-        defer { (self.isInString, self.openBraces) = (isInString, openBraces) }
+        var isEscaped = false
+        var isInString = isInString
+        var openBraces = openBraces
+        defer {
+            self.isInString = isInString
+            self.openBraces = openBraces
+        }
         for place in line.indices {
             switch Unicode.Scalar(line[place]) {
             case _ where isEscaped: isEscaped = false

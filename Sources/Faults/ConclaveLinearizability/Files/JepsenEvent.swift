@@ -57,7 +57,10 @@ struct JepsenEvent {
             let others = ":read, :write, :cas, :get, :put or :append"
             throw TextError(line: line, "\(function.excerpt) is not supported; use \(others)")
         }
-        (self.line, self.client, self.kind, self.function) = (line, client, kind, known)
+        self.line = line
+        self.client = client
+        self.kind = kind
+        self.function = known
     }
 
     /// Parses the next map. Returns nil for an event of the nemesis.
@@ -68,7 +71,8 @@ struct JepsenEvent {
         let isMap = try parser.beginMap()
         while isMap, try parser.hasEntry(since: line) {
             guard let field = parser.take(fields) else {
-                let (name, entry) = (try parser.value(depth: 1), try parser.entry(since: line))
+                let name = try parser.value(depth: 1)
+                let entry = try parser.entry(since: line)
                 guard !isJSON(name, entry) else {
                     throw TextError(line: line, "JSON must have one object in each line, without an array around them")
                 }
@@ -94,7 +98,9 @@ struct JepsenEvent {
             throw TextError(line: line, ":process must be a number or :nemesis")
         }
         var event = try JepsenEvent(line: line, client: client, type: type.text, function: function.text)
-        (event.value, event.key, event.extras) = (value, key, extras)
+        event.value = value
+        event.key = key
+        event.extras = extras
         return event
     }
 
@@ -115,11 +121,18 @@ struct JepsenEvent {
             input.skip { !$0.isSpace }
             return start..<input.position
         }
-        var (process, type, function) = (word(), word(), word())
+        var process = word()
+        var type = word()
+        var function = word()
         while !type.isEmpty {
-            defer { (process, type, function) = (type, function, word()) }
+            defer {
+                process = type
+                type = function
+                function = word()
+            }
             guard line.bytes[type.lowerBound] == UInt8(ascii: ":") else { continue }
-            let (hasKind, hasFunction) = (kinds[line.bytes[type]] != nil, functions[line.bytes[function]] != nil)
+            let hasKind = kinds[line.bytes[type]] != nil
+            let hasFunction = functions[line.bytes[function]] != nil
             guard hasKind || hasFunction else { continue }
             let name = String(exactly: line.bytes[process])
             guard let client = Int(name) else {
@@ -127,7 +140,8 @@ struct JepsenEvent {
                 throw line.error("the process must be a number or :nemesis, not \(name.excerpt)")
             }
             var parser = EDNParser(line.bytes[type.upperBound...], line: line.number)
-            let (kind, called) = (String(exactly: line.bytes[type]), try parser.value().text)
+            let kind = String(exactly: line.bytes[type])
+            let called = try parser.value().text
             var event = try JepsenEvent(line: line.number, client: client, type: kind, function: called)
             event.value = try parser.value()
             event.hasTrailer = parser.hasMore()

@@ -35,7 +35,9 @@ struct AppendedPieces {
     /// Splits values that are all prefixes of the last one.
     private mutating func split(_ run: Range<Int>, of observed: [[UInt8]], starts: SortedTexts, _ observers: Observers)
     {
-        let (sorted, value, lastObserver) = (sorted, observed[run.upperBound - 1], observers.lastReturns[run])
+        let sorted = sorted
+        let value = observed[run.upperBound - 1]
+        let lastObserver = observers.lastReturns[run]
         var read = run.filter { observers.lastReaders[$0] >= 0 }[...]
         var isBoundary = Array(repeating: false, count: value.count + 1)
         isBoundary[0] = true
@@ -46,14 +48,16 @@ struct AppendedPieces {
             isBoundary[covered] = true
         }
         for position in value.indices where isBoundary[position] {
-            var (matches, match) = (0, 0)
+            var matches = 0
+            var match = 0
             let isUncovered = covered <= position
             sorted.forEachPrefix(of: value[position...]) { piece in
                 let end = position + sorted.texts[piece].count
                 isBoundary[end] = true
                 covered = max(covered, end)
                 lastObservers[piece] = max(lastObservers[piece], lastObserver)
-                (matches, match) = (matches + 1, piece)
+                matches += 1
+                match = piece
             }
             // Nothing else can have produced the byte at this position.
             guard isUncovered, matches == 1 else { continue }

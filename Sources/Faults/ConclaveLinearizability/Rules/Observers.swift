@@ -21,7 +21,8 @@ struct Observers {
         for (number, operation) in operations.enumerated() {
             guard let value = operation.observed, value != ObservedValues.absent else { continue }
             guard number < schedule.answered else {
-                (returns[value], arrivals[value]) = (.max, .max)
+                returns[value] = .max
+                arrivals[value] = .max
                 continue
             }
             returns[value] = number

@@ -17,7 +17,8 @@ struct RangeMaximum {
 
     /// The indexes in the range whose numbers are at least `bound`, in descending order.
     func indexes(in range: Range<Int>, atLeast bound: Int) -> [Int] {
-        var (pending, found) = ([Int](), [Int]())
+        var pending = [Int]()
+        var found = [Int]()
         forEachNode(covering: range) { if nodes[$0] >= bound { pending.append($0) } }
         while let node = pending.popLast() {
             guard nodes[node] >= bound else { continue }
@@ -32,11 +33,13 @@ struct RangeMaximum {
     }
 
     private func forEachNode(covering range: Range<Int>, _ body: (Int) -> Void) {
-        var (low, high) = (range.lowerBound + nodes.count / 2, range.upperBound + nodes.count / 2)
+        var low = range.lowerBound + nodes.count / 2
+        var high = range.upperBound + nodes.count / 2
         while low < high {
             if low & 1 == 1 { body(low) }
             if high & 1 == 1 { body(high - 1) }
-            (low, high) = ((low + 1) / 2, high / 2)
+            low = (low + 1) / 2
+            high = high / 2
         }
     }
 }

@@ -20,12 +20,23 @@ struct TextOperation: Hashable {
     /// Leaves the piece of an append to the caller.
     init(_ call: TextCall, _ values: ObservedValues) {
         switch call {
-        case .equals(let text): (kind, operand) = (.equals, values.index(of: text))
+        case .equals(let text):
+            kind = .equals
+            operand = values.index(of: text)
         case .isBlank: kind = .isBlank
-        case .differs(let text): (kind, operand) = (.differs, values.index(of: text))
-        case .write(let text): (kind, result) = (.write, values.state(of: text))
-        case .swap(let old, let new): (kind, operand, result) = (.swap, values.index(of: old), values.state(of: new))
-        case .append(_, let before): (kind, length) = (.append, before ?? -1)
+        case .differs(let text):
+            kind = .differs
+            operand = values.index(of: text)
+        case .write(let text):
+            kind = .write
+            result = values.state(of: text)
+        case .swap(let old, let new):
+            kind = .swap
+            operand = values.index(of: old)
+            result = values.state(of: new)
+        case .append(_, let before):
+            kind = .append
+            length = before ?? -1
         case .neverFits: kind = .neverFits
         }
     }
@@ -235,7 +246,8 @@ struct TextRules: SearchRules {
 
     /// A write can only start a chain, because it hides all that is before it.
     func propose(_ proposal: inout Proposal, in state: TextState, _ frontier: Frontier) {
-        let (level, value) = (frontier.level, values.index(of: state))
+        let level = frontier.level
+        let value = values.index(of: state)
         if isList, state.length >= listLength(before: level) { return }
         // A swap that failed fits after any change, so its chain has one operation.
         let needsAnyChange =

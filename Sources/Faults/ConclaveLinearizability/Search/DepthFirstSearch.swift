@@ -72,7 +72,8 @@ final class DepthFirstSearch<Rules: SearchRules>: OrderSearch {
             extendChain(from: state)
             let next = frames[top].link.map { $0 + 1 } ?? frames[top].firstLink
             if next < links.count {
-                (frames[top].link, frames[top].cursor) = (next, 0)
+                frames[top].link = next
+                frames[top].cursor = 0
                 continue
             }
             let frame = frames.removeLast()
@@ -89,8 +90,10 @@ final class DepthFirstSearch<Rules: SearchRules>: OrderSearch {
 
     private func tryNextMove(from origin: State) {
         let top = frames.count - 1
-        let (link, count) = (frames[top].link, frontier.open.count)
-        let (isFirstPass, index) = (frames[top].cursor < count, frames[top].cursor % count)
+        let link = frames[top].link
+        let count = frontier.open.count
+        let isFirstPass = frames[top].cursor < count
+        let index = frames[top].cursor % count
         frames[top].cursor += 1
         guard let after = rules.advance(index, from: link.map { links[$0].state } ?? origin, frontier, steps: &steps)
         else { return }
@@ -130,7 +133,8 @@ final class DepthFirstSearch<Rules: SearchRules>: OrderSearch {
             var member = used[group]
             if let link {
                 // Neighbours that commute are only tried in the order of their groups.
-                let (operation, mayCommute) = (rules.groups.members[group][0], group >= links[link].group)
+                let operation = rules.groups.members[group][0]
+                let mayCommute = group >= links[link].group
                 guard after != origin, isNeeded(link, before: operation, giving: after, origin, mayCommute: mayCommute),
                     let next = nextMember(of: group, after: link, giving: after)
                 else { continue }
@@ -177,14 +181,19 @@ final class DepthFirstSearch<Rules: SearchRules>: OrderSearch {
 
     /// Completes a move, and either enters its configuration or takes the move back.
     private func arrive(in state: State) {
-        var (state, steps) = (state, steps)
+        var state = state
+        var steps = steps
         rules.settle(&state, &frontier, steps: &steps) { trail.append(($0, $1)) }
         self.steps = steps
         if frontier.level > furthest {
             furthest = frontier.level
             suspect = rules.suspect(in: state)
             // The search seldom returns to dead ends that it has passed. Forgetting them can only cost time.
-            if deadEnds.count > 20_000 { (deadEnds, deadEndsSize, highestDeadEnd) = ([:], 0, -1) }
+            if deadEnds.count > 20_000 {
+                deadEnds = [:]
+                deadEndsSize = 0
+                highestDeadEnd = -1
+            }
         }
         if frontier.level <= highestDeadEnd, let cause = knownCause(state) { return retreat(because: cause) }
         frames.append(Frame(trailCount: trail.count, firstLink: links.count))

@@ -101,7 +101,8 @@ struct Configuration<State: Hashable>: Hashable {
 extension Range<Int> {
     /// The first index for which `isPast` is true, or the upper bound. It must be true for all later ones too.
     func partitionPoint(_ isPast: (Int) -> Bool) -> Int {
-        var (low, high) = (lowerBound, upperBound)
+        var low = lowerBound
+        var high = upperBound
         while low < high {
             let middle = (low + high) / 2
             if isPast(middle) { high = middle } else { low = middle + 1 }

@@ -113,7 +113,8 @@ struct SearchTeam<Rules: SearchRules> {
 
     private mutating func takeTurn(_ index: Int, _ budget: inout Budget) -> Decision? {
         let role = members[index].role
-        let (steps, level) = (members[index].search?.steps ?? 0, members[index].search?.furthest ?? 0)
+        let steps = members[index].search?.steps ?? 0
+        let level = members[index].search?.furthest ?? 0
         // Cutting a window takes a pass over the history.
         let setup =
             role == .local && members[index].search == nil
@@ -129,14 +130,16 @@ struct SearchTeam<Rules: SearchRules> {
         budget.steps -= spent
         if role != .lenient, role != .local { hint.explained = max(hint.explained, search.furthest) }
         if role == .brief, let search = search as? DepthFirstSearch<Rules> {
-            (hint.suspect, needsThoroughSearch) = (search.suspect, !search.isComplete)
+            hint.suspect = search.suspect
+            needsThoroughSearch = !search.isComplete
             moveWindow(to: search.furthest)
         }
         switch outcome {
         case .found(let order): return .linearizable(order.map { [rules] in rules.schedule.indexes[$0] })
         case .refuted: return .violated(hint)
         case .inconclusive where role == .local:
-            (members[index].search, window.reach) = (nil, 4 * window.reach)
+            window.reach = 4 * window.reach
+            members[index].search = nil
             members[index].charge += spent
         case .inconclusive: giveUp(index)
         case nil:
@@ -158,5 +161,8 @@ struct SearchTeam<Rules: SearchRules> {
 
     private var size: Int { members.reduce(0) { $0 + ($1.search?.size ?? 0) } }
 
-    private mutating func giveUp(_ index: Int) { (members[index].search, members[index].hasGivenUp) = (nil, true) }
+    private mutating func giveUp(_ index: Int) {
+        members[index].search = nil
+        members[index].hasGivenUp = true
+    }
 }

@@ -144,11 +144,13 @@ final class SweepSearch<Rules: SearchRules>: OrderSearch {
 
     private func add(_ path: consuming Path, after operation: Int?) {
         let recorded = placements.count
-        var (end, steps) = (path.end, steps)
+        var end = path.end
+        var steps = steps
         if let operation { end = record(operation, after: end) }
         var state = path.state
         rules.settle(&state, &path.frontier, steps: &steps) { operation, _ in end = record(operation, after: end) }
-        (path.state, path.end) = (state, end)
+        path.state = state
+        path.end = end
         path.usage.retire(rules.groups, at: path.frontier.level)
         self.steps = steps + 8 + path.usage.entries.count / 4
         furthest = max(furthest, path.frontier.level)
@@ -175,7 +177,8 @@ final class SweepSearch<Rules: SearchRules>: OrderSearch {
     }
 
     private func order(of path: Path) -> [Int] {
-        var (order, end) = ([Int](), path.end)
+        var order = [Int]()
+        var end = path.end
         while end >= 0 {
             order.append(placements[end].operation)
             end = placements[end].previous

@@ -24,7 +24,8 @@ struct ActorWorld<Program: Sendable>: Sendable {
     ) throws {
         var raft = try options.raftOptions()
         // Short runs should take and send snapshots too.
-        (raft.snapshotAfterEntries, raft.logTailEntries) = (100, 20)
+        raft.snapshotAfterEntries = 100
+        raft.logTailEntries = 20
         consensus = raft.consensus
         clocks = WrongClocks(simulation, nodes: 0, start: Int64(SimulatedWorld.start / 1000))
         site = ClusterSite(simulation, linkPatience: consensus.linkPatience)
@@ -119,7 +120,8 @@ final class ActorHost<Program: Sendable>: Sendable {
     private func startProgram() throws {
         guard let raft = server?.running, let replicaView = state.withLock({ $0.replicaView }) else { return }
         var options = world.options
-        (options.id, options.mayVote) = (id, mayVote)
+        options.id = id
+        options.mayVote = mayVote
         let cluster = try ActorCluster(
             options,
             address: Self.address(of: id),
@@ -139,6 +141,10 @@ final class ActorHost<Program: Sendable>: Sendable {
                 world.site.simulation.fail("the set-up of \(id) failed: \(error)")
             }
         }
-        state.withLock { ($0.cluster, $0.task, $0.program) = (cluster, task, nil) }
+        state.withLock {
+            $0.cluster = cluster
+            $0.task = task
+            $0.program = nil
+        }
     }
 }

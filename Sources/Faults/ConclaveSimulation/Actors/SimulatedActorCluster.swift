@@ -228,7 +228,8 @@ extension SimulatedActorCluster {
 
     /// The result of a run that ends now.
     package func report(operations: Int, faults: Int) -> RaftRunReport {
-        let (simulation, counts) = (world.site.simulation, world.site.watch.counts)
+        let simulation = world.site.simulation
+        let counts = world.site.watch.counts
         return RaftRunReport(
             seed: simulation.seed,
             signature: simulation.signature,

@@ -22,7 +22,8 @@ package struct IdentityChecker: Sendable {
     /// A server whose configuration no longer contains the wiped one may accept its messages.
     package mutating func look(at core: some ObservedCore) {
         for place in wiped.indices where !wiped[place].freedBy.contains(core.id) {
-            let (server, configuration) = (wiped[place].server, core.configuration)
+            let server = wiped[place].server
+            let configuration = core.configuration
             if !configuration.isVoter(server), !configuration.learners.contains(server) {
                 wiped[place].freedBy.append(core.id)
             }

@@ -20,7 +20,8 @@ struct ValueDifference {
         guard !ignored.contains(path), !paths.contains(path) else { return }
         let isEqual = (one as? any Equatable)?.isEqual(to: other)
         guard isEqual != true else { return }
-        let (left, right) = (Mirror(reflecting: one), Mirror(reflecting: other))
+        let left = Mirror(reflecting: one)
+        let right = Mirror(reflecting: other)
         if type(of: one) is AnyClass, type(of: other) is AnyClass {
             let pair = [ObjectIdentifier(one as AnyObject), ObjectIdentifier(other as AnyObject)]
             guard pair[0] != pair[1], visited.insert(pair).inserted else { return }

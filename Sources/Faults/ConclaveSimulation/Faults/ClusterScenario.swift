@@ -66,7 +66,8 @@ extension ClusterScenario: CustomStringConvertible {
     package init(_ lines: [TextLine]) throws(TextError) {
         self.init(seed: 0, RaftRunOptions())
         plan = FaultPlan()
-        var (hasCluster, isRun) = (false, false)
+        var hasCluster = false
+        var isRun = false
         for (line, part) in Scenario(lines).numberedParts {
             switch part {
             case .text(let text):
@@ -78,7 +79,8 @@ extension ClusterScenario: CustomStringConvertible {
                     throw TextError(line: line, "'> cluster' must be the first command, and appear once")
                 }
                 try readCommand(words, line: line)
-                (hasCluster, isRun) = (true, words == ["run"])
+                hasCluster = true
+                isRun = words == ["run"]
                 for (offset, text) in output.enumerated() {
                     try readOutput(text, line: line + 1 + offset, isRun: isRun)
                 }

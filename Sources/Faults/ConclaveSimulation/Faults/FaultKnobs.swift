@@ -79,7 +79,8 @@ package struct FaultKnobs: Hashable, Sendable {
     /// Aims faults at leases and moves. Some faults hide the effects of others, so half of the seeds leave out about
     /// half of the kinds.
     package init(_ weights: [FaultKind: Int], lease: Duration, using random: inout SimulationRandom) {
-        (self.weights, self.lease) = (weights, lease)
+        self.weights = weights
+        self.lease = lease
         thinLinks = (0...7).map { 20 << $0 }
         guard Bool.random(using: &random) else { return }
         let some = Set(FaultKind.allCases.filter { _ in Bool.random(using: &random) })

@@ -118,7 +118,8 @@ package enum LinkShape: String, CaseIterable, Sendable {
 
     /// Whether two of `count` servers can reach each other. Places are zero-based.
     func joins(_ one: Int, _ other: Int, of count: Int) -> Bool {
-        let (near, far) = (min(one, other), max(one, other))
+        let near = min(one, other)
+        let far = max(one, other)
         switch self {
         case .halves: return near >= (count - 1) / 2 || far < (count - 1) / 2
         case .bridge: return near == 0 || near > (count - 1) / 2 || far <= (count - 1) / 2
@@ -165,7 +166,8 @@ package struct FaultPlan: Hashable, Sendable {
         }
         let kinds = FaultKind.allCases.flatMap { Array(repeating: $0, count: knobs.weights[$0] ?? 0) }
         guard !kinds.isEmpty || knobs.hasChecks else { return }
-        var (time, last) = (Duration.zero, FaultKind.check)
+        var time = Duration.zero
+        var last = FaultKind.check
         while true {
             time += knobs.wait(after: last, &random)
             guard time < end else { return }

@@ -40,7 +40,8 @@ extension FaultTarget {
 
     /// Whether this server may lose data. Each run limits losses to fewer than half of the places.
     func mayLose(_ id: NodeID) -> Bool {
-        let (places, known) = (places, site.withRecord { $0.losses })
+        let places = places
+        let known = site.withRecord { $0.losses }
         let losses = places.filter { known.contains($0) || lacksData($0) }
         return (losses.contains(id) || losses.count < (places.count - 1) / 2) && operatorsAllowLoss(of: id)
     }
@@ -75,7 +76,8 @@ extension FaultTarget {
     /// Flips a bit in a server's log. Never changes the last complete batch, because damage there looks like an
     /// interrupted write (see `TornTail`). After a power failure, an incomplete batch may follow the last complete one.
     private func rot(_ host: SimulatedServer<Replica>) -> String? {
-        let (id, restarts) = (host.id, "\(name(host.id)) crashes and restarts")
+        let id = host.id
+        let restarts = "\(name(host.id)) crashes and restarts"
         guard mayLose(id) else { return nil }
         crash(id, losesPower: site.draw { Bool.random(using: &$0) }, isFault: false)
         defer { launch(id) }
@@ -102,7 +104,9 @@ extension FaultTarget {
 
     /// Flips a bit in the identity file. No data is lost, because the segments also store the identity.
     private func rotIdentity(_ host: SimulatedServer<Replica>) -> String {
-        let (id, disk, restarts) = (host.id, host.disk, "\(name(host.id)) crashes and restarts")
+        let id = host.id
+        let disk = host.disk
+        let restarts = "\(name(host.id)) crashes and restarts"
         crash(id, losesPower: false, isFault: false)
         defer { launch(id) }
         guard let size = disk.contents(of: "IDENTITY")?.count, size > 0 else { return restarts }

@@ -153,7 +153,8 @@ extension FaultTarget {
     func name(_ id: NodeID) -> String { host(id)?.machine?.name ?? "\(id)" }
 
     private func harmLinks(of id: NodeID, to peer: NodeID, _ fault: Fault) -> String? {
-        let (others, link) = (ids.filter { $0 != id }, "the link from \(name(id)) to \(name(peer))")
+        let others = ids.filter { $0 != id }
+        let link = "the link from \(name(id)) to \(name(peer))"
         func cut(from: NodeID, to: NodeID) { for network in networks { network.cut(from: from, to: to) } }
         func bothWays(_ body: (NodeID, NodeID) -> Void) {
             for other in others {

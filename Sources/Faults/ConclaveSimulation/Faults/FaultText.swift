@@ -154,7 +154,9 @@ extension NetworkFaults {
         else { return nil }
         self.init()
         delay = .microseconds(bounds[0]) ... .microseconds(bounds[1])
-        (dropsPerMille, duplicatesPerMille, reordersPerMille) = (rates[0], rates[1], rates[2])
+        dropsPerMille = rates[0]
+        duplicatesPerMille = rates[1]
+        reordersPerMille = rates[2]
         stragglersPerMille = rates[3]
     }
 }

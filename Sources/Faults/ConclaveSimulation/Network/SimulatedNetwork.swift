@@ -157,7 +157,9 @@ package final class SimulatedNetwork: Sendable {
         let now = world.now
         state.withLock { state in
             for link in state.allLinks {
-                (state[link].isCut, state[link].slowBy, state[link].bitsPerSecond) = (false, 0, nil)
+                state[link].isCut = false
+                state[link].slowBy = 0
+                state[link].bitsPerSecond = nil
                 if let since = state[link].stalledSince.take() { state[link].carriesAt = now + (now - since) }
             }
         }
@@ -223,7 +225,8 @@ package final class SimulatedNetwork: Sendable {
         let ended = state.withLock { state -> Connection? in
             guard let connection = state[link].connection.take() else { return nil }
             state[link].isEnding = true
-            (state[link].stalledSince, state[link].carriesAt) = (nil, 0)
+            state[link].stalledSince = nil
+            state[link].carriesAt = 0
             return connection
         }
         guard let ended else { return }
@@ -356,7 +359,8 @@ package final class SimulatedNetwork: Sendable {
                 state.lastConnection += 1
                 state[link].connection = Connection(number: state.lastConnection, senderGeneration: generation)
                 // The silence of an earlier connection does not affect this one.
-                (state[link].stalledSince, state[link].carriesAt) = (nil, 0)
+                state[link].stalledSince = nil
+                state[link].carriesAt = 0
                 return state.lastConnection
             }
             sender.sink?.linkUp(link.to, incarnation: receiver.handshake.incarnation)

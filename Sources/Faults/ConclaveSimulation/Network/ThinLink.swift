@@ -24,7 +24,8 @@ struct ThinLink {
     /// The connection that the frames belong to.
     let connection: Int
     var progress: ProgressNotice
-    private var (urgent, ordinary) = (Lane(), Lane())
+    private var urgent = Lane()
+    private var ordinary = Lane()
     private var waitingBytes = 0
 
     init(connection: Int, patience: Duration) {

@@ -46,8 +46,12 @@ package enum RaftSimulation {
         } catch let failure as RaftRunFailure {
             throw failure
         } catch {
-            var (kind, complaint) = (RaftRunFailure.Kind.broken, "\(error)")
-            if case SimulationError.violation(let violation) = error { (kind, complaint) = (.correctness, violation) }
+            var kind = RaftRunFailure.Kind.broken
+            var complaint = "\(error)"
+            if case SimulationError.violation(let violation) = error {
+                kind = .correctness
+                complaint = violation
+            }
             throw RaftRunFailure(
                 kind: kind,
                 seed: seed,
@@ -69,7 +73,10 @@ extension ClusterWorkload {
         let nodes = (1...options.nodes).map { NodeID(UInt64($0)) }
         var knobs = FaultKnobs(options.profile, using: &random)
         // Leases need clocks within the promised drift. `options.clocksPartsPerMillion` sets their rates instead.
-        if options.leaseDriftPercent != nil { (knobs.weights[.clockRate], knobs.weights[.clockJump]) = (0, 0) }
+        if options.leaseDriftPercent != nil {
+            knobs.weights[.clockRate] = 0
+            knobs.weights[.clockJump] = 0
+        }
         var plan = FaultPlan(knobs, nodes: nodes, until: options.faultPhase, using: &random)
         // A generator of its own, so that a shorter run stays a prefix of a longer one.
         random = SimulationRandom(seed: ~seed &+ 1 << 40)
@@ -256,7 +263,8 @@ private struct ClusterRun<Workload: ClusterWorkload>: Sendable {
         defer { world.network.setFaults(NetworkFaults()) }
         let end = simulation.time + options.livenessBound * 2
         let failing: NodeID? = try simulation.run {
-            var (waiting, number) = (world.ids, 0)
+            var waiting = world.ids
+            var number = 0
             while let id = waiting.first, simulation.time < end {
                 number += 1
                 if let server = world.server(id), await confirmsRead(server),

@@ -104,7 +104,8 @@ struct ClientActor: Behavior {
         _ completion: ClientCompletion,
         _ context: borrowing Context<Message>
     ) {
-        let (servers, myself) = (servers, context.myself)
+        let servers = servers
+        let myself = context.myself
         completion.take()
         do {
             changes[id] = try context.spawn {
@@ -161,7 +162,8 @@ struct ClientActor: Behavior {
     private mutating func perform(_ steps: [ClientRequests.Step], _ context: borrowing Context<Message>) {
         let myself = context.myself
         // The steps of one event all use the same node.
-        var (attempts, target) = ([ClientAttempt](), 0)
+        var attempts = [ClientAttempt]()
+        var target = 0
         attempts.reserveCapacity(steps.count)
         for step in steps {
             switch step {

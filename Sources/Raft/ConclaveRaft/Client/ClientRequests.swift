@@ -158,7 +158,9 @@ struct ClientRequests {
 
     mutating func stop() -> [Step] {
         let ended = requests.sorted { $0.key < $1.key }
-        (requests, waiting, open) = ([:], [], [])
+        requests = [:]
+        waiting = []
+        open = []
         return ended.map { .fail($0.key, failure(of: $0.value, isCancelled: true)) }
     }
 
@@ -210,7 +212,8 @@ struct ClientRequests {
                 steps.append(.propose(attempt, label, command, node: node))
             }
             request.attempts += 1
-            (request.isUnderWay, request.node) = (true, node)
+            request.isUnderWay = true
+            request.node = node
             requests[id] = request
         }
         waiting = held

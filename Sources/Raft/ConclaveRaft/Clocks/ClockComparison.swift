@@ -71,7 +71,12 @@ struct ClockComparison {
     }
 
     mutating func linked(_ peer: NodeID, comparesClocks: Bool) {
-        if comparesClocks { olderPeers.remove(peer) } else { (samples[peer], _) = (nil, olderPeers.insert(peer)) }
+        if comparesClocks {
+            olderPeers.remove(peer)
+        } else {
+            samples[peer] = nil
+            _ = olderPeers.insert(peer)
+        }
     }
 
     mutating func beginRound() {
@@ -108,7 +113,8 @@ struct ClockComparison {
             if witness != nil || unconfirmed[peer] == nil { unconfirmed[peer] = (answer, now) }
             return false
         }
-        (samples[peer], unconfirmed[peer]) = (sample, nil)
+        samples[peer] = sample
+        unconfirmed[peer] = nil
         return true
     }
 
@@ -145,7 +151,8 @@ struct ClockComparison {
         let rank = min(quorum, offsets.count + 1)
         var bounds = Bounds()
         if rank >= 2 {
-            (bounds.highest, bounds.ceiling) = (offsets[rank - 2], used.map(\.highest).sorted(by: >)[rank - 2])
+            bounds.highest = offsets[rank - 2]
+            bounds.ceiling = used.map(\.highest).sorted(by: >)[rank - 2]
         }
         if rank <= offsets.count { bounds.lowest = offsets[rank - 1] }
         return bounds

@@ -38,7 +38,8 @@ struct HealthChecks<Client> {
     mutating func begin(for client: Client, _ core: inout RaftCore, at now: UInt64) -> Bool {
         guard checks.count < Self.bound else { return false }
         lastID += 1
-        let (id, ownLast) = (ReadID(lastID), core.role == .leader ? core.lastIndex : .zero)
+        let id = ReadID(lastID)
+        let ownLast = core.role == .leader ? core.lastIndex : .zero
         checks.append(Check(id: id, client: client, deadline: now + Self.patienceNanoseconds, ownLast: ownLast))
         core.read(id)
         return true

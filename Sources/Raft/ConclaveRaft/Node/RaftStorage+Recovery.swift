@@ -55,7 +55,8 @@ extension RaftStorage {
     ///   is not empty or cannot be written.
     public func recover(from survivor: RaftStorage, cluster: String, id: NodeID) throws(RaftNodeError) {
         do {
-            let (old, new) = (try Survivor(survivor), ClusterID(name: cluster))
+            let old = try Survivor(survivor)
+            let new = ClusterID(name: cluster)
             defer { old.close() }
             guard old.identity.cluster != new else {
                 throw Unusable("the old cluster is named '\(cluster)' too. Choose a new name")

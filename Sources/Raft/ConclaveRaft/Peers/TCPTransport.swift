@@ -176,7 +176,9 @@ package final class TCPTransport: Transport {
         _ context: borrowing Context<PeerGroup.Message>,
         _ sink: any TransportSink
     ) throws {
-        let (configuration, events, socket) = (configuration, events, socket)
+        let configuration = configuration
+        let events = events
+        let socket = socket
         var accepting = PeerConnection.Configuration(configuration.handshake.greeting(versions: configuration.versions))
         accepting.terms = configuration.terms(toReach: configuration.handshake.node)
         accepting.encryption = configuration.encryption

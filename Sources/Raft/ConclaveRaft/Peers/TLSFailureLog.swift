@@ -23,7 +23,10 @@ package final class TLSFailureLog: Sendable {
 
     /// - Parameter links: what the lines call a link, such as "the link".
     package init(_ id: NodeID, links: String, in system: ActorSystem) {
-        (self.id, self.links, clock, lines) = (id, links, system.clock, system.logLines)
+        self.id = id
+        self.links = links
+        clock = system.clock
+        lines = system.logLines
     }
 
     /// Returns false for other events.

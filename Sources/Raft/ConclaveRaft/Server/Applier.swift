@@ -152,7 +152,8 @@ struct Applier<Machine: StateMachine>: Behavior {
     }
 
     private func hashState(_ completion: StateHashCompletion) {
-        let (machine, last) = (state.machine, state.last)
+        let machine = state.machine
+        let last = state.last
         snapshots.send(.run { completion.end(StateHash(last: last, hash: machine.contentHash)) })
     }
 

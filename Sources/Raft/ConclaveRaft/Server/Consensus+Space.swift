@@ -58,7 +58,8 @@ extension Consensus {
     mutating func obstacle(to payload: [UInt8]) -> Obstacle? {
         guard core.role == .leader else { return nil }
         if disk.isRoomExhausted || lacksQuorum(withRoomFor: payload) { return .refusal(.diskFull) }
-        let (room, isLogFull) = (self.room(for: payload.count), self.isLogFull)
+        let room = self.room(for: payload.count)
+        let isLogFull = self.isLogFull
         if case .enough = room, !isLogFull { return nil }
         guard adds(payload) else { return nil }
         if case .none(let refusal) = room { return .refusal(refusal) }

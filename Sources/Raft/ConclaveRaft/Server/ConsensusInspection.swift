@@ -58,7 +58,8 @@ package struct ConsensusInspection: Codable, Equatable, Sendable {
         let first = max(start, LogIndex(1))
         var end = last
         while end >= first, runs.count < maximumRuns, let wanted = term(end) {
-            var (low, high) = (first, end)
+            var low = first
+            var high = end
             while low < high {
                 let distance: Int = high - low
                 let middle = low + distance / 2

@@ -61,7 +61,8 @@ private final class WatchedDecoder: Decoder, SingleValueDecodingContainer {
 
     func unkeyedContainer() throws -> any UnkeyedDecodingContainer {
         let array = try base.unkeyedContainer()
-        (hasNoKeys, hasUnreadElements) = (true, !array.isAtEnd)
+        hasNoKeys = true
+        hasUnreadElements = !array.isAtEnd
         return WatchedArray(base: array, owner: self)
     }
 

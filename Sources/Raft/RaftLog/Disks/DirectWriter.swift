@@ -30,7 +30,10 @@
             }
             let context = conclave_aio_create()
             guard context != 0 else { return nil }
-            (self.disk, self.context, self.signal, sectorBytes) = (disk, context, signal, sector)
+            self.disk = disk
+            self.context = context
+            self.signal = signal
+            sectorBytes = sector
         }
 
         deinit {

@@ -23,7 +23,8 @@ package enum LogDamage: Hashable, Sendable, CaseIterable {
             guard let last = batches.last,
                 let half = try reader.bytes(at: last.offset, count: FrameHeader.sizeBytes / 2)
             else { return false }
-            (bytes, offset) = (Array(half), last.offset + last.header.lengthBytes)
+            bytes = Array(half)
+            offset = last.offset + last.header.lengthBytes
         case .flippedBit:
             // Damage to the last complete batch looks like a torn write. It would lose acknowledged entries silently.
             guard let batch = batches.dropLast(2).last(where: { $0.header.indexes != nil }) else { return false }

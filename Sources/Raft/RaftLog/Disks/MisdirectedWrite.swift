@@ -69,7 +69,8 @@ extension MemoryDisk {
     /// `write.file` must not be newer than the segment.
     package func misdirect(_ write: MisdirectedWrite) {
         let later = write.batch.upperBound..<max(write.batch.upperBound, endOfNewestBatch(of: write.segment))
-        let (bytes, laterBytes) = (read(write.segment, write.batch), read(write.segment, later))
+        let bytes = read(write.segment, write.batch)
+        let laterBytes = read(write.segment, later)
         overwrite(write.segment, at: write.batch.lowerBound, [UInt8](repeating: 0, count: bytes.count))
         overwrite(write.file, at: write.offset, bytes)
         overwrite(write.segment, at: later.lowerBound, laterBytes)

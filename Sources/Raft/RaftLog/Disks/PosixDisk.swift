@@ -36,7 +36,8 @@ package final class PosixDisk: Disk {
     deinit { _ = posixClose(directory) }
 
     package var isAtLocation: Bool {
-        var (opened, named) = (stat(), stat())
+        var opened = stat()
+        var named = stat()
         guard let absolutePath, fstat(directory, &opened) == 0 else { return true }
         // A process that has given up its privileges may not be allowed to look.
         guard stat(absolutePath, &named) == 0 else { return errno == EACCES }

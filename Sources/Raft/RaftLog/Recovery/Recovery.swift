@@ -199,7 +199,10 @@ extension Recovery {
             stop.offset = next.offset
             stop.highestIndex = max(stop.highestIndex, replay.last.index)
         }
-        if stop.offset < end { (stop.offset, stop.header) = (end, nil) }
+        if stop.offset < end {
+            stop.offset = end
+            stop.header = nil
+        }
         return stop
     }
 

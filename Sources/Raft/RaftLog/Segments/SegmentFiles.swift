@@ -91,7 +91,8 @@ struct SegmentFiles {
     /// server with a full disk can still follow a new leader. A segment of an earlier release keeps its smaller
     /// reserve, because its batches may already reach into the larger one.
     private var payloadEnd: Int {
-        let (size, isPadded) = (active.sizeBytes, sectorBytes > 1 && active.id != unpaddedSegment)
+        let size = active.sizeBytes
+        let isPadded = sectorBytes > 1 && active.id != unpaddedSegment
         let reserve = isPadded ? max(size / 32, min(16 * sectorBytes, size / 4)) : size / 256
         return size - (reserve & ~1023)
     }

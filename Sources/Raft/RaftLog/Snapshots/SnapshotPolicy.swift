@@ -12,7 +12,8 @@ package struct SnapshotPolicy: Hashable, Sendable {
         guard let shortLogBytes else { return self }
         let bytes = max(shortLogBytes, 4 * stateBytes)
         var policy = self
-        (policy.logBytes, policy.entries) = (min(logBytes, bytes), min(entries, bytes / 256))
+        policy.logBytes = min(logBytes, bytes)
+        policy.entries = min(entries, bytes / 256)
         return policy
     }
 

@@ -192,7 +192,8 @@ extension ClientConnection {
     }
 
     private mutating func start(_ wait: Command.Wait, _ context: borrowing ShardContext) {
-        let (service, myself) = (service, myself)
+        let service = service
+        let myself = myself
         waiter = try? context.spawn { ReplicaWaiter(wait, service: service, client: myself) }
         guard waiter != nil else { return replies.add(RaftError.overloaded.reply, state.version) }
         inProgress = Group(count: 1, version: state.version)

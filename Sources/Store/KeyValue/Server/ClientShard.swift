@@ -113,7 +113,8 @@ struct ClientShard: Behavior {
     /// Executes and submits the commands of the first clients of the turn. Returns the number of these clients.
     private func execute(_ context: borrowing Context<Message>) -> Int {
         var requests = SharedRequests(service.server, shard: context.myself)
-        var (count, bytes) = (0, 0)
+        var count = 0
+        var bytes = 0
         while count < readCount, bytes < Self.bytesPerTurn {
             bytes += ready[count].connection.execute(&requests, context)
             count += 1

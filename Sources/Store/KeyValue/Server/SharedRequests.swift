@@ -33,7 +33,8 @@ struct SharedRequests {
     private let server: RaftServer<KeyValueMachine>
     private let shard: ActorRef<ClientShard.Message>
     /// These are separate entries, because a leader without space still accepts deletions.
-    private var (adding, freeing) = (Writes(), Writes())
+    private var adding = Writes()
+    private var freeing = Writes()
     private var reads: [KeyValueRead] = []
     private var readShares: [Share] = []
 
@@ -79,7 +80,8 @@ struct SharedRequests {
 
     private func propose(_ writes: Writes) {
         guard let batch = writes.batch else { return }
-        let (shard, shares) = (shard, writes.shares)
+        let shard = shard
+        let shares = writes.shares
         server.propose(batch.bytes, CommandCompletion<KeyValueMachine> { shard.send(.finished(shares, $0)) })
     }
 }

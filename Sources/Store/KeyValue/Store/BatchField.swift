@@ -103,7 +103,8 @@ extension KeyValueWrite.Comparison: BatchField {
     }
 
     init(from reader: inout WriteBatchReader) throws(WriteBatchError) {
-        let (value, flags) = try (reader.takeBytes(), reader.takeNumber())
+        let value = try reader.takeBytes()
+        let flags = try reader.takeNumber()
         guard flags < 4 else { throw .invalidNumber }
         self.init(value: value, wantsEqual: flags & 1 != 0, isDigest: flags & 2 != 0)
     }

@@ -33,7 +33,8 @@ struct DeadlineIndex: Sendable {
         let (chunk, position) = place(of: item)
         chunks[chunk].insert(item, at: position)
         guard chunks[chunk].count == Self.itemsPerChunk else { return }
-        let (items, half) = (chunks[chunk], Self.itemsPerChunk / 2)
+        let items = chunks[chunk]
+        let half = Self.itemsPerChunk / 2
         chunks.replaceSubrange(chunk...chunk, with: [Array(items[..<half]), Array(items[half...])])
     }
 
@@ -64,7 +65,8 @@ struct DeadlineIndex: Sendable {
 
     /// A binary search. Returns `end` if no index satisfies the condition.
     private static func firstIndex(below end: Int, where isReached: (Int) -> Bool) -> Int {
-        var (low, high) = (0, end)
+        var low = 0
+        var high = end
         while low < high {
             let middle = (low + high) / 2
             if isReached(middle) { high = middle } else { low = middle + 1 }

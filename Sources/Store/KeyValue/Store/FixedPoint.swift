@@ -13,7 +13,8 @@ struct FixedPoint {
 
     /// Adds two numbers such as `-1.5` and `2e3`. Returns the sum without an exponent or trailing zeros.
     static func sum(_ left: Bytes, _ right: Bytes) throws(ReplyError) -> [UInt8] {
-        let (left, right) = (try parse(left), try parse(right))
+        let left = try parse(left)
+        let right = try parse(right)
         guard let left, let right else { throw .notFinite }
         let sum = left.hasSmallerMagnitude(than: right) ? right.adding(smaller: left) : left.adding(smaller: right)
         guard sum.digits.count <= maximumDigits else { throw .notFinite }

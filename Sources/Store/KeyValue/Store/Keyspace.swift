@@ -73,7 +73,8 @@ struct Keyspace: Sendable {
     mutating func change(at place: Place, _ body: (inout PairRecord) -> Void) {
         guard let slot = place.slot else { preconditionFailure("a change of a missing pair") }
         func change(_ record: inout PairRecord) -> (growth: Int, old: Int64?, new: Int64?) {
-            let (bytes, deadline) = (record.memoryBytes, record.deadline)
+            let bytes = record.memoryBytes
+            let deadline = record.deadline
             body(&record)
             return (record.memoryBytes - bytes, deadline, record.deadline)
         }

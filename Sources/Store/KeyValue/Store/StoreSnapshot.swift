@@ -143,7 +143,8 @@ struct StoreSnapshotReader {
     }
 
     private func sizeBytes(ofPair bytes: UnsafeRawBufferPointer, at position: Int) -> Int {
-        let (key, value) = (bytes.number(UInt32.self, at: position), bytes.number(UInt32.self, at: position + 4))
+        let key = bytes.number(UInt32.self, at: position)
+        let value = bytes.number(UInt32.self, at: position + 4)
         return headerSizeBytes + Int(key) + Int(value)
     }
 }

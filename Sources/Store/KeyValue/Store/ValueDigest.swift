@@ -75,7 +75,8 @@ struct ValueDigest {
 
     /// Accumulates a long input in stripes of 64 bytes. The last stripe may overlap the one before.
     private var lanes: [UInt64] {
-        let (small, large) = (Self.primes32, Self.primes64)
+        let small = Self.primes32
+        let large = Self.primes64
         var lanes: [UInt64] = [small[2], large[0], large[1], large[2], large[3], small[1], large[4], small[0]]
         func addStripe(at offset: Int, secretAt secretOffset: Int) {
             for lane in 0..<8 {

@@ -84,7 +84,8 @@ package struct WriteBatchReader: Sendable {
 
     /// The hashes of the keys of the plain SETs that come next, for `Keyspace.prefetch`. Does not advance.
     func hashesOfNextSets() throws(WriteBatchError) -> [UInt64] {
-        var (reader, hashes) = (self, [UInt64]())
+        var reader = self
+        var hashes = [UInt64]()
         hashes.reserveCapacity(Keyspace.prefetchedKeys / 4)
         while hashes.count < Keyspace.prefetchedKeys, let code = reader.takeCode(), WriteBatch.Code.rule(code) != nil {
             hashes.append(try reader.takeBytes().withUnsafeBytes(Keyspace.hash))

@@ -48,7 +48,9 @@ extension WriteHistory {
 
     init?(numbers: [UInt64]) {
         guard numbers.count >= 3, numbers.count % 2 == 1, numbers[0] < 1 << 62 else { return nil }
-        (revision, lastCreation, lastFlushedCreation) = (numbers[0], numbers[1], numbers[2])
+        revision = numbers[0]
+        lastCreation = numbers[1]
+        lastFlushedCreation = numbers[2]
         for index in stride(from: 3, to: numbers.count, by: 2) {
             guard numbers[index] < Self.bucketCount else { return nil }
             deletedWrites[numbers[index]] = numbers[index + 1]

@@ -59,7 +59,8 @@ import Testing
                     children.note(try Self.spawnCulprit(place, hang, context))
                 }
             }
-            let (first, culprit) = (children.entries[0], children.entries[1])
+            let first = children.entries[0]
+            let culprit = children.entries[1]
             await Self.provoke(place, culprit, hang)
             if place != .stopping { culprit.send(.note("kept")) }
             // A start has no time limit. It is abandoned only when the actor has to end.
@@ -128,12 +129,16 @@ import Testing
     @Test("an abandoned handler cannot change channels, topics, groups or other actors")
     func lateCalls() async throws {
         let system = ActorSystem("late", workers: 2)
-        let (hang, done, published) = (Hang(), Journal<Int>(), Journal<Int>())
-        let (channel, topic) = (Channel<Int>(capacity: 1), Topic<Int>())
+        let hang = Hang()
+        let done = Journal<Int>()
+        let published = Journal<Int>()
+        let channel = Channel<Int>(capacity: 1)
+        let topic = Topic<Int>()
         topic.observe { published.note($0) }
         let other = try system.spawn("other") { Puppet() }
         try system.registry.register("other", other)
-        let (group, agent) = (Group<Puppet.Message>(), Agent(0, in: system))
+        let group = Group<Puppet.Message>()
+        let agent = Agent(0, in: system)
         group.join(other)
         topic.subscribe(other) { _ in nil }
         let actor = try system.spawn("culprit") { Puppet() }
@@ -169,7 +174,8 @@ import Testing
         // A worker that always has work of its own does not steal.
         @Sendable func stayBusy(_ context: borrowing Context<Puppet.Message>) { context.myself.act(stayBusy) }
         let hangs = [Hang(), Hang()]
-        let (actor, other) = (try system.spawn { Puppet() }, try system.spawn { Puppet() })
+        let actor = try system.spawn { Puppet() }
+        let other = try system.spawn { Puppet() }
         let failed = Journal<Int>()
         for hang in hangs { hang.getReady() }
         // The handler drops the token of this ask, which wakes the asker.
@@ -198,7 +204,8 @@ import Testing
     @Test("only a timer's own actor can cancel it")
     func foreignTimer() async throws {
         let system = ActorSystem("timers")
-        let (owner, other) = (try system.spawn { Puppet() }, try system.spawn { Puppet() })
+        let owner = try system.spawn { Puppet() }
+        let other = try system.spawn { Puppet() }
         owner.act { context in
             let timer = context.after(.seconds(600), send: .note(""))
             other.act { $0.cancel(timer) }
@@ -212,7 +219,8 @@ import Testing
     @Test("a kill that is queued behind a restart ends a start that hangs")
     func killBehindRestart() async throws {
         let system = ActorSystem("queued", workers: 1, failureOutput: .none)
-        let (hang, overdue) = (Hang(), overdueHandlers(of: system))
+        let hang = Hang()
+        let overdue = overdueHandlers(of: system)
         // The warning is published after the parent has ordered the restart, before the only worker can run it.
         let children = Journal<ActorRef<Puppet.Message>>()
         system.onEvent { if case .restartsNearlyUsedUp = $0 { children.entries[0].kill() } }
@@ -264,7 +272,8 @@ import Testing
     @Test("a mailbox stays usable, however many handlers are abandoned")
     func stableMailbox() async throws {
         let world = SteppedWorld(restartIntensity: RestartIntensity(1000, per: .seconds(1)))
-        let (gate, ended) = (AsyncGate(), Journal<Int>())
+        let gate = AsyncGate()
+        let ended = Journal<Int>()
         let actor = try world.system.spawn(options: .permanent) { AsyncPuppet() }
         let header = actor.cell.header
         for _ in 0..<100 {
@@ -289,7 +298,8 @@ import Testing
     @Test("the asks of an abandoned handler do not wake the next incarnation")
     func lateAsk() async throws {
         let world = SteppedWorld()
-        let (gate, done) = (AsyncGate(), Journal<Int>())
+        let gate = AsyncGate()
+        let done = Journal<Int>()
         let other = try world.system.spawn { Puppet() }
         let actor = try world.system.spawn(options: .permanent) { AsyncPuppet() }
         actor.act { context in
@@ -441,7 +451,8 @@ import Testing
     @Test("an abandoned error handler does not consume the restarted agent's actions")
     func agentErrorHandler() async throws {
         let system = ActorSystem("agent", workers: 2)
-        let (inHandler, inAction) = (Hang(), Hang())
+        let inHandler = Hang()
+        let inAction = Hang()
         for hang in [inHandler, inAction] { hang.getReady() }
         let mode = AgentErrorMode<Int>.continue { _, _ in inHandler.hangIfReady() }
         let agent = try Agent(0, in: system, name: "agent", options: .permanent, onError: mode)

@@ -18,7 +18,8 @@ import Testing
             isSignificant: Bool = false,
             ignores: @escaping @Sendable (_ start: Int) -> Bool
         ) throws {
-            let (journal, refs) = (journal, refs)
+            let journal = journal
+            let refs = refs
             supervisor = try world.system.spawn("supervisor") {
                 Supervisor(strategy: strategy, autoShutdown: autoShutdown) { context in
                     for name in ["a", "b", "c"] {

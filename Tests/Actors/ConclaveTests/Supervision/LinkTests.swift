@@ -24,9 +24,11 @@ import Testing
                     )
                 }
             }
-            let (first, second) = (try actor("a"), try actor("b"))
+            let first = try actor("a")
+            let second = try actor("b")
             if links { first.act { $0.link(second) } }
-            (a, b) = (first, second)
+            a = first
+            b = second
             world.settle()
         }
     }
@@ -101,7 +103,8 @@ import Testing
     @Test("two actors have at most one link, whichever calls link and however often", .proves("link-3"))
     func onePerPair() async throws {
         let pair = try Pair(traps: true)
-        let (a, b) = (pair.a, pair.b)
+        let a = pair.a
+        let b = pair.b
         // Both link at the same moment, and again later.
         a.act { $0.link(b) }
         b.act { $0.link(a) }
@@ -116,7 +119,8 @@ import Testing
     @Test("two actors that link to each other at the same moment have one link", .proves("link-3"))
     func bothAtOnce() async throws {
         let pair = try Pair(traps: true, links: false)
-        let (a, b) = (pair.a, pair.b)
+        let a = pair.a
+        let b = pair.b
         a.act { context in
             context.link(b)
             // b links before it has received our link.
@@ -132,7 +136,9 @@ import Testing
     @Test("an exit is not received after unlink, even if it is on its way", arguments: [false, true])
     func unlink(_ traps: Bool) async throws {
         let pair = try Pair(traps: traps)
-        let (a, b, world) = (pair.a, pair.b, pair.world)
+        let a = pair.a
+        let b = pair.b
+        let world = pair.world
         a.act { context in
             b.act { _ in throw Planned() }
             world.settle()  // b has ended, and its exit is in the mailbox
@@ -161,7 +167,9 @@ import Testing
     @Test("an actor that links and fails in one handler ends a busy linked actor", .proves("link-3"))
     func failsAtOnce() async throws {
         let pair = try Pair(links: false)
-        let (a, b, world) = (pair.a, pair.b, pair.world)
+        let a = pair.a
+        let b = pair.b
+        let world = pair.world
         b.act { _ in
             a.act { context in
                 context.link(b)
@@ -274,7 +282,8 @@ import Testing
     @Test("an actor traps exits only until its incarnation ends")
     func trapEnds() async throws {
         let pair = try Pair(.permanent)
-        let (a, b) = (pair.a, pair.b)
+        let a = pair.a
+        let b = pair.b
         a.act { context in
             context.trapExits { _ in .note("trapped") }
             throw Planned()

@@ -83,7 +83,9 @@ extension TreeNode {
         ]
         let intensity = RestartIntensity(9, per: .seconds(5))
         let top = TreeNode(name: "t", restart: .temporary, kind: .supervisor(.oneForAll, intensity, .never, children))
-        let (world, forest, model) = (SteppedWorld(), Forest(), SupervisionModel(top))
+        let world = SteppedWorld()
+        let forest = Forest()
+        let model = SupervisionModel(top)
         try world.system.spawn { forest.puppet(top) }
         forest.ignoreNextStart(of: "a")
         model.ignores["a"] = 1

@@ -86,7 +86,8 @@ distributed actor Greeter {
     @Test("the examples of names, singletons, groups, agents and distributed actors run")
     func examples() throws {
         let pair = try ServerPair()
-        let (cluster, system) = (pair.home, pair.home.system)
+        let cluster = pair.home
+        let system = pair.home.system
         try pair.simulation.run {
             let cart = try system.spawn { Cart() }
             try await cluster.register(cart, as: "carts/42")
@@ -125,7 +126,9 @@ distributed actor Greeter {
     @Test("a supervised actor that registers itself is silent until it has its name again")
     func registersItself() throws {
         let world = try CounterCluster()
-        let (home, other, simulation) = (try world.cluster(NodeID(1)), try world.cluster(NodeID(2)), world.simulation)
+        let home = try world.cluster(NodeID(1))
+        let other = try world.cluster(NodeID(2))
+        let simulation = world.simulation
         let (till, first) = try simulation.run {
             let till = try home.system.spawn(options: .permanent) { Till(cluster: home) }
             return (till, try await till.ask { $0 })

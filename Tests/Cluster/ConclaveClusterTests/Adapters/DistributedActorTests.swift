@@ -73,7 +73,8 @@ private struct TargetRecorder: Behavior {
 
         init() throws {
             pair = try ServerPair()
-            (home, away) = (ClusterActorSystem(pair.home), ClusterActorSystem(pair.away))
+            home = ClusterActorSystem(pair.home)
+            away = ClusterActorSystem(pair.away)
         }
 
         /// Runs `body` with a reference to an actor on the other server.
@@ -112,7 +113,8 @@ private struct TargetRecorder: Behavior {
     func references() throws {
         let world = try World()
         try world.run { concierge in
-            let (local, probe) = (try Concierge(actorSystem: world.away), try Probe<Int>(in: world.pair.away.system))
+            let local = try Concierge(actorSystem: world.away)
+            let probe = try Probe<Int>(in: world.pair.away.system)
             let returned = try await concierge.visit([local, concierge])
             #expect(returned === local)
             #expect(try await local.list() == ["visitor"])
@@ -125,7 +127,9 @@ private struct TargetRecorder: Behavior {
     @Test("a released actor frees its name, its host and its address")
     func lifetime() throws {
         let world = try World()
-        let (home, away, cluster) = (world.home, world.away, world.pair.home)
+        let home = world.home
+        let away = world.away
+        let cluster = world.pair.home
         let exports = cluster.remote.exportCount
         try world.pair.simulation.run {
             #expect(throws: Concierge.Closed.self) { try Concierge(isOpen: false, actorSystem: home) }
@@ -189,7 +193,8 @@ private struct TargetRecorder: Behavior {
     func registersAgain(isDuringSplit: Bool) throws {
         let world = try World()
         try world.run { far in
-            let (near, clock) = (try Concierge.resolve(id: far.id, using: world.home), world.pair.home.system.clock)
+            let near = try Concierge.resolve(id: far.id, using: world.home)
+            let clock = world.pair.home.system.clock
             world.pair.servers.partition([NodeID(1)])
             if !isDuringSplit { try await clock.sleep(for: .seconds(3)) }
             async let token = world.home.register(near, as: "concierge", timeout: .seconds(60))
@@ -209,7 +214,8 @@ private struct TargetRecorder: Behavior {
         let world = try World()
         try world.pair.simulation.run {
             await world.pair.home.system.shutdown()
-            let (one, other) = (try Concierge(actorSystem: world.home), try Concierge(actorSystem: world.home))
+            let one = try Concierge(actorSystem: world.home)
+            let other = try Concierge(actorSystem: world.home)
             #expect(one != other)
             let guests = try await one.list()
             #expect(guests == [])

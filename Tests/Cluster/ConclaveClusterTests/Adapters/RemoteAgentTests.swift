@@ -102,7 +102,8 @@ private struct Twins: RemoteAgentState {
 
     @Test("a function that throws changes nothing, and one that cannot copies nothing")
     func throwing() throws {
-        let (pair, lines) = (try ServerPair(), Topic<String>())
+        let pair = try ServerPair()
+        let lines = Topic<String>()
         let logged = lines.events()
         pair.home.system.onLog(from: .warning) { lines.publish($0.text) }
         try run(pair) { near, far in

@@ -27,7 +27,8 @@ import Testing
         #expect(throws: Varint.Failure.invalid) { try varint([0x80, 0], allowsPadding: false) }
         #expect(throws: Varint.Failure.invalid) { try varint(nine + [2]) }
         #expect(throws: Varint.Failure.invalid) { try varint(nine + [0x80, 0]) }
-        var (short, long) = (FieldReader((nine + [0])[1...]), FieldReader((nine + [0])[...]))
+        var short = FieldReader((nine + [0])[1...])
+        var long = FieldReader((nine + [0])[...])
         #expect(try short.short() == 0)
         #expect(throws: UnreadableClusterData.self) { try long.short() }
     }

@@ -31,7 +31,8 @@ enum Coding {
 
     /// A string, bytes, list or record with this content.
     static func wrap(_ tag: UInt8, _ content: [UInt8]) -> [UInt8] {
-        var (bytes, rest) = ([tag], content.count)
+        var bytes = [tag]
+        var rest = content.count
         while rest >= 128 {
             bytes.append(UInt8(rest % 128 + 128))
             rest /= 128
@@ -80,7 +81,10 @@ enum Coding {
         var x: Int
         var note: String?
 
-        init(x: Int, note: String?) { (self.x, self.note) = (x, note) }
+        init(x: Int, note: String?) {
+            self.x = x
+            self.note = note
+        }
 
         func write(to writer: inout CompactWriter) throws {
             try writer.write(x)

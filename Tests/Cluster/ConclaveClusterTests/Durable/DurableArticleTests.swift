@@ -64,7 +64,8 @@ private struct Report: DurableBehavior {
 
     private func restore(_ path: String, into directory: String) throws -> ActorClusterOptions {
         var options = ActorClusterOptions(directory: directory, isNewCluster: false)
-        (options.id, options.peers) = (NodeID(2), [NodeID(2): "127.0.0.1:0"])
+        options.id = NodeID(2)
+        options.peers = [NodeID(2): "127.0.0.1:0"]
         options.name = "bank-2"
         try options.storage.restore(backup: path, cluster: options.name, id: options.id)
         return options
@@ -97,7 +98,8 @@ private struct Report: DurableBehavior {
 
     @Test("the article's daily timer fires once at midnight")
     func midnight() throws {
-        let (simulation, ledger) = (Simulation(seed: 7), CounterLedger())
+        let simulation = Simulation(seed: 7)
+        let ledger = CounterLedger()
         let servers = try SimulatedActorCluster(simulation, servers: 1) { cluster in
             cluster.system.onLog { line in ledger.content.withLock { $0.lines.append(line.text) } }
             try cluster.host(Report.self).send(.begin, to: "sales")
@@ -116,7 +118,8 @@ private struct Report: DurableBehavior {
         let root = FileManager.default.temporaryDirectory.appendingPathComponent("durable-\(UUID())").path
         try FileManager.default.createDirectory(atPath: root, withIntermediateDirectories: true)
         defer { try? FileManager.default.removeItem(atPath: root) }
-        let (path, patience) = (root + "/backup", Duration.seconds(120))
+        let path = root + "/backup"
+        let patience = Duration.seconds(120)
         for isRestored in [false, true] {
             var options =
                 try isRestored

@@ -47,7 +47,8 @@ private struct Lobby: DurableBehavior {
 
 /// Calls take effect once and in order, whatever times out.
 @Suite struct DurableCallTests {
-    private static let (first, second) = (NodeID(1), NodeID(2))
+    private static let first = NodeID(1)
+    private static let second = NodeID(2)
 
     @Test(
         "a write that has timed out does not run after a cut",
@@ -94,7 +95,8 @@ private struct Lobby: DurableBehavior {
     func forgottenID(isRetry: Bool) throws {
         let world = try DurableWorld { $0.requestIDRetention = .seconds(10) }
         let key = try world.key(on: Self.second)
-        let (cutOff, other) = try (world.journals(Self.first), world.journals(Self.second))
+        let cutOff = try world.journals(Self.first)
+        let other = try world.journals(Self.second)
         @Sendable func pay(_ journals: DurableWorld.Journals) async throws -> [Int] {
             try await journals.ask(key, requestID: "pay", timeout: .seconds(3600)) {
                 .init(steps: [.append(1)], reply: $0)
@@ -230,7 +232,8 @@ private struct Lobby: DurableBehavior {
 
     @Test("a packet carries how long its asks have waited and will wait")
     func packetTimes() throws {
-        let (second, sender) = (UInt64(1_000_000_000), ServerProcess(server: Self.first, process: 1))
+        let second = UInt64(1_000_000_000)
+        let sender = ServerProcess(server: Self.first, process: 1)
         let digest = MessageDigest(caseName: 7, arguments: 9)
         let call = try Call(
             for: ActorKey(kind: "k", key: "a"),

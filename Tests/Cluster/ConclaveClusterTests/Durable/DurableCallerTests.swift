@@ -9,7 +9,8 @@ import Testing
         let servers = try SimulatedActorCluster(simulation, servers: 3) { try $0.reference(to: Journal.self) }
         try simulation.advance(by: .seconds(2))
         let clusters = servers.servers.compactMap(servers.cluster)
-        let (caller, journals) = (clusters[0], try #require(servers.program(on: clusters[0].id)))
+        let caller = clusters[0]
+        let journals = try #require(servers.program(on: clusters[0].id))
         let keys = (0..<12).map { "k\($0)" }
         @Sendable func append(_ number: Int) {
             for key in keys { journals.send(.init(steps: [.append(number)]), to: key) }

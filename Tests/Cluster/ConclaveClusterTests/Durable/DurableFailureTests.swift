@@ -87,7 +87,8 @@ import Testing
         let world = try DurableWorld()
         let leader = try #require(world.cluster(Self.first).status.leader)
         let victim = ofLeader ? leader : world.others(than: leader)[0]
-        let (key, witness) = (try world.key(on: victim), try world.cluster(world.others(than: victim)[0]))
+        let key = try world.key(on: victim)
+        let witness = try world.cluster(world.others(than: victim)[0])
         try world.ask(key, .append(1))
         let before = witness.parts.replicaView.content
         let start = world.simulation.time
@@ -113,7 +114,8 @@ import Testing
         let world = try DurableWorld()
         let leader = try #require(world.cluster(Self.first).status.leader)
         let victim = ofLeader ? leader : world.others(than: leader)[0]
-        let (key, witness) = (try world.key(on: victim), world.others(than: victim)[0])
+        let key = try world.key(on: victim)
+        let witness = world.others(than: victim)[0]
         let disk = try world.cluster(victim).parts.server.disk
         func fill(until space: DiskGauge.Space) throws {
             let filler = try world.key(on: witness)
@@ -181,7 +183,8 @@ import Testing
     @Test("one server grows to three and stops one under load: nothing is lost or reordered", .proves("durable-12"))
     func plannedMoves() throws {
         let world = try DurableWorld(servers: 1)
-        let (keys, founder) = ((0..<8).map { "k\($0)" }, try world.cluster(Self.first))
+        let keys = (0..<8).map { "k\($0)" }
+        let founder = try world.cluster(Self.first)
         let joiners = try (0..<2).map { _ in try world.servers.startJoiningServer() }
         // So there are always turns in flight.
         for server in world.running { world.servers.machine(of: server).slowDisk(by: .milliseconds(10)) }
@@ -217,7 +220,8 @@ import Testing
     )
     func crashDuringMove(variant: Int) throws {
         let world = try DurableWorld(seed: UInt64(variant))
-        let (key, victim) = (try world.key(on: Self.first), NodeID(UInt64(variant % 3 + 1)))
+        let key = try world.key(on: Self.first)
+        let victim = NodeID(UInt64(variant % 3 + 1))
         for server in world.running { world.servers.machine(of: server).slowDisk(by: .milliseconds(10)) }
         let cluster = try world.cluster(Self.first)
         try world.ask(key, .append(-1))
@@ -297,8 +301,10 @@ import Testing
     )
     func poison() throws {
         final class Crash: Sendable { let server = Mutex<NodeID?>(nil) }
-        let (world, crash) = (try DurableWorld(), Crash())
-        let (key, bystander) = (try world.key(on: Self.first), try world.key(on: Self.first, prefix: "other"))
+        let world = try DurableWorld()
+        let crash = Crash()
+        let key = try world.key(on: Self.first)
+        let bystander = try world.key(on: Self.first, prefix: "other")
         // A handler cannot trap here. So it cuts its server off, and the test kills that.
         Journal.hooks.withLock {
             $0["poison"] = {

@@ -8,7 +8,8 @@ import Testing
 
 /// Sends and timers arrive in order, and only a message that is at fault is set aside.
 @Suite struct DurableInboxTests {
-    private static let (first, second) = (NodeID(1), NodeID(2))
+    private static let first = NodeID(1)
+    private static let second = NodeID(2)
 
     private func timer(_ name: String, _ time: Int, repeats: Bool = false, _ steps: Journal.Step...) -> Journal.Step {
         .start(name, milliseconds: time, repeats: repeats, steps)
@@ -28,7 +29,8 @@ import Testing
             let world = try DurableWorld()
             let leader = try #require(world.cluster(Self.first).status.leader)
             let victim = world.others(than: leader)[0]
-            let (order, till) = try (world.key(on: victim), world.key(on: leader))
+            let order = try world.key(on: victim)
+            let till = try world.key(on: leader)
             try world.ask(order, timer("early", 300, .append(1)), timer("deadline", 2000, .append(3)))
             world.servers.kill(victim)
             try world.simulation.advance(by: .milliseconds(600))
@@ -54,7 +56,8 @@ import Testing
         let world = try DurableWorld {
             $0.durable.batchDelay = { _, key in key.hasPrefix("sink") && hangs.withLock { $0 } ? .seconds(500) : nil }
         }
-        let (sink, source) = try (world.key(on: Self.first, prefix: "sink"), world.key(on: Self.second))
+        let sink = try world.key(on: Self.first, prefix: "sink")
+        let source = try world.key(on: Self.second)
         try world.ask(source, .send([.append(1)], to: sink), .send([.append(2)], to: sink), through: Self.second)
         // The long cuts let a substitute try too.
         for seconds in [2, 8, 2, 8, 2] {

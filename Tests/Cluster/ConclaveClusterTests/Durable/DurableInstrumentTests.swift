@@ -85,7 +85,9 @@ private let failsOnce: JobWorld.Work = { job, attempt, _ in
     func taskLocal() async throws {
         let recorder = Recorder()
         var options = ActorClusterOptions(directory: "", isNewCluster: true)
-        (options.storage, options.lease, options.durableInstrument) = (.memory(), .seconds(20), recorder)
+        options.storage = .memory()
+        options.lease = .seconds(20)
+        options.durableInstrument = recorder
         let system = ActorSystem("traced", workers: 2, instrument: recorder)
         let sums = try await ActorCluster(options, in: system).host(DurableSum.self)
         for trace in ["first", nil, "second"] {

@@ -87,7 +87,8 @@ import Testing
     @Test("a cycle that keeps growing fails when its extra room is used up")
     func growingCycle() throws {
         var log = try Log()
-        let (toA, toB) = try (CommitStep.send(Self.actor("a"), [1]), CommitStep.send(Self.actor("b"), [1]))
+        let toA = try CommitStep.send(Self.actor("a"), [1])
+        let toB = try CommitStep.send(Self.actor("b"), [1])
         try log.commit("c", at: 1, toA, toA, toB, toB)
         func turn(_ key: String, _ send: CommitStep) throws -> CommitResult? {
             try log.commit(key, at: 2, .consume(log.inbox(key).mail.first?.id ?? 0), send, send, .mayWait)
@@ -98,7 +99,8 @@ import Testing
     /// Uses each new step and record.
     private static func sample() throws -> Log {
         var log = try Log()
-        let (toA, toB) = try (CommitStep.send(actor("a"), [1]), CommitStep.send(actor("b"), [2]))
+        let toA = try CommitStep.send(actor("a"), [1])
+        let toB = try CommitStep.send(actor("b"), [2])
         let digest = MessageDigest(caseName: 8, arguments: 9)
         try log.commit("c", at: 1, toA, toA, toB, toB, .remember(ClusterName("x"), answer: [], digest: digest))
         let first = try #require(log.inbox("a").mail.first?.id)
@@ -142,7 +144,8 @@ import Testing
             000000000101000000000000000101000000000000000700000000000000010000000000000000ca9a3b0000000000000000
             000000000300
             """
-        let (log, stored) = (try Self.sample(), bytes("03 9e1f0000 01 8504 02 016b 0101") + shards + bytes(rest))
+        let log = try Self.sample()
+        let stored = bytes("03 9e1f0000 01 8504 02 016b 0101") + shards + bytes(rest)
         #expect(log.commands == commands.split(separator: ",").map { bytes(String($0)) })
         #expect(log.snapshot == stored)
         let opened = try Self.restored(stored)

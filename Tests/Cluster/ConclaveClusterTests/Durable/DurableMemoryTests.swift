@@ -111,7 +111,8 @@ private struct Forgetful: DurableBehavior {
     @Test("a stop tells a caller that waits for the keys")
     func keysDuringStop() throws {
         let world = try DurableWorld()
-        let (server, journals) = (world.running[0], try world.journals())
+        let server = world.running[0]
+        let journals = try world.journals()
         world.servers.partition([server])
         let reason = clusterFailure {
             try world.simulation.run {
@@ -127,7 +128,8 @@ private struct Forgetful: DurableBehavior {
     @Test("while commits hang, the reference fills up, and later delivers what it has taken")
     func fullRouter() throws {
         let world = try DurableWorld()
-        let (server, journals) = (world.running[0], try world.journals())
+        let server = world.running[0]
+        let journals = try world.journals()
         let key = try world.key(on: server)
         for other in world.running { world.servers.machine(of: other).hangDisk(for: .milliseconds(500)) }
         // 42 of these fill the router.

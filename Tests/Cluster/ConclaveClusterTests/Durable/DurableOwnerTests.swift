@@ -27,7 +27,9 @@ extension DurableSum {
                 peers: ports.mapValues { "127.0.0.1:\($0.number)" },
                 directory: ""
             )
-            (options.storage, options.port, options.lease) = (.memory(), port, .seconds(20))
+            options.storage = .memory()
+            options.port = port
+            options.lease = .seconds(20)
             servers.append(try await ActorCluster(options, in: ActorSystem("server", workers: 2)))
         }
         for server in servers { _ = try server.host(Self.self) }
@@ -53,7 +55,8 @@ private struct Deck: DurableBehavior {
     @Test("turns with a large state stop running while their commit waits")
     func heldBytes() throws {
         final class Count: Sendable { let turns = Atomic(0) }
-        let (world, count) = (try DurableWorld(servers: 1), Count())
+        let world = try DurableWorld(servers: 1)
+        let count = Count()
         Journal.hooks.withLock { $0["count"] = { count.turns.add(1, ordering: .relaxed) } }
         defer { Journal.hooks.withLock { $0["count"] = nil } }
         try world.ask("a", .pad(bytes: 250_000))
@@ -68,7 +71,8 @@ private struct Deck: DurableBehavior {
     @Test("many messages to one name share their lookups")
     func sharedLookups() throws {
         let world = try DurableWorld()
-        let (cluster, start) = (try world.cluster(NodeID(1)), world.simulation.time)
+        let cluster = try world.cluster(NodeID(1))
+        let start = world.simulation.time
         let releasedAt = cluster.parts.now
         try world.simulation.advance(by: .milliseconds(1))
         world.servers.partition([NodeID(1)])
@@ -85,11 +89,13 @@ private struct Deck: DurableBehavior {
         .proves("durable-16", "durable-17")
     )
     func needsIsolation() throws {
-        let (actor, failed) = (try ActorKey(kind: "k", key: "a"), NodeID(3))
+        let actor = try ActorKey(kind: "k", key: "a")
+        let failed = NodeID(3)
         func isIsolated(epoch: UInt64 = 9, attempts: UInt64 = 0, failedServer: NodeID? = nil, _ members: MemberStatus)
             -> Bool
         {
-            var (table, item) = (DurableTable(), InboxItem(id: 1, message: []))
+            var table = DurableTable()
+            var item = InboxItem(id: 1, message: [])
             table.map.kinds[actor.kind, default: ShardMap.Kind()].shards[actor.shard.index] =
                 ShardMap.Shard(owner: 1, epoch: 9, suspectThrough: 5, failedServer: failedServer)
             item.attempts = attempts
@@ -112,7 +118,8 @@ private struct Deck: DurableBehavior {
             func receive(_ message: consuming Void, _ context: borrowing Context<Void>) { context.myself.send(()) }
         }
         var options = ActorClusterOptions(directory: "", isNewCluster: true)
-        (options.storage, options.lease) = (.memory(), .seconds(20))
+        options.storage = .memory()
+        options.lease = .seconds(20)
         let system = ActorSystem("busy", workers: 1)
         let actors = try await ActorCluster(options, in: system).host(DurableSum.self)
         try system.spawn { Flood() }.send(())
@@ -127,7 +134,8 @@ private struct Deck: DurableBehavior {
         func trap() async {
             await #expect(processExitsWith: .success) {
                 var options = ActorClusterOptions(directory: "", isNewCluster: true)
-                (options.storage, options.lease) = (.memory(), .seconds(20))
+                options.storage = .memory()
+                options.lease = .seconds(20)
                 let system = ActorSystem("traps", workers: 2, trapIsolation: .upTo(2))
                 try await DurableSum.survivesOverflow(of: "a", in: ActorCluster(options, in: system))
             }
@@ -139,7 +147,8 @@ private struct Deck: DurableBehavior {
         )
         func substitute() async {
             await #expect(processExitsWith: .success) {
-                let (servers, long) = (try await DurableSum.startThreeServers(), Duration.seconds(120))
+                let servers = try await DurableSum.startThreeServers()
+                let long = Duration.seconds(120)
                 let directory = servers[0].durableActors
                 // Each query takes a round of Raft.
                 while try await directory.kinds(timeout: long).first?.shards.count != 3 {}

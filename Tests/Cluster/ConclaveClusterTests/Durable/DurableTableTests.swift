@@ -13,7 +13,8 @@ import Testing
     private static let join = ClusterCommand.join(NodeID(1), process: 7, leaseNanoseconds: 1_000_000_000).encoded
     private static let time = PacketTime(now: 5, agreed: 5)
     /// The kind "k" has the actors "d" and "f", in the shards 102 and 93.
-    private static let (d, f): ([UInt8], [UInt8]) = ([1, 0x6B, 1, 0x64], [1, 0x6B, 1, 0x66])
+    private static let d: [UInt8] = [1, 0x6B, 1, 0x64]
+    private static let f: [UInt8] = [1, 0x6B, 1, 0x66]
 
     /// Never change these bytes: logs hold them.
     private static let storedCommands: [[UInt8]] = [
@@ -162,7 +163,8 @@ import Testing
             return bytes
         }
         let start = try machine(after: Array(Self.storedCommands.prefix(2)))
-        let (stored, sender) = (try snapshot(start), ServerProcess(server: NodeID(1), process: 1))
+        let stored = try snapshot(start)
+        let sender = ServerProcess(server: NodeID(1), process: 1)
         let call = try call([1, 2], from: sender)
         let outcomes: [(number: UInt64, outcome: CallOutcome)] = [
             (1, .done([.value([1]), .none])), (2, .failed(.stopped)),
@@ -190,7 +192,8 @@ import Testing
         var table = try machine(after: [Self.storedCommands[0]]).durable
         let retention = table.settings.requests.retention
         func remember(_ id: Int) throws -> CommitStep { .remember(try ClusterName("\(id)"), answer: [1]) }
-        let (kept, deleted) = (try ActorKey(kind: "k", key: "kept"), try ActorKey(kind: "k", key: "deleted"))
+        let kept = try ActorKey(kind: "k", key: "kept")
+        let deleted = try ActorKey(kind: "k", key: "deleted")
         try commit([("kept", .save(StoredState(version: 0, bytes: []))), ("deleted", remember(0))], to: &table)
         try commit((0..<100).map { ("kept", try remember($0)) }, to: &table, at: 1)
         try commit([("kept", remember(100))], to: &table, at: retention - 1)
@@ -232,8 +235,10 @@ import Testing
         var random = TestRandom.seeded()
         func bytes() -> [UInt8] { (0...random.below(20)).map { _ in random.below(12) == 0 ? 255 : 0 } }
         for _ in 0..<2000 {
-            let (a, b) = (bytes(), bytes())
-            let (first, second) = (try #require(ClusterName(bytes: a)), try #require(ClusterName(bytes: b)))
+            let a = bytes()
+            let b = bytes()
+            let first = try #require(ClusterName(bytes: a))
+            let second = try #require(ClusterName(bytes: b))
             let found = [first.bytes == a, first == second, first < second]
             try #require(found == [true, a == b, a.lexicographicallyPrecedes(b)])
         }
@@ -261,7 +266,8 @@ import Testing
     @Test("a snapshot has small chunks, and sizes grow in proportion to the actors")
     func growth() throws {
         let sizes = try [2000, 20_000].map { count in
-            var (table, chunks) = (try machine(after: [Self.storedCommands[0]]).durable, [Int]())
+            var table = try machine(after: [Self.storedCommands[0]]).durable
+            var chunks = [Int]()
             let save = CommitStep.save(StoredState(version: 0, bytes: [1, 2, 3]))
             try commit((0..<count).map { ("\(100_000 + $0)", save) }, to: &table)
             table.lanes = [:]

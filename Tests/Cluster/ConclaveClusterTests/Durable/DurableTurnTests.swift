@@ -208,7 +208,8 @@ private struct Smuggler: DurableBehavior {
         #expect(clusterFailure { try world.ask("a", .send([], to: String(repeating: "x", count: 256))) } == .invalid)
         #expect(clusterFailure { try world.ask("a", .start("t", milliseconds: 0, repeats: true, [])) } == .invalid)
 
-        let (journals, flood) = (try world.journals(), Array(repeating: Journal.Step.send([], to: "b"), count: 10_001))
+        let journals = try world.journals()
+        let flood = Array(repeating: Journal.Step.send([], to: "b"), count: 10_001)
         let reason = clusterFailure {
             try world.simulation.run {
                 for number in 1...3 { journals.send(.init(steps: [.append(number)]), to: "a") }
@@ -253,7 +254,8 @@ private struct Smuggler: DurableBehavior {
     @Test("a turn reaches names, groups and singletons only after its commit", .proves("durable-2"))
     func notices() throws {
         let world = try DurableWorld(servers: 1)
-        let (cluster, ledger) = (try world.cluster(NodeID(1)), world.ledger)
+        let cluster = try world.cluster(NodeID(1))
+        let ledger = world.ledger
         let counter = try cluster.system.spawn { LedgerCounter(token: 0, on: NodeID(1), ledger) }
         try cluster.group("n", of: LedgerCounter.Message.self).join(counter)
         _ = try cluster.singleton("n") { LedgerCounter(token: $0, on: NodeID(1), ledger) }

@@ -16,7 +16,8 @@ private let hangsOnce: JobWorld.Work = { job, attempt, cluster in
 @Suite struct JobTests {
     @Test("each job runs once with its own key, has one outcome, and leaves nothing")
     func plain() throws {
-        let (world, names) = (try JobWorld(), (0..<30).map { "job \($0)" })
+        let world = try JobWorld()
+        let names = (0..<30).map { "job \($0)" }
         let keys = try world.start(names)
         #expect(try world.outcomes() == Dictionary(uniqueKeysWithValues: names.map { ($0, [.done($0)]) }))
         #expect(world.attempts.map(\.key).sorted() == keys.sorted() && Set(keys).count == 30)
@@ -46,7 +47,8 @@ private let hangsOnce: JobWorld.Work = { job, attempt, cluster in
         let attempts = world.attempts
         #expect(attempts.map(\.number) == Array(1...10) && attempts.allSatisfy { $0.key == keys[0] })
         for (index, (first, next)) in zip(attempts, attempts.dropFirst()).enumerated() {
-            let (pause, longest) = (next.beganAt - first.beganAt, Duration.seconds(min(1 << index, 100)))
+            let pause = next.beganAt - first.beganAt
+            let longest = Duration.seconds(min(1 << index, 100))
             #expect(pause >= longest * 0.8 && pause < longest + .milliseconds(200))
         }
         #expect((3...5).contains(world.warnings.count { $0.hasSuffix(#"will be tried again: no answer\n"#) }))
@@ -224,7 +226,8 @@ private let hangsOnce: JobWorld.Work = { job, attempt, cluster in
             return job.name
         }
         try world.start((0..<16).map { "\($0)" })
-        let (first, new) = (try world.cluster(), try world.servers.startJoiningServer())
+        let first = try world.cluster()
+        let new = try world.servers.startJoiningServer()
         try world.simulation.run { try await first.add(new.id, at: new.address) }
         #expect(try world.outcomes(after: .seconds(11)).values.allSatisfy { $0.count == 1 })
         #expect(try world.attempts.count == 16 && world.storedJobs().isEmpty)

@@ -69,7 +69,8 @@ import Testing
 
     private func startServer(_ system: ActorSystem, lease: Duration = .seconds(20)) async throws -> ActorCluster {
         var options = ActorClusterOptions(directory: "", isNewCluster: true)
-        (options.storage, options.lease) = (.memory(), lease)
+        options.storage = .memory()
+        options.lease = lease
         return try await ActorCluster(options, in: system)
     }
 

@@ -196,7 +196,10 @@ private struct StampedLine: Codable {
             static let version = 1
             var balance = 0, isBanned: Bool?
         }
-        let idle = try change(nil, as: First.self) { ($0.balance, $0.isBlocked) = (500, true) }
+        let idle = try change(nil, as: First.self) {
+            $0.balance = 500
+            $0.isBlocked = true
+        }
         let fields = declaredFields(of: Second.self)
         #expect(clusterFailure { try open(idle, as: Cents.self, fields: fields) } == .incompatible)
         #expect(clusterFailure { try open(idle, as: Banned.self, fields: fields) } == .incompatible)
@@ -243,10 +246,12 @@ private struct StampedLine: Codable {
         enum New: Codable { case put(note: String?, Set<Int>, [Double: Int], [String: Int], [Int], Reply<Int>?) }
         func digest(capacity: Int, list: [Int] = [1, 2], shift: Int = 0, isNew: Bool = false) -> UInt32 {
             var set = Set<Int>(minimumCapacity: capacity)
-            var (pairs, named) = ([Double: Int](minimumCapacity: capacity), [String: Int](minimumCapacity: capacity))
+            var pairs = [Double: Int](minimumCapacity: capacity)
+            var named = [String: Int](minimumCapacity: capacity)
             for number in 0..<20 {
                 set.insert(number)
-                (pairs[Double(number)], named["\(number)"]) = ((number + shift) % 20, number)
+                pairs[Double(number)] = (number + shift) % 20
+                named["\(number)"] = number
             }
             if isNew { return argumentDigest(of: New.put(note: nil, set, pairs, named, list, nil)) }
             return argumentDigest(of: Old.put(set, pairs, named, list, nil))

@@ -27,7 +27,9 @@ private struct Order: DurableBehavior {
         switch message {
         case .place(let item, let cents, let reply):
             guard step == .new else { return reply() }
-            (step, self.item, self.cents) = (.reserving, item, cents)
+            step = .reserving
+            self.item = item
+            self.cents = cents
             try turn.send(.reserve(order: turn.key), to: Stock.self, key: item)
             reply()
         case .reserved(false): step = .soldOut
@@ -168,7 +170,8 @@ private final class FakePartners: Partners {
             let servers = try SimulatedActorCluster(simulation, servers: 3) { try openShop(on: $0, partners) }
             servers.injectFaults(for: .seconds(15))
             try simulation.run {
-                var (placed, tries) = (0, 0)
+                var placed = 0
+                var tries = 0
                 while placed < 5 {
                     await simulation.sleep(for: .seconds(2))
                     tries += 1

@@ -16,7 +16,8 @@ private struct OtherErrand: DurableJob {
 @Suite struct StoredJobTests {
     @Test("jobs wait for a build that can run them, and so do their cancellations", arguments: [false, true])
     func laterBuild(isUnreadable: Bool) throws {
-        let (simulation, isFixed) = (Simulation(seed: 1), SharedValue(false))
+        let simulation = Simulation(seed: 1)
+        let isFixed = SharedValue(false)
         let servers = try SimulatedActorCluster(simulation, servers: 1) { cluster in
             if isFixed.value {
                 try cluster.run(Errand.self) { job, _ in job.name }
@@ -51,7 +52,8 @@ private struct OtherErrand: DurableJob {
         }
         let ends: [JobStatus.End] = [.done([1]), .failed("x"), .cancelled, .crashed]
         let outcomes: [JobOutcome<Int>] = [.done(1), .failed(JobFailure("x")), .cancelled, .crashed]
-        let (id, claim) = (JobID(key: "1-2", kind: "errand"), JobClaim(server: 1, process: 2, epoch: 3))
+        let id = JobID(key: "1-2", kind: "errand")
+        let claim = JobClaim(server: 1, process: 2, epoch: 3)
         let messages = [Message.start(order), .cancel, .deliver(order, .crashed)]
         let forms = try [json(messages), json(ends), json(outcomes), json(id), json(JobActor<Errand>()), json(claim)]
         let expected = [

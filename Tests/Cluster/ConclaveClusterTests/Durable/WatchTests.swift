@@ -79,7 +79,8 @@ private struct RetypedJournal: DurableBehavior {
     @Test("a watch continues when the actor's owner is killed", .proves("job-4"))
     func move() throws {
         let owner = try follower()
-        let (key, other) = (try world.key(on: owner), world.others(than: owner)[0])
+        let key = try world.key(on: owner)
+        let other = world.others(than: owner)[0]
         let watcher = try Watcher(key, on: other, in: world)
         try world.ask(key, .append(1), through: other)
         world.servers.kill(owner)
@@ -94,7 +95,8 @@ private struct RetypedJournal: DurableBehavior {
         let world = try DurableWorld { $0.lease = .seconds(20) }
         let leader = try #require(try world.cluster(NodeID(1)).status.leader)
         let lagging = world.others(than: leader)[0]
-        let (key, filler) = (try world.key(on: leader), try world.key(on: leader, prefix: "filler"))
+        let key = try world.key(on: leader)
+        let filler = try world.key(on: leader, prefix: "filler")
         let watcher = try Watcher(key, on: lagging, in: world)
         world.servers.partition([lagging])
         try world.ask(key, .append(1), through: leader)
@@ -145,7 +147,8 @@ private struct RetypedJournal: DurableBehavior {
 
     @Test("a watch throws when its server's actors are killed")
     func killed() throws {
-        let (watcher, cluster) = (try Watcher("a", on: NodeID(1), in: world), try world.cluster(NodeID(1)))
+        let watcher = try Watcher("a", on: NodeID(1), in: world)
+        let cluster = try world.cluster(NodeID(1))
         try world.simulation.run { cluster.actors.supervisor.kill() }
         try world.simulation.settle()
         #expect(watcher.reason == .stopped)
@@ -171,7 +174,8 @@ private struct RetypedJournal: DurableBehavior {
 
     @Test("a server refuses a watch beyond 100,000")
     func limit() throws {
-        let (watches, actor) = (StateWatches(), try ActorKey(kind: "a", key: "b"))
+        let watches = StateWatches()
+        let actor = try ActorKey(kind: "a", key: "b")
         var streams = try (0..<StateWatches.limit).map { _ in try watches.add(for: actor, on: nil).1 }
         #expect(#expect(throws: ClusterError.self) { try watches.add(for: actor, on: nil) }?.reason == .limit)
         streams.removeLast()
@@ -181,7 +185,8 @@ private struct RetypedJournal: DurableBehavior {
     @Test("a wait outlasts a time without a majority, and says why it has timed out")
     func wait() throws {
         let cut = try follower()
-        let (cluster, other) = (try world.cluster(cut), world.others(than: cut)[0])
+        let cluster = try world.cluster(cut)
+        let other = world.others(than: cut)[0]
         func wait(seconds: Int, for count: Int, meanwhile: @escaping @Sendable () async -> Void = {}) throws -> [Int] {
             try world.simulation.run {
                 async let journal = cluster.wait(for: Journal.self, key: "a", timeout: .seconds(seconds)) {

@@ -18,7 +18,8 @@ import Testing
     )
     func silence(isCut: Bool) throws {
         let world = try CounterCluster { $0.lease = .seconds(10) }
-        let (home, caller) = (try world.cluster(n1), try world.cluster(n2))
+        let home = try world.cluster(n1)
+        let caller = try world.cluster(n2)
         let address = home.remote.export(try world.spawn(on: n1))
         let actor = caller.remote.resolve(address, of: LedgerCounter.Message.self)
         if isCut { world.servers.partition([n1]) } else { world.servers.pause(n1, for: .seconds(14)) }
@@ -47,7 +48,8 @@ import Testing
     func publishedPort() async throws {
         let system = ActorSystem("published", workers: 1)
         var options = ActorClusterOptions(directory: "", isNewCluster: true)
-        (options.storage, options.publishedActorPort) = (.memory(), 7102)
+        options.storage = .memory()
+        options.publishedActorPort = 7102
         let cluster = try await ActorCluster(options, in: system)
         var changes = cluster.parts.replicaView.changes.events().makeAsyncIterator()
         var addresses: [String] { cluster.parts.server.status.current.configuration.records.map(\.clientAddress) }

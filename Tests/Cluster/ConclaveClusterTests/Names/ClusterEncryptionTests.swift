@@ -28,7 +28,9 @@ import Testing
                 id == 1
                 ? ActorClusterOptions(secret: secret, directory: "", isNewCluster: true)
                 : ActorClusterOptions(joiningAs: NodeID(id), secret: secret, directory: "")
-            (options.lease, options.storage, options.encryption) = (.seconds(20), .memory(), encryption)
+            options.lease = .seconds(20)
+            options.storage = .memory()
+            options.encryption = encryption
             servers.append(try await ActorCluster(options, in: ActorSystem("server-\(id)", workers: 2)))
         }
         let first = servers[0]

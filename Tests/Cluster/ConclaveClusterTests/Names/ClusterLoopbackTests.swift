@@ -28,7 +28,8 @@ import Testing
         let root = FileManager.default.temporaryDirectory.appendingPathComponent("cluster-\(UUID())").path
         try FileManager.default.createDirectory(atPath: root, withIntermediateDirectories: true)
         defer { try? FileManager.default.removeItem(atPath: root) }
-        let (old, new) = (Secret("the old secret of the test".utf8), Secret("the new secret of the test".utf8))
+        let old = Secret("the old secret of the test".utf8)
+        let new = Secret("the new secret of the test".utf8)
         var options = [
             ActorClusterOptions(address: "localhost:0", secret: old, directory: root + "/1", isNewCluster: true),
             ActorClusterOptions(joiningAs: NodeID(2), secret: new, directory: root + "/2"),

@@ -9,7 +9,8 @@ import Testing
     private let n3 = NodeID(3)
 
     private func addServer(to world: CounterCluster) throws {
-        let (member, new) = (try world.cluster(n1), try world.servers.startJoiningServer())
+        let member = try world.cluster(n1)
+        let new = try world.servers.startJoiningServer()
         try world.simulation.run { try await member.add(new.id, at: new.address) }
     }
 
@@ -22,7 +23,8 @@ import Testing
     @Test("one server grows to nine with five voters, and no name or singleton moves", .proves("cluster-1"))
     func grows() throws {
         let world = try CounterCluster(servers: 1)
-        let (first, token) = (try world.cluster(n1), world.token)
+        let first = try world.cluster(n1)
+        let token = world.token
         try world.register("a", on: n1)
         let names = first.status.names
         for _ in 2...9 { try addServer(to: world) }
@@ -38,7 +40,8 @@ import Testing
     func racingAdds() throws {
         let world = try CounterCluster(servers: 8)
         let member = try world.cluster(n1)
-        let (ninth, tenth) = (try world.servers.startJoiningServer(), try world.servers.startJoiningServer())
+        let ninth = try world.servers.startJoiningServer()
+        let tenth = try world.servers.startJoiningServer()
         let failure = clusterFailure {
             try world.simulation.run {
                 async let first: Void = member.add(ninth.id, at: ninth.address)
@@ -63,7 +66,8 @@ import Testing
     @Test("of seven founders five vote, and a learner replaces a voter that leaves", .proves("cluster-1"))
     func leaves() throws {
         let world = try CounterCluster(servers: 7)
-        let (host, token) = (try world.cluster(world.host), world.token)
+        let host = try world.cluster(world.host)
+        let token = world.token
         let other = try world.cluster(world.others(than: host.id)[0])
         try world.wait(.seconds(3)) { voters(other) == 5 }
         try world.simulation.run { try await host.remove(host.id) }
@@ -77,7 +81,8 @@ import Testing
     @Test("a server that is removed while it runs loses its singleton safely", .proves("cluster-1"))
     func removed() throws {
         let world = try CounterCluster()
-        let (host, token) = (world.host, world.token)
+        let host = world.host
+        let token = world.token
         let other = try world.cluster(world.others(than: host)[0])
         try world.simulation.run { try await other.remove(host) }
         try world.wait(.seconds(4)) { world.token > token }
@@ -87,7 +92,8 @@ import Testing
     @Test("a minority keeps references and groups, refuses names, and says so", .proves("cluster-6"))
     func minority() throws {
         let world = try CounterCluster(servers: 5)
-        let (here, member) = (try group(world, on: n1), try world.spawn(on: n2))
+        let here = try group(world, on: n1)
+        let member = try world.spawn(on: n2)
         world.servers.partition([n1, n2])
         try world.simulation.advance(by: .seconds(4))
         try group(world, on: n2).join(member)
@@ -96,7 +102,8 @@ import Testing
         let cluster = try world.cluster(n1)
         #expect(!cluster.status.hasMajority)
         #expect(world.ledger.now.lines.contains { $0.hasPrefix("n1: no majority answers") })
-        let (actor, timeout) = (try world.spawn(on: n1), Duration.milliseconds(300))
+        let actor = try world.spawn(on: n1)
+        let timeout = Duration.milliseconds(300)
         let calls: [@Sendable () async throws -> Void] = [
             { try await cluster.register(actor, as: "a", timeout: timeout) },
             { _ = try await cluster.find("a", of: Int.self, timeout: timeout) },
@@ -152,7 +159,8 @@ import Testing
         // Rare heartbeats make an hour cheap.
         let world = try CounterCluster {
             $0.lease = .seconds(120)
-            ($0.remote.heartbeat, $0.remote.patience) = (.seconds(10), .seconds(30))
+            $0.remote.heartbeat = .seconds(10)
+            $0.remote.patience = .seconds(30)
         }
         let host = world.host
         world.servers.partition([host])

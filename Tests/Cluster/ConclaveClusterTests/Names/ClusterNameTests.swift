@@ -30,7 +30,8 @@ import Testing
     @Test("a name is free when its actor ends or is unregistered, and its token rises", .proves("unique-2"))
     func freed() throws {
         let world = try CounterCluster()
-        let (first, cluster) = (try world.register("a", on: n1), try world.cluster(n1))
+        let first = try world.register("a", on: n1)
+        let cluster = try world.cluster(n1)
         #expect(try world.simulation.run { try await cluster.register(first.actor, as: "a") } == first.token)
         first.actor.send(.end)
         try world.simulation.settle()
@@ -47,7 +48,9 @@ import Testing
     @Test("a cut server kills its named actors before their names are free", .proves("unique-6"))
     func leaseEnds() throws {
         let world = try CounterCluster()
-        let (cluster, ledger, other) = (try world.cluster(n1), CounterLedger(), try world.cluster(n2))
+        let cluster = try world.cluster(n1)
+        let ledger = CounterLedger()
+        let other = try world.cluster(n2)
         let actor = try cluster.system.spawn { LedgerCounter(ledger) }
         _ = try world.simulation.run { try await cluster.register(actor, as: "a") }
         try world.wait(.seconds(1)) { other.status.nameCount == 1 }
@@ -59,7 +62,9 @@ import Testing
     @Test("while links flap, each registration ends in time and no failed one stays", .proves("unique-3"))
     func flapping() throws {
         let world = try CounterCluster()
-        let (cluster, actor, simulation) = (try world.cluster(n1), try world.spawn(on: n1), world.simulation)
+        let cluster = try world.cluster(n1)
+        let actor = try world.spawn(on: n1)
+        let simulation = world.simulation
         var faults = NetworkFaults()
         faults.delay = .milliseconds(1) ... .milliseconds(20)
         world.servers.setNetworkFaults(faults)
@@ -68,7 +73,8 @@ import Testing
             for number in 0..<60 {
                 if number % 5 == 1 { world.servers.disconnect(n1, number.isMultiple(of: 2) ? n2 : n3) }
                 if number % 20 == 9 { world.servers.partition([n1]) } else { world.servers.heal() }
-                let (start, timeout) = (simulation.time, Duration.milliseconds(10 + number % 7 * 25))
+                let start = simulation.time
+                let timeout = Duration.milliseconds(10 + number % 7 * 25)
                 if (try? await cluster.register(actor, as: "\(number)", timeout: timeout)) != nil {
                     registered.append("\(number)")
                 }
@@ -84,7 +90,8 @@ import Testing
     @Test("when one of three servers dies, the others keep their actors and names", .proves("cluster-4"))
     func oneDies() throws {
         let world = try CounterCluster()
-        let (victim, token) = (world.others(than: world.host)[0], world.token)
+        let victim = world.others(than: world.host)[0]
+        let token = world.token
         for server in world.servers.servers { try world.register("\(server)", on: server) }
         world.servers.kill(victim)
         try world.simulation.advance(by: .seconds(4))
@@ -114,7 +121,8 @@ import Testing
         world.servers.cut(from: pair[0], to: pair[1])
         world.servers.cut(from: pair[1], to: pair[0])
         try world.simulation.advance(by: .seconds(5))
-        let (cluster, start) = (try world.cluster(pair[1]), world.simulation.time)
+        let cluster = try world.cluster(pair[1])
+        let start = world.simulation.time
         try world.simulation.run {
             var lookups = NameLookups()
             for _ in 0..<10 { _ = try? await lookups.find("a", of: Int.self, since: cluster.parts.now, in: cluster) }
@@ -127,7 +135,8 @@ import Testing
     func onePairCut() throws {
         let world = try CounterCluster()
         let leader = try #require(try world.cluster(n1).status.leader)
-        let (pair, token) = (world.others(than: leader), world.token)
+        let pair = world.others(than: leader)
+        let token = world.token
         try world.register("a", on: pair[0])
         world.servers.cut(from: pair[0], to: pair[1])
         world.servers.cut(from: pair[1], to: pair[0])
@@ -169,9 +178,11 @@ import Testing
         [false, true]
     )
     func standby(server: UInt64, crashes: Bool) throws {
-        let (world, home) = (try CounterCluster(), crashes && server == 1 ? n2 : n1)
+        let world = try CounterCluster()
+        let home = crashes && server == 1 ? n2 : n1
         let first = try world.register("a", on: home)
-        let (cluster, standby) = (try world.cluster(NodeID(server)), try world.spawn(on: NodeID(server)))
+        let cluster = try world.cluster(NodeID(server))
+        let standby = try world.spawn(on: NodeID(server))
         var faults = NetworkFaults()
         faults.delay = .milliseconds(10) ... .milliseconds(10)
         world.servers.setNetworkFaults(faults)

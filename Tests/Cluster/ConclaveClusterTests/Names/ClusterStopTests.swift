@@ -35,7 +35,8 @@ import Testing
         // With a short queue, the messages must wait in the router.
         let world = try CounterCluster(servers: servers) { $0.remote.queueLimitBytes = 1000 }
         let server = world.others(than: world.host).first ?? world.host
-        let (cluster, router) = (try world.cluster(server), try world.router(server))
+        let cluster = try world.cluster(server)
+        let router = try world.router(server)
         try world.simulation.run {
             for number in 0..<1500 { router.send(.add(number)) }
             await Self.stop(cluster, withSystem: withSystem)
@@ -48,7 +49,8 @@ import Testing
     @Test("what a stopping host sends during the move reaches the new instance")
     func duringMove() throws {
         let world = try CounterCluster()
-        let (host, router) = (try world.cluster(world.host), try world.router(world.host))
+        let host = try world.cluster(world.host)
+        let router = try world.router(world.host)
         try world.simulation.run {
             async let stopped: Void = host.stop()
             while host.status.members.allSatisfy(\.isActive) { await world.simulation.sleep(for: .microseconds(50)) }
@@ -62,7 +64,8 @@ import Testing
     @Test("each message that a stop cannot pass on is a dead letter", .proves("unique-17"), arguments: [false, true])
     func deadLetters(withSystem: Bool) throws {
         let world = try CounterCluster(servers: 1)
-        let (cluster, letters) = (try world.cluster(world.host), CounterLedger())
+        let cluster = try world.cluster(world.host)
+        let letters = CounterLedger()
         cluster.system.onLog { line in
             if line.text.contains("dropped") { letters.content.withLock { $0.lines.append(line.text) } }
         }
@@ -94,7 +97,9 @@ import Testing
     )
     func slowNamedActor(isPermanent: Bool) throws {
         let world = try CounterCluster()
-        let (first, second, ledger) = (try world.cluster(NodeID(1)), try world.cluster(NodeID(2)), CounterLedger())
+        let first = try world.cluster(NodeID(1))
+        let second = try world.cluster(NodeID(2))
+        let ledger = CounterLedger()
         let actor = try first.system.spawn(options: isPermanent ? .permanent : SpawnOptions()) {
             SlowToStop(ledger: ledger, time: .milliseconds(300))
         }
@@ -115,7 +120,8 @@ import Testing
     @Test("a graceful stop kills a named actor that does not end within half a lease", .proves("unique-14"))
     func stuckNamedActor() throws {
         let world = try CounterCluster()
-        let (first, second) = (try world.cluster(NodeID(1)), try world.cluster(NodeID(2)))
+        let first = try world.cluster(NodeID(1))
+        let second = try world.cluster(NodeID(2))
         let actor = try first.system.spawn { SlowToStop(ledger: CounterLedger(), time: .seconds(60)) }
         let reason = try world.simulation.run {
             try await first.register(actor, as: "a")
@@ -130,7 +136,8 @@ import Testing
     @Test("if the cluster's own actors fail on a server, its singletons move")
     func failedMembershipActor() throws {
         let world = try CounterCluster()
-        let (host, token) = (try world.cluster(world.host), world.token)
+        let host = try world.cluster(world.host)
+        let token = world.token
         try world.simulation.run { host.actors.membershipActor.kill() }
         try world.wait(.seconds(5)) { world.token > token }
         world.expectOneAtATime()

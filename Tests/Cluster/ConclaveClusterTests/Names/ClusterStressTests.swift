@@ -59,7 +59,9 @@ import Testing
         for number: UInt64 in 1...3 {
             var options = ActorClusterOptions(joiningAs: NodeID(number), directory: "")
             if number == 1 { options = ActorClusterOptions(directory: "", isNewCluster: true) }
-            (options.storage, options.lease, options.durable.idleTicks) = (.memory(), .seconds(10), 1)
+            options.storage = .memory()
+            options.lease = .seconds(10)
+            options.durable.idleTicks = 1
             let cluster = try await ActorCluster(options, in: ActorSystem("\(number)", workers: 2))
             try await clusters.first?.add(cluster.id, at: cluster.address, timeout: patience)
             clusters.append(cluster)
@@ -70,7 +72,8 @@ import Testing
     private static func count(_ key: String, through cluster: ActorCluster, until end: ContinuousClock.Instant)
         async throws
     {
-        let (sums, ballast) = (try cluster.host(DurableSum.self), [UInt8](repeating: 0, count: 1_000_000))
+        let sums = try cluster.host(DurableSum.self)
+        let ballast = [UInt8](repeating: 0, count: 1_000_000)
         // Under the sanitizer, filling the routers takes longer than a brief run may.
         let fillsRouter = key.hasSuffix("0") && stressDuration(0) >= .seconds(30)
         var total = 0
@@ -94,7 +97,8 @@ import Testing
     private static func use(_ round: Int, _ home: ActorCluster, from other: ActorCluster, _ router: ActorRef<Message>)
         async throws
     {
-        let (name, actor) = ("\(home.id)/\(other.id)/\(round)", try home.system.spawn { RemoteDesk(log: RemoteLog()) })
+        let name = "\(home.id)/\(other.id)/\(round)"
+        let actor = try home.system.spawn { RemoteDesk(log: RemoteLog()) }
         try await home.register(actor, as: name, timeout: patience)
         try home.group("desks", of: Message.self).join(actor)
         try other.group("desks", of: Message.self).broadcast(.note(round))

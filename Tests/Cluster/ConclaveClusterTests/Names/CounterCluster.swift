@@ -114,7 +114,8 @@ struct CounterCluster: Sendable {
 
     @discardableResult
     func register(_ name: String, on server: NodeID) throws -> (actor: Counter, token: UInt64) {
-        let (cluster, actor) = (try cluster(server), try spawn(on: server))
+        let cluster = try cluster(server)
+        let actor = try spawn(on: server)
         return (actor, try simulation.run { try await cluster.register(actor, as: name) })
     }
 
@@ -134,7 +135,8 @@ struct CounterCluster: Sendable {
     }
 
     func expectOneAtATime(at location: SourceLocation = #_sourceLocation) {
-        let (content, tokens) = (ledger.now, ledger.now.starts.map(\.token))
+        let content = ledger.now
+        let tokens = ledger.now.starts.map(\.token)
         #expect(content.overlaps == 0, "seed \(simulation.seed)", sourceLocation: location)
         #expect(content.alive == 1, "seed \(simulation.seed)", sourceLocation: location)
         #expect(tokens == Set(tokens).sorted(), "seed \(simulation.seed)", sourceLocation: location)

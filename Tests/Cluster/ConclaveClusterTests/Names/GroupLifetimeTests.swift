@@ -34,7 +34,8 @@ import Testing
     @Test("a member, a subscriber, or a reference to it or its topic keeps a group", .proves("cluster-9"))
     func kept() throws {
         let pair = try smallPair()
-        let (cluster, probe) = (pair.home, try Probe<String>(in: pair.home.system))
+        let cluster = pair.home
+        let probe = try Probe<String>(in: pair.home.system)
         let member = try cluster.system.spawn { LedgerCounter() }
         let held = try cluster.group("held", of: Message.self)
         let topic = try cluster.group("topic", of: Message.self).changes

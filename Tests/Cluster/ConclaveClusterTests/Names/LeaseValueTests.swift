@@ -70,10 +70,9 @@ import Testing
 
     @Test("a server is suspended after 1 s of silence that the leader was awake for")
     func suspension() {
-        var (watch, paused, elected) = (
-            LeaderWatch(id: NodeID(1), times: times), LeaderWatch(id: NodeID(1), times: times),
-            LeaderWatch(id: NodeID(1), times: times)
-        )
+        var watch = LeaderWatch(id: NodeID(1), times: times)
+        var paused = LeaderWatch(id: NodeID(1), times: times)
+        var elected = LeaderWatch(id: NodeID(1), times: times)
         #expect(suspicion(&watch, silentSince: 5000) == 6000)
         _ = paused.suspects(in: [], silence: [:], at: 0)
         #expect(suspicion(&paused, silentSince: 0) == 6000)

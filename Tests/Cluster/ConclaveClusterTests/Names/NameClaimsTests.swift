@@ -78,7 +78,8 @@ import Testing
     }
 
     private func step(_ run: inout Run, _ request: UInt64, _ random: inout TestRandom) {
-        let (name, address) = (clusterName("\(random.below(3))"), [UInt8(random.below(2))])
+        let name = clusterName("\(random.below(3))")
+        let address = [UInt8(random.below(2))]
         switch random.below(10) {
         case 0, 1:
             run.waiting.append((request, name))

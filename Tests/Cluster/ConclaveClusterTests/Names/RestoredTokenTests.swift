@@ -29,12 +29,14 @@ import Testing
         let root = FileManager.default.temporaryDirectory.appendingPathComponent("tokens-\(UUID())").path
         try FileManager.default.createDirectory(atPath: root, withIntermediateDirectories: true)
         defer { try? FileManager.default.removeItem(atPath: root) }
-        let (first, backup) = (ActorClusterOptions(directory: root + "/1", isNewCluster: true), root + "/backup")
+        let first = ActorClusterOptions(directory: root + "/1", isNewCluster: true)
+        let backup = root + "/backup"
         var all = try await tokens(first, backupFirst: backup)
         for id: UInt64 in 2...4 {
             // With another id, the server does not wait for the old one's lease.
             var options = ActorClusterOptions(id: NodeID(id), peers: [NodeID(id): "127.0.0.1:0"], directory: "")
-            (options.name, options.storage) = ("cluster-\(id)", .memory())
+            options.name = "cluster-\(id)"
+            options.storage = .memory()
             if id < 4 {
                 try options.storage.restore(backup: backup, cluster: options.name, id: options.id)
             } else {
@@ -48,9 +50,11 @@ import Testing
     @Test("a restore raises the counter once, also with a slow clock, and keeps its bytes")
     func storedForm() throws {
         let time: [UInt8] = [0, 1, 0, 0, 0, 0, 0, 0]
-        let (command, snapshot) = ([1, 20] + time, Array([[1], time, [20], time, [0]].joined()))
+        let command = [1, 20] + time
+        let snapshot = Array([[1], time, [20], time, [0]].joined())
         #expect(ClusterCommand.restored(at: 256).encoded == command)
-        var (state, written) = (ClusterState(), [UInt8]())
+        var state = ClusterState()
+        var written = [UInt8]()
         #expect(state.apply(try ClusterCommand(decoding: command[...])) == .done)
         state.write { written += $0 }
         #expect(written == snapshot)

@@ -26,7 +26,8 @@ import Testing
     @Test("a router keeps its messages if its target has ended", .proves("unique-15"), arguments: [UInt64(1), 2])
     func endedTarget(home: UInt64) throws {
         try RemoteWorld.run { world in
-            let (destination, ended) = (RouteDestination<Message>(), try world.desk(on: home))
+            let destination = RouteDestination<Message>()
+            let ended = try world.desk(on: home)
             let router = try Self.router(destination, in: world)
             destination.setTarget(ended, of: router)
             ended.stop()

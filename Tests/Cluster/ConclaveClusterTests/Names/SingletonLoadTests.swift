@@ -58,7 +58,8 @@ import Testing
 
     @Test("a sender cannot outrun a slow remote singleton")
     func backPressure() throws {
-        let (pair, ledger) = (try ServerPair(), CounterLedger())
+        let pair = try ServerPair()
+        let ledger = CounterLedger()
         let options = SpawnOptions(mailbox: .bounded(100, overflow: .suspendSender))
         _ = try pair.home.singleton("slow", options: options) { _ in Sleeper(ledger: ledger) }
         let router = try pair.away.singleton("slow", of: Int.self)
@@ -89,7 +90,8 @@ import Testing
 
     /// Stops the host of a singleton with this backlog. Returns the handled messages, and the stop's seconds.
     private func stopHost(backlog: [Int], _ options: SpawnOptions, withSystem: Bool = false) throws -> [Int] {
-        let (pair, ledger) = (try ServerPair(), CounterLedger())
+        let pair = try ServerPair()
+        let ledger = CounterLedger()
         _ = try pair.home.singleton("slow", options: options) { _ in Sleeper(ledger: ledger) }
         let router = try pair.away.singleton("slow", of: Int.self)
         return try pair.simulation.run {

@@ -32,7 +32,9 @@ import Testing
             let world = try CounterCluster(seed: seed)
             try makeHost(leader: hitsLeader, world)
             #expect((try world.cluster(world.host).status.leader == world.host) == hitsLeader)
-            let (host, token, start) = (world.host, world.token, world.simulation.time)
+            let host = world.host
+            let token = world.token
+            let start = world.simulation.time
             switch fault {
             case .crash: world.servers.cutPower(host)
             case .pause: world.servers.pause(host, for: .seconds(5))
@@ -80,7 +82,8 @@ import Testing
     @Test("a new leader evicts no earlier than the old one would have", .proves("unique-6"))
     func leaderChangesDuringEviction() throws {
         let world = try CounterCluster(servers: 5)
-        let (host, token) = (world.host, world.token)
+        let host = world.host
+        let token = world.token
         let witness = try world.cluster(world.others(than: host)[0])
         world.servers.partition([host])
         try world.wait(.seconds(2)) { witness.status.members.contains { !$0.isActive } }
@@ -112,7 +115,8 @@ import Testing
     func plannedMove(shutsSystemDown: Bool) throws {
         for seed in testSeeds(count: testSize(quick: 1, full: 2)) {
             let world = try CounterCluster(seed: seed)
-            let (host, token) = (try world.cluster(world.host), world.token)
+            let host = try world.cluster(world.host)
+            let token = world.token
             let router = try world.router(world.others(than: host.id)[0])
             try world.simulation.run {
                 async let sent: Void = {
@@ -135,7 +139,8 @@ import Testing
     @Test("a graceful stop waits for a large message on its way", .proves("unique-12"))
     func plannedMoveOfLargeMessage() throws {
         let world = try CounterCluster()
-        let (host, sender) = (world.host, world.others(than: world.host)[0])
+        let host = world.host
+        let sender = world.others(than: world.host)[0]
         world.servers.limitBandwidth(from: sender, to: host, bitsPerSecond: 8_000_000)
         try world.router(sender).send(.measure(Array(repeating: 0, count: 300_000)))
         try world.router(sender).send(.add(1))
@@ -157,7 +162,8 @@ import Testing
             }
             for server in [host, crashed] { try world.servers.restart(server) }
             try world.wait(.seconds(6)) { world.isSettled && world.ledger.now.alive == 1 }
-            let (next, token) = (world.host, world.token)
+            let next = world.host
+            let token = world.token
             try world.simulation.run { await world.servers.stop(next) }
             try world.wait(.milliseconds(500)) { world.token > token }
             world.expectOneAtATime()
@@ -167,7 +173,9 @@ import Testing
     @Test("a failed singleton restarts with its token, and moves if it keeps failing", .proves("unique-8"))
     func failures() throws {
         let world = try CounterCluster()
-        let (host, token, router) = (world.host, world.token, try world.router(NodeID(2)))
+        let host = world.host
+        let token = world.token
+        let router = try world.router(NodeID(2))
         router.send(.fail)
         #expect(try world.askToken(through: NodeID(2)) == token)
         #expect(world.ledger.now.starts.count == 2)
@@ -179,7 +187,8 @@ import Testing
     @Test("a server can use a singleton that it does not offer, and offers it only once")
     func declarations() throws {
         let world = try CounterCluster()
-        let (first, second) = (try world.cluster(NodeID(1)), try world.cluster(NodeID(2)))
+        let first = try world.cluster(NodeID(1))
+        let second = try world.cluster(NodeID(2))
         let router = try first.singleton("other", of: LedgerCounter.Message.self)
         _ = try second.singleton("other") { _ in LedgerCounter(token: 99) }
         #expect(try world.simulation.run { try await router.ask { .token($0) } } == 99)
@@ -244,7 +253,8 @@ import Testing
     @Test("a singleton also moves while a member lacks the command that takes turns", .proves("unique-10"))
     func olderMember() throws {
         let world = try CounterCluster()
-        let (host, token) = (try world.cluster(world.host), world.token)
+        let host = try world.cluster(world.host)
+        let token = world.token
         let gap = VersionGap(member: NodeID(2), needed: 1, found: 0)
         host.actors.membershipActor.send(.notAdmitted(.passOn(clusterName("counter"), token: token), gap))
         try world.wait(.seconds(1)) { world.token > token }

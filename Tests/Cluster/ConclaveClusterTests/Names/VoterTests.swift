@@ -90,7 +90,8 @@ import Testing
     @Test("three founders can lose one after two servers have joined and stopped for good", .proves("cluster-2"))
     func shrinks() throws {
         let world = try CounterCluster()
-        let (founders, first) = (world.servers.servers, try world.cluster(NodeID(1)))
+        let founders = world.servers.servers
+        let first = try world.cluster(NodeID(1))
         let guests = try (0..<2).map { _ in try world.servers.startJoiningServer() }
         for guest in guests { try world.simulation.run { try await first.add(guest.id, at: guest.address) } }
         try world.wait(.seconds(3)) { voters(first).count == 5 }
@@ -106,7 +107,8 @@ import Testing
     func outdatedStep() throws {
         let world = try CounterCluster(servers: 4)
         let leader = try world.cluster(#require(world.cluster(NodeID(1)).status.leader))
-        let (server, others) = (leader.parts.server, world.others(than: leader.id))
+        let server = leader.parts.server
+        let others = world.others(than: leader.id)
         let earlier = server.status.current.configuration
         try world.simulation.run { try await leader.remove(others[0]) }
         let result = try world.simulation.run {
@@ -128,7 +130,8 @@ import Testing
     @Test("a server without a vote owns names, and its loss leaves the majority alone", .proves("cluster-2"))
     func neverVotes() throws {
         let world = try CounterCluster(servers: 1)
-        let (first, guest) = (try world.cluster(NodeID(1)), try world.servers.startJoiningServer(mayVote: false))
+        let first = try world.cluster(NodeID(1))
+        let guest = try world.servers.startJoiningServer(mayVote: false)
         try world.simulation.run { try await first.add(guest.id, at: guest.address) }
         // The guest has not yet told whether it may vote.
         #expect(clusterFailure { try world.simulation.run { try await first.remove(first.id) } } == .invalid)
@@ -146,7 +149,8 @@ import Testing
     @Test("a server without a vote waits until all members have reported their versions")
     func waitsForVersions() throws {
         let world = try CounterCluster()
-        let (first, guest) = (try world.cluster(NodeID(1)), try world.servers.startJoiningServer(mayVote: false))
+        let first = try world.cluster(NodeID(1))
+        let guest = try world.servers.startJoiningServer(mayVote: false)
         world.servers.kill(NodeID(3))
         try world.simulation.advance(by: .seconds(3))
         try world.simulation.run { try await first.add(guest.id, at: guest.address) }

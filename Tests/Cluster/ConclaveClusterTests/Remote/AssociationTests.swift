@@ -102,7 +102,8 @@ import Testing
         var random = TestRandom.seeded()
         var queue = SendQueue<UInt64>()
         var pieces = Reassembly()
-        var (sent, received): ([UInt64: [Int]], [UInt64: [Int]]) = ([:], [:])
+        var sent: [UInt64: [Int]] = [:]
+        var received: [UInt64: [Int]] = [:]
         func step() throws -> Bool {
             var frame: [UInt8] = []
             queue.takeRecords(into: &frame)
@@ -159,7 +160,8 @@ import Testing
     @Test("garbage is a header, a record or an error, and what is read survives a copy", .proves("remote-16"))
     func garbage() throws {
         var random = TestRandom.seeded()
-        var (headerCount, recordCount) = (0, 0)
+        var headerCount = 0
+        var recordCount = 0
         for _ in 0..<5000 {
             let bytes = [UInt8(random.below(14))] + random.bytes(random.below(30)).map { $0 >> [0, 5, 7][Int($0) % 3] }
             if let header = try? read(bytes, { try FrameHeader(from: &$0) }) {

@@ -15,7 +15,8 @@ import Testing
         var options = RemoteOptions()
         options.messageLimitBytes = 1000
         try RemoteWorld.run(options: options) { world in
-            let (desk, ended) = (try world.desk(), try world.desk())
+            let desk = try world.desk()
+            let ended = try world.desk()
             let near = try world.system(1).spawn { RemoteDesk(log: world.log) }
             let tooLarge = Message.tell(near, [.tell(near, []), .blob(RemoteDesk.pattern(2000))])
             ended.stop()
@@ -87,7 +88,8 @@ import Testing
         if !isBounded { options.queueLimitBytes = 1 }
         try RemoteWorld.run(options: options) { world in
             let mailbox = isBounded ? Mailbox.bounded(1, overflow: .suspendSender) : .unbounded
-            let (desk, count) = (try world.desk(on: 2, SpawnOptions(mailbox: mailbox)), 200)
+            let desk = try world.desk(on: 2, SpawnOptions(mailbox: mailbox))
+            let count = 200
             try await withThrowingTaskGroup(of: Void.self) { group in
                 for number in 0..<count { group.addTask { try await desk.sendWhenRoom(.note(number)) } }
                 try await group.waitForAll()
@@ -113,10 +115,12 @@ import Testing
     @Test("both servers refuse a message with too many references", .proves("remote-15"))
     func manyReferences() throws {
         try RemoteWorld.run { world in
-            let (near, limit) = (world.node(1), WireLimit.referencesInMessage)
+            let near = world.node(1)
+            let limit = WireLimit.referencesInMessage
             let home = world.node(2).export(try world.system(2).spawn { Collector(log: world.log) })
             let address = RemoteAddress(server: near.id, process: 0, export: 300)
-            let (actor, collector) = (near.resolve(address, of: Int.self), near.resolve(home, of: [ActorRef<Int>].self))
+            let actor = near.resolve(address, of: Int.self)
+            let collector = near.resolve(home, of: [ActorRef<Int>].self)
             let tooMany = Array(repeating: actor, count: limit + 1)
             let refusal = await remoteFailure { try await collector.sendWhenRoom(tooMany) }
             #expect(refusal.hasPrefix("TooManyReferences: a message may hold at most 10000 references"))
@@ -143,7 +147,10 @@ import Testing
         let number: Int
         let hasTraveled: Bool
 
-        init(_ number: Int) { (self.number, hasTraveled) = (number, false) }
+        init(_ number: Int) {
+            self.number = number
+            hasTraveled = false
+        }
 
         init(from decoder: any Decoder) throws {
             number = try Int(from: decoder)

@@ -26,7 +26,10 @@ import Testing
             var next = 0
             let proxies = Group<Message>()
             for _ in 0..<150 {
-                if case let now = world.view(original), now != desk { (desk, next) = (now, next / 1000 * 1000 + 1000) }
+                if case let now = world.view(original), now != desk {
+                    desk = now
+                    next = next / 1000 * 1000 + 1000
+                }
                 proxies.join(desk)
                 desk.send(.note(next))
                 next += 1
@@ -60,7 +63,8 @@ import Testing
     @Test("a lost connection ends every monitor, link and open ask with noConnection", .proves("remote-8", "remote-9"))
     func lostConnection() throws {
         try RemoteWorld.run { world in
-            let (desk, linked) = (try world.desk(), try world.desk(on: 2))
+            let desk = try world.desk()
+            let linked = try world.desk(on: 2)
             let original = world.view(linked, of: 1, from: 2)
             try world.script { context in
                 context.monitor(desk) { .log("down \($0)") }
@@ -256,7 +260,8 @@ import Testing
             let random = Mutex(TestRandom(seed: seed))
             world.tamper { frame, _, _ in [random.withLock { $0.below(4) == 0 ? $0.damage(frame) : frame }] }
             for round in 0..<150 {
-                let (near, far) = (try world.desk(on: 1), try world.desk())
+                let near = try world.desk(on: 1)
+                let far = try world.desk()
                 let script = try world.script { context in
                     context.link(far)
                     context.ask(far, { .mirror(near, $0) }, { _ in .log("") })

@@ -150,7 +150,8 @@ import Testing
     @Test("a slow peer acts like a full mailbox, and loses nothing that was accepted", .proves("remote-10"))
     func slowPeer() throws {
         try RemoteWorld.run(options: Self.smallQueue) { world in
-            let (desk, blob) = (try world.desk(), Message.blob(RemoteDesk.pattern(30_000)))
+            let desk = try world.desk()
+            let blob = Message.blob(RemoteDesk.pattern(30_000))
             world.machine(2).pause(for: .seconds(2))
             var accepted = 0
             while accepted < 100, desk.offer(blob) == nil {
@@ -177,7 +178,8 @@ import Testing
     @Test("a slow actor slows only its own senders, and loses no accepted message", .proves("remote-12"))
     func slowActor() throws {
         try RemoteWorld.run { world in
-            let (slow, quick) = (try world.desk(on: 2, Self.bounded(.rejectNewest)), try world.desk())
+            let slow = try world.desk(on: 2, Self.bounded(.rejectNewest))
+            let quick = try world.desk()
             slow.send(.nap(seconds: 10))
             await world.pass()
             var next = 0

@@ -68,7 +68,8 @@ import Testing
     @Test("an ask stays open while any server has a copy of its reply", .proves("remote-4"))
     func lastCopy() throws {
         try RemoteWorld.run(servers: 3) { world in
-            let (second, third) = (try world.desk(), try world.desk(on: 3))
+            let second = try world.desk()
+            let third = try world.desk(on: 3)
             third.send(.nap(seconds: 1))
             let answer = try await second.ask { reply in
                 third.send(.echo(3, reply))
@@ -81,7 +82,9 @@ import Testing
     @Test("references and replies travel on to a third server and back home", .proves("remote-5"))
     func travels() throws {
         try RemoteWorld.run(servers: 3) { world in
-            let (home, second, third) = (try world.desk(on: 1), try world.desk(), try world.desk(on: 3))
+            let home = try world.desk(on: 1)
+            let second = try world.desk()
+            let third = try world.desk(on: 3)
             for actor in [home, second, third] {
                 let back = try await second.ask { .mirror(actor, $0) }
                 #expect(back == actor)
@@ -128,7 +131,8 @@ import Testing
                 }
                 await world.pass()
                 end(desk)
-                let (reason, late) = (try await desk.terminated(), try await desk.terminated())
+                let reason = try await desk.terminated()
+                let late = try await desk.terminated()
                 #expect("\(reason), \(late)" == "\(expected), noProcess")
                 await world.pass()
             }
@@ -151,7 +155,9 @@ import Testing
     @Test("a link ends a remote actor and is ended by one, also at a restart", .proves("remote-6"))
     func links() throws {
         try RemoteWorld.run { world in
-            let (victim, restarting, unlinked) = (try world.desk(), try world.desk(on: 2, .permanent), try world.desk())
+            let victim = try world.desk()
+            let restarting = try world.desk(on: 2, .permanent)
+            let unlinked = try world.desk()
             let owner = try world.script { context in
                 context.trapExits { .log("\($0.isFrom(restarting)) \($0.reason)") }
                 for desk in [victim, restarting, unlinked] { context.link(desk) }
@@ -208,7 +214,9 @@ import Testing
     @Test("groups, topics and the registry take remote actors, and drop them at their end", .proves("remote-6"))
     func listings() throws {
         try RemoteWorld.run { world in
-            let (desk, group, topic) = (try world.desk(), Group<Message>(), Topic<Int>())
+            let desk = try world.desk()
+            let group = Group<Message>()
+            let topic = Topic<Int>()
             let registry = world.system(1).registry
             group.join(desk)
             topic.subscribe(desk) { .note($0) }
@@ -253,7 +261,8 @@ import Testing
         try RemoteWorld.run { world in
             let usage = { [1, 2].flatMap { [world.system($0).liveCellCount, world.system($0).liveTimerCount] } }
             let round = {
-                let (near, far) = (try world.desk(on: 1), try world.desk())
+                let near = try world.desk(on: 1)
+                let far = try world.desk()
                 let script = try world.script { $0.link(far) }
                 _ = try await far.ask { .mirror(near, $0) }
                 _ = try? await far.ask(timeout: .milliseconds(10)) { .hold($0) }

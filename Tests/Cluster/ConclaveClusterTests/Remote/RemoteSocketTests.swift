@@ -13,7 +13,9 @@ import Testing
         let (events, continuation) = AsyncStream<RemoteEvent>.makeStream()
         var options = RemoteOptions()
         options.patience = .seconds(600)
-        var (systems, nodes, peers): ([ActorSystem], [RemoteNode], [NodeID: HostAddress]) = ([], [], [:])
+        var systems: [ActorSystem] = []
+        var nodes: [RemoteNode] = []
+        var peers: [NodeID: HostAddress] = [:]
         for id in [NodeID(1), NodeID(2)] {
             var configuration = TCPTransport.Configuration(
                 handshake: Handshake(cluster: 7, node: id, incarnation: 1),

@@ -176,12 +176,15 @@ private final class Mesh: Sendable {
         let tcp: TCPTransport?
 
         init(_ id: NodeID, _ mesh: Mesh, in system: ActorSystem) throws {
-            (self.id, self.mesh) = (id, mesh)
+            self.id = id
+            self.mesh = mesh
             var links = TCPTransport.Configuration(
                 handshake: Handshake(cluster: 7, node: id, incarnation: 1),
                 peers: [:]
             )
-            (links.acceptsStrangers, links.patience, links.handshakeTimeout) = (true, Route.forever, Route.forever)
+            links.acceptsStrangers = true
+            links.patience = Route.forever
+            links.handshakeTimeout = Route.forever
             tcp =
                 mesh.isTCP
                 ? try TCPTransport(listeningOn: .loopback(port: 0), links, events: system.socketEvents(.urgent)) : nil

@@ -69,7 +69,8 @@ private let workloads = WorkloadKind.allCases.filter(\.isActorCluster)
         let failure = try #require(throws: RaftRunFailure.self) { try RaftSimulation.run(seed: 1, options) }
         let scenario = try ClusterScenario(text: "\(ClusterScenario.shrunk(from: failure, options, budget: 5))")
         #expect(scenario.workload == .actors && "\(scenario.plan)" == "   1500 ms  isolate holder")
-        (options.plan, options.faultPhase) = (scenario.plan, scenario.faultPhase)
+        options.plan = scenario.plan
+        options.faultPhase = scenario.faultPhase
         let again = #expect(throws: RaftRunFailure.self) { try RaftSimulation.run(seed: scenario.seed, options) }
         #expect(again?.verdict == scenario.verdict)
     }

@@ -18,7 +18,9 @@ extension Loopback {
         ) throws -> CarryingServer {
             let secrets = letters.utf8.map { Secret(repeatElement($0, count: 16)) }
             return try CarryingServer(node, peers: peers) {
-                ($0.secret, $0.oldSecret, $0.encryption) = (secrets.first, secrets.dropFirst().first, encryption)
+                $0.secret = secrets.first
+                $0.oldSecret = secrets.dropFirst().first
+                $0.encryption = encryption
                 $0.acceptsStrangers = true
                 $0.maximumConnections = 8
                 $0.patience = .seconds(600)
@@ -136,7 +138,8 @@ extension Loopback {
 
         @Test("a peer counts as encrypted only while no plain connection with it is open")
         func census() {
-            let (census, peer) = (LinkCensus(), NodeID(2))
+            let census = LinkCensus()
+            let peer = NodeID(2)
             census.add(1, from: peer, isEncrypted: true)
             #expect(!census.isEncrypted(peer))
             census.add(1, to: peer, isEncrypted: true)

@@ -72,7 +72,8 @@ struct HandshakeTests {
             #expect(refusal(Self.timing, other) == .timing && refusal(other, Self.timing) == .timing)
             var mine = Self.timing
             var theirs = other
-            (mine.driftPercent, theirs.driftPercent) = (0, 0)
+            mine.driftPercent = 0
+            theirs.driftPercent = 0
             #expect(refusal(mine, theirs) == nil)
         }
     }

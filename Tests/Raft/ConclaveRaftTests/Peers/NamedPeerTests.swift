@@ -33,7 +33,9 @@ extension Loopback {
 
         @Test("a name that appears late is waited for, and one that moves is followed")
         func moving() async throws {
-            let (first, before, after) = (try server(1), try server(2), try server(2))
+            let first = try server(1)
+            let before = try server(2)
+            let after = try server(2)
             let _: Bool = await first.events.first { if case .linkFailed(_, .unresolved, _) = $0 { true } else { nil } }
             // Consensus relies on this to hold its requests meanwhile.
             #expect(first.connectsOnSend == false)
@@ -56,9 +58,10 @@ extension Loopback {
             let socket = try Socket.reservePort()
             let name = try HostAddress("peer.test:\(socket.port)")
             let secure: (inout TCPTransport.Configuration) -> Void = { [resolver] in
-                ($0.resolver, $0.secret, $0.acceptsStrangers, $0.patience) = (
-                    resolver, Secret([1]), true, .seconds(600)
-                )
+                $0.resolver = resolver
+                $0.secret = Secret([1])
+                $0.acceptsStrangers = true
+                $0.patience = .seconds(600)
             }
             let restarted = try CarryingServer(1, peers: [:]) {
                 secure(&$0)
@@ -96,7 +99,9 @@ extension Loopback {
 
         @Test("a link tries all addresses of a name, also while the name server hangs")
         func severalAddresses() async throws {
-            let (wrong, one, other) = (try server(3), try server(2), try server(2))
+            let wrong = try server(3)
+            let one = try server(2)
+            let other = try server(2)
             resolver.answer.withLock { $0 = .success([wrong.address, one.address, other.address]) }
             let first = try server(1)
             #expect(await first.sink.inbox.next() == .up(NodeID(2)))

@@ -33,7 +33,8 @@ extension Loopback {
         private static func waitUntilRead(_ socket: Socket) async throws {
             let port = try #require(socket.remoteAddress).port
             let other = (0..<Int32(4096)).first { descriptor in
-                var (address, size) = (sockaddr_in(), socklen_t(MemoryLayout<sockaddr_in>.size))
+                var address = sockaddr_in()
+                var size = socklen_t(MemoryLayout<sockaddr_in>.size)
                 // SAFETY: `size` says how many bytes fit.
                 let result = withUnsafeMutablePointer(to: &address) {
                     $0.withMemoryRebound(to: sockaddr.self, capacity: 1) { getsockname(descriptor, $0, &size) }

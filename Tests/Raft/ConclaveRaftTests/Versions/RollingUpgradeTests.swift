@@ -30,7 +30,9 @@ private struct NewShop<Version: Statement>: CodableStateMachine {
 
     mutating func apply(_ command: Command) -> Int {
         switch command {
-        case .add(let amount, let bonus): (total, lastBonus) = (total + amount + (bonus ?? 0), bonus ?? lastBonus)
+        case .add(let amount, let bonus):
+            total = total + amount + (bonus ?? 0)
+            lastBonus = bonus ?? lastBonus
         case .double: total *= 2
         }
         return total

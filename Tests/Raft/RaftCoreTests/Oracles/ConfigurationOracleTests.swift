@@ -62,7 +62,8 @@ import Testing
             }
             guard let expected = membership.changed(by: steps), Membership(changed) == expected else { return false }
             if random.next() % 8 == 0, !membership.overlaps(expected) { return false }
-            (membership, configuration) = (expected, changed)
+            membership = expected
+            configuration = changed
         }
         return decides(membership, configuration, &random)
     }

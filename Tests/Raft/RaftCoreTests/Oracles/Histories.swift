@@ -100,7 +100,9 @@ struct Membership: Equatable, Sendable {
 
     /// The configuration after `steps`. Nil if they are invalid, or if no voters remain.
     func changed(by steps: [ConfigurationStep]) -> Membership? {
-        var (newVoters, newLearners, seen) = (voters, learners, 0)
+        var newVoters = voters
+        var newLearners = learners
+        var seen = 0
         for step in steps {
             let bit = Self.bit(step.id)
             if seen & bit != 0 { return nil }

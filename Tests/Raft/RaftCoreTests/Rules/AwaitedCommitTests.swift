@@ -5,7 +5,9 @@ import Testing
 @Suite struct AwaitedCommitTests {
     @Test("a follower whose client waits learns of the commit at once")
     func followerHearsAtOnce() throws {
-        let (n1, n2, n3) = (NodeID(1), NodeID(2), NodeID(3))
+        let n1 = NodeID(1)
+        let n2 = NodeID(2)
+        let n3 = NodeID(3)
         var core = RaftCore(id: n1, voters: [n1, n2, n3], seed: 1)
         while core.role != .candidate {
             core.tick()

@@ -57,7 +57,8 @@ import Testing
         core.hear(accepted(1), from: n2)
         for _ in 0..<timing.heartbeatTicks { core.tick() }
         core.sync()
-        let (round, sent) = (core.leading.reads.startedRound.rawValue, core.clock)
+        let round = core.leading.reads.startedRound.rawValue
+        let sent = core.clock
         for _ in 0..<8 { core.tick() }
         core.hear(accepted(1, round: round), from: n2)
         #expect(core.leaseEnd == sent + 11)
@@ -143,7 +144,8 @@ import Testing
             leader.hear(accepted(1), from: n2)
             leader.sync()
             var follower = core(id: n2)
-            var (leaderTicks, followerTicks): (UInt64, UInt64) = (0, 0)
+            var leaderTicks: UInt64 = 0
+            var followerTicks: UInt64 = 0
             var answered = false
             for moment in phase..<phase + 400 {
                 if moment % 10 == 0 {

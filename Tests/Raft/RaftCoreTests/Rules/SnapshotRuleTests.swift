@@ -136,7 +136,9 @@ import Testing
 
     @Test("P14: a leader never sends an unknown previous term after compaction")
     func compactionRaces() throws {
-        var (messages, snapshots, wrong) = (0, 0, 0)
+        var messages = 0
+        var snapshots = 0
+        var wrong = 0
         for seed in 1...UInt64(40) {
             var random = TestRandom(seed: seed)
             var world = World(

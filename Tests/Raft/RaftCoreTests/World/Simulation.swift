@@ -82,7 +82,8 @@ struct Simulation {
             // A leader from before may step down before it commits. Then the next one is asked.
             guard let leader = world.leader, world.core(leader).term != askedTerm else { continue }
             guard case .appended(let index, let term) = try world.propose(leader) else { continue }
-            (proposed, askedTerm) = (index, term)
+            proposed = index
+            askedTerm = term
             for id in members(of: leader) { try world.read(id) }
             try world.settle()
         }

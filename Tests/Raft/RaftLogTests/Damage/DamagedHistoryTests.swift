@@ -76,7 +76,9 @@ struct DamagedHistoryTests {
                 $0 | (offset + $1 < bytes.count ? UInt64(bytes[offset + $1]) << (8 * UInt64($1)) : 0)
             }
         }
-        var (offset, last, sequence) = (4096, 4096, word(56))
+        var offset = 4096
+        var last = 4096
+        var sequence = word(56)
         while word(offset + 8) == sequence {
             last = offset
             offset += Int(word(offset + 48, 4))

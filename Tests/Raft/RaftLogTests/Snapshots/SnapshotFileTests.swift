@@ -187,7 +187,8 @@ struct SnapshotFileTests {
             try content.withUnsafeBytes { try receiver.write($0, at: 0) }
             return try receiver.finish()
         }
-        let (first, second) = (try receive(), try receive())
+        let first = try receive()
+        let second = try receive()
         #expect(try target.list().count == 2)
         received.discard(first)
         let left = try target.list()

@@ -31,7 +31,12 @@ public final class Channel<Element: Sendable>: @unchecked Sendable {
     }
 
     /// Avoids recursive release, because the values may own other channels.
-    deinit { ThreadState.current.release((front, state)) { (front, state) = (Ring(), State(capacity: 0)) } }
+    deinit {
+        ThreadState.current.release((front, state)) {
+            front = Ring()
+            state = State(capacity: 0)
+        }
+    }
 
     /// The number of buffered values, which other threads may change at any time.
     public var count: Int { lock.withLock { frontCount.load(ordering: .relaxed) + state.buffer.count } }

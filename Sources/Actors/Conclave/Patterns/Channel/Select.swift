@@ -155,7 +155,8 @@ private struct SelectTimeout<Output: Sendable>: Sendable {
 
 @usableFromInline
 func selectWaiting<Output: Sendable>(_ cases: [SelectCase<Output>], turn: UInt64?) async throws -> Output? {
-    let (channels, timeouts) = (cases.compactMap { $0.channel }, cases.compactMap { $0.timeout })
+    let channels = cases.compactMap { $0.channel }
+    let timeouts = cases.compactMap { $0.timeout }
     if channels.isEmpty { return nil }
     let selection = Selection<Output>(openChannels: channels.count)
     if timeouts.isEmpty { return try await selection.wait(for: channels, turn: turn) {}?() }

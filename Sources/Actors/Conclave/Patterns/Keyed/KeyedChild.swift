@@ -115,7 +115,9 @@ class KeyedChild: MailboxKeeper, @unchecked Sendable {
         mayStart.store(false, ordering: .relaxed)  // relaxed: no actor has this keeper now
         guard hasLeftovers, let next = try? spawn() else { return }
         successorsLeft = min(successorsLeft, UInt32(clamping: unreceived.count + refused.count)) - 1
-        (baggage, inquiry, hasMissedDeadline) = (leftoverBaggage, .none, false)
+        baggage = leftoverBaggage
+        inquiry = .none
+        hasMissedDeadline = false
         let parcels = takeLeftovers()
         cell = next
         for parcel in parcels { send(parcel) }
@@ -129,7 +131,11 @@ class KeyedChild: MailboxKeeper, @unchecked Sendable {
 
     /// Returns the messages that the ended actor did not receive, oldest first, and forgets the actor.
     func takeLeftovers() -> [KeyedParcel] {
-        defer { (unreceived, refused, cell) = ([], [], nil) }
+        defer {
+            unreceived = []
+            refused = []
+            cell = nil
+        }
         return unreceived + refused
     }
 
@@ -150,7 +156,8 @@ class KeyedChild: MailboxKeeper, @unchecked Sendable {
     }
 
     private func discard(_ parcel: KeyedParcel, for cell: ActorCell) {
-        let (reason, thread) = (cell.exitReason ?? .noProcess, ThreadState.current)
+        let reason = cell.exitReason ?? .noProcess
+        let thread = ThreadState.current
         thread.withAskFailure(.stopped(by: reason)) { cell.discard(parcel.node, nil, .ended(reason)) }
         NodePool.free(parcel.node, thread)
     }

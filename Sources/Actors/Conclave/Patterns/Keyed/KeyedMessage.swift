@@ -57,7 +57,10 @@ package final class RequestID: Sendable {
     /// That of the ask. With the reply's remaining time, it tells when the ask began.
     package let timeout: Duration
 
-    init(text: String, timeout: Duration) { (self.text, self.timeout) = (text, timeout) }
+    init(text: String, timeout: Duration) {
+        self.text = text
+        self.timeout = timeout
+    }
 }
 
 /// `KeyedActors` cannot keep the promise of a request id.

@@ -68,7 +68,8 @@ struct KeyedSchedule {
     /// By `lastTick`.
     private var spared = TimerHeap()
     /// Children without a place that a running actor waits for. They get one at once, or after a stall.
-    private var (urgent, awaited) = (Ring<Child>(), Ring<Child>())
+    private var urgent = Ring<Child>()
+    private var awaited = Ring<Child>()
     /// Children beyond the limit, which `placed` does not count. May contain children that have ended.
     private var guests = Ring<Child>()
     private var guestCount = 0
@@ -76,7 +77,10 @@ struct KeyedSchedule {
     var mayExceedLimit = false
     private var latestUse: UInt64 = 0
     /// The numbers of children that have a place, wait for one, are `starting` and are `stopping`.
-    private var (placed, unplaced, starting, stopping) = (0, 0, 0, 0)
+    private var placed = 0
+    private var unplaced = 0
+    private var starting = 0
+    private var stopping = 0
     /// How many places were given so far.
     private(set) var placements: UInt64 = 0
 
@@ -194,12 +198,17 @@ struct KeyedSchedule {
         }
         while let child = urgent.popFirst() {
             guard child.stage == .waitsForPlace else { continue }
-            (guestCount, child.isGuest) = (guestCount + 1, true)
+            guestCount += 1
+            child.isGuest = true
             guests.append(child)
             place(child)
         }
         while let guest = guests.first, guest.stage == .ended || placed < limit {
-            if guest.stage != .ended { (placed, guestCount, guest.isGuest) = (placed + 1, guestCount - 1, false) }
+            if guest.stage != .ended {
+                placed += 1
+                guestCount -= 1
+                guest.isGuest = false
+            }
             _ = guests.popFirst()
         }
         while starting < Self.startsAtOnce, let child = waitingForStart.popFirst() {
@@ -215,7 +224,8 @@ struct KeyedSchedule {
     }
 
     private mutating func place(_ child: Child) {
-        (unplaced, child.stage) = (unplaced - 1, .waitsForStart)
+        unplaced -= 1
+        child.stage = .waitsForStart
         placements += 1
         waitingForStart.append(child)
         byUse.insert(child, deadline: child.lastUse)

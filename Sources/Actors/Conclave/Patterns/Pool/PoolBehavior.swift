@@ -186,7 +186,8 @@ struct PoolBehavior: Behavior {
 
     private mutating func checkForStall(expiredTimeout: Duration? = nil, _ context: borrowing Context<Message>) {
         guard suspectedAt == nil else { return }
-        let (now, interruption) = (context.cell.now, board.attempts.map(\.interruptedAt).max())
+        let now = context.cell.now
+        let interruption = board.attempts.map(\.interruptedAt).max()
         let length: UInt64? = board.withLock { state in
             guard state.stall.isReportable(at: now), let jobs = state.queue.jobsIfAllRun else { return nil }
             if let interruption { state.stall.noteProgress(at: interruption) }

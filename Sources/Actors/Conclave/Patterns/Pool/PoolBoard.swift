@@ -89,7 +89,10 @@ final class PoolOwnership {
         board.endAttempts()
         // Returns the jobs, so that they are released outside the lock.
         _ = board.withLock { state in
-            defer { (state.queue, state.isStopping) = (PoolQueue(workers: 0, limit: 0), true) }
+            defer {
+                state.queue = PoolQueue(workers: 0, limit: 0)
+                state.isStopping = true
+            }
             return state.queue
         }
     }

@@ -52,7 +52,8 @@ extension AwaitedAsk {
             if checks % 8 == 0, MonotonicClock.now &- start > AskSpin.limit { break }
             conclave_cpu_relax()
         }
-        let (thread, hasPaid) = (ThreadState.current, isConcluded)
+        let thread = ThreadState.current
+        let hasPaid = isConcluded
         var spin = thread.pointee.askSpin
         spin.note(hasPaid: hasPaid)
         thread.pointee.askSpin = spin

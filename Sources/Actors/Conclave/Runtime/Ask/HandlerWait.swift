@@ -61,7 +61,8 @@ final class HandlerWait: @unchecked Sendable {
         let cycle: [HandlerWait]? = Self.table.withLock { table in
             // The asker settles the ask before it takes this lock in `end`, so no entry stays behind.
             guard promise.isPending else { return nil }
-            (target, promise.listedWait) = (cell, self)
+            promise.listedWait = self
+            target = cell
             if cell === asker, !mayBeAnswered.load(ordering: .relaxed) { return [self] }
             guard isInChildTask else {
                 table.ofHandlers[ObjectIdentifier(asker)] = self

@@ -81,7 +81,8 @@ extension ActorCell {
                 guard returnToMailbox() else { continue }
                 // Access `isGone` before the drain releases the scheduling right. After the drain, another thread may
                 // already be handling a late order from the parent.
-                let (wasGone, byItself) = (isGone, !life.isFinal)
+                let wasGone = isGone
+                let byItself = !life.isFinal
                 isGone = true
                 let isEmpty = lane == nil && header.becomeIdleIfEmpty(ThreadState.current)
                 guard isEmpty || drainTerminated(sender: nil, atMost: BatchLimit.untimedMessages, isFirst: !wasGone)

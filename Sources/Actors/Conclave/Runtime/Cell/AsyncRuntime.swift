@@ -26,7 +26,8 @@ extension AsyncBehavior {
 
     @inlinable
     static func runBatch(_ runnable: RunnableCell, _ probe: BatchProbe) -> BatchEnd {
-        let (incarnation, header) = (runnable.incarnation, runnable.header)
+        let incarnation = runnable.incarnation
+        let header = runnable.header
         guard header.pointee.isReceiving, !incarnation.pointee.needsAttention, !incarnation.pointee.isAwaiting else {
             return .needsAttention
         }
@@ -65,7 +66,8 @@ extension AsyncBehavior {
     /// The task's body. It holds the scheduling right between two suspensions.
     @inlinable
     static func serve(_ runnable: RunnableCell, _ probe: BatchProbe) async {
-        let (incarnation, header) = (runnable.incarnation, runnable.header)
+        let incarnation = runnable.incarnation
+        let header = runnable.header
         let behavior = incarnation.behavior(Self.self)
         var received = 0
         // Timing starts before the first message, so the clock can be checked after just one message.
@@ -151,7 +153,8 @@ extension AsyncBehavior {
         }
         // `received` can exceed `nextClockCheck`, because the check is skipped after a suspension.
         guard received >= nextClockCheck else { return false }
-        let (start, now) = (thread.pointee.batch.jobStart, MonotonicClock.now)
+        let start = thread.pointee.batch.jobStart
+        let now = MonotonicClock.now
         if now &- start > BatchLimit.nanoseconds || thread.mustYield(since: start, at: now) { return true }
         nextClockCheck = received + BatchLimit.messagesToNextClockCheck(after: received)
         return false

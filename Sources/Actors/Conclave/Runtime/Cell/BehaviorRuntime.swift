@@ -120,7 +120,8 @@ extension Behavior {
 
     @inlinable @inline(__always)
     static func runBatch(_ runnable: RunnableCell, _ probe: BatchProbe) -> BatchEnd {
-        let (incarnation, header) = (runnable.incarnation, runnable.header)
+        let incarnation = runnable.incarnation
+        let header = runnable.header
         guard header.pointee.isReceiving, !incarnation.pointee.needsAttention else { return .needsAttention }
         let thread = ThreadState.current
         let behavior = incarnation.behavior(Self.self)
@@ -256,7 +257,8 @@ extension Behavior {
         _ probe: BatchProbe,
         counting messages: inout Int
     ) throws {
-        let (header, thread) = (context.header, ThreadState.current)
+        let header = context.header
+        let thread = ThreadState.current
         let isBehindDoorbell = node.pointee.kind == .doorbell
         guard let node = isBehindDoorbell ? header.takeWaiting(behind: node) : node else { return }
         guard node.pointee.kind == .message else {
@@ -265,7 +267,8 @@ extension Behavior {
             return try receiveSignal(signal, behavior, context, probe)
         }
         messages += 1
-        let (mark, baggage) = (probe.mark(of: node, MessageLayout<Message>.markOffset), probe.baggage(of: node))
+        let mark = probe.mark(of: node, MessageLayout<Message>.markOffset)
+        let baggage = probe.baggage(of: node)
         var message: Message? = node.payload.assumingMemoryBound(to: Message.self).move()
         NodePool.free(node, thread)
         try probe.handle(header, mark: mark) {
@@ -354,7 +357,8 @@ struct ArgumentedChild<Argument: Sendable, Child: ActorBehavior>: Sendable {
     @usableFromInline let make: @Sendable (Argument) throws -> Child
 
     @inlinable init(argument: Argument, make: @escaping @Sendable (Argument) throws -> Child) {
-        (self.argument, self.make) = (argument, make)
+        self.argument = argument
+        self.make = make
     }
 
     @inlinable @Sendable func behavior() throws -> Child { try make(argument) }

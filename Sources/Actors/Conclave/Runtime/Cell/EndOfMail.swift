@@ -5,7 +5,8 @@ extension ActorCell {
     ///
     /// - Parameter isFinal: the parent has ordered the stop, so not even a permanent actor restarts.
     func sendEndOfMail(isFinal: Bool) {
-        let (keeper, keepsMail) = (lane?.keeper, !isFinal && restart == .permanent && onRestart != .discardMailbox)
+        let keeper = lane?.keeper
+        let keepsMail = !isFinal && restart == .permanent && onRestart != .discardMailbox
         // Whether messages behind the signal are lost, because no other actor or incarnation receives them.
         let isLast = !keepsMail && keeper == nil && countEndOfMail()
         // A parent that is ending has forwarded all its messages.

@@ -90,7 +90,8 @@ extension UnsafeMutablePointer where Pointee == Incarnation {
     @usableFromInline @discardableResult
     func beginHook(_ hook: Hook, _ body: @escaping @Sendable () async throws -> Void) -> Bool {
         let thread = ThreadState.current
-        let (runnable, executor) = (RunnableCell(self), HandlerExecutor(pointee.header, keepsFirstJob: true))
+        let runnable = RunnableCell(self)
+        let executor = HandlerExecutor(pointee.header, keepsFirstJob: true)
         let begun: Void? = call { cell in
             let baggage = cell.packBaggage()
             cell.beginTask(on: executor) {

@@ -81,7 +81,8 @@ final class BoundedLane: @unchecked Sendable {
         conclave_enter_section()
         defer { conclave_leave_section() }
         lock.lock()
-        let (result, rings) = (body(), queue.takeRing())
+        let result = body()
+        let rings = queue.takeRing()
         lock.unlock()
         guard rings else { return result }
         let thread = ThreadState.current

@@ -41,7 +41,8 @@ struct BoundedQueue {
 
     init(capacity: Int, overflow: Mailbox.Overflow) {
         precondition(capacity > 0, "the capacity of a bounded mailbox must be at least 1")
-        (self.capacity, firstCapacity) = (capacity, capacity)
+        self.capacity = capacity
+        firstCapacity = capacity
         self.overflow = overflow
     }
 

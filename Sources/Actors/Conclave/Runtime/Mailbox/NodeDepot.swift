@@ -27,7 +27,8 @@ final class NodeDepot: @unchecked Sendable {
     /// Frees the slabs whose nodes are all here. Meanwhile the depot is empty, and other threads make new slabs.
     func freeUnusedSlabs() {
         lock.lock()
-        var (free, known) = (exchange(&magazines, with: []), exchange(&slabs, with: []))
+        var free = exchange(&magazines, with: [])
+        var known = exchange(&slabs, with: [])
         lock.unlock()
         known.sort()
         var bySlab = [[NodePointer]](repeating: [], count: known.count)

@@ -102,7 +102,10 @@ package struct LinkHandle: Hashable, Sendable {
     /// The end that is not the proxy. It is another proxy if a mapped reference to a remote actor was linked.
     private let local: ActorCell
 
-    init(_ link: Link, at proxy: ActorCell) { (self.link, local) = (link, link.other(than: proxy)) }
+    init(_ link: Link, at proxy: ActorCell) {
+        self.link = link
+        local = link.other(than: proxy)
+    }
 
     /// A link that the original of `proxy` has made. It takes effect with `begin`.
     package init(from proxy: ActorHandle, to actor: ActorHandle) {

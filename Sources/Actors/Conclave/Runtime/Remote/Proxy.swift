@@ -67,7 +67,8 @@ final class Proxy: @unchecked Sendable {
         case .watch(let watch): if let reason = add(watch) { watch.deliverDown(reason) }
         case .unwatch(let watch): lock.withLock { watches?.remove(watch) }
         case .link(let link):
-            let (maker, ended) = (link.other(than: cell), lock.withLock { endReason })
+            let maker = link.other(than: cell)
+            let ended = lock.withLock { endReason }
             if ended == nil, outlet.link(LinkHandle(link, at: cell), from: ActorHandle(maker)) { return }
             if link.end() { link.deliverExit(Self.late(ended ?? .noConnection), to: maker) }
         case .unlink(let link): outlet.unlink(LinkHandle(link, at: cell))

@@ -60,7 +60,8 @@ private final class LateReplacement: @unchecked Sendable {
 
     init(_ worker: WorkerPointer) {
         self.worker = worker
-        let (scheduler, thread) = (worker.pointee.scheduler, UInt(bitPattern: ThreadState.current))
+        let scheduler = worker.pointee.scheduler
+        let thread = UInt(bitPattern: ThreadState.current)
         ticket = ThreadBudget.whenTaken { [self] in
             mutex.withLock { _ in
                 // After a trap in the blocking code, the seat belongs to another thread.

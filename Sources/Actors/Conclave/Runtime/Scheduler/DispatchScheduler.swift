@@ -237,7 +237,8 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
             // The workers wake only to exit, so they need no watchdog.
             let idle = updateSeating { $0.wakeAll() }.map { seats[$0] }
             searching.add(idle.count, ordering: .sequentiallyConsistent)
-            let (poller, pollingSeat) = (polling.poller, polling.seat)
+            let poller = polling.poller
+            let pollingSeat = polling.seat
             lock.unlock()
             for seat in idle { if seat === pollingSeat { poller?.interrupt() } else { seat.wakeUp.signal() } }
             reportIfStopped()

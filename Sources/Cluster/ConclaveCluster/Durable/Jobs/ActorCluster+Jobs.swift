@@ -98,7 +98,9 @@ struct JobPolicy: Sendable {
             backoff.minimum > .zero && backoff.minimum <= backoff.maximum && (0...1).contains(backoff.jitter),
             "a backoff needs 0 < minimum <= maximum, and a jitter from 0 to 1"
         )
-        (self.limit, self.timeout, self.attempts) = (limit, timeout, attempts)
+        self.limit = limit
+        self.timeout = timeout
+        self.attempts = attempts
         self.backoff = Backoff(minimum: backoff.minimum, maximum: backoff.maximum, jitter: backoff.jitter)
     }
 

@@ -55,7 +55,10 @@ public struct JobAttempt: Sendable {
     public let number: Int
 
     /// Makes an attempt, for a test that calls the work itself.
-    public init(key: String, number: Int) { (self.key, self.number) = (key, number) }
+    public init(key: String, number: Int) {
+        self.key = key
+        self.number = number
+    }
 }
 
 /// An error that ends a job without another attempt.

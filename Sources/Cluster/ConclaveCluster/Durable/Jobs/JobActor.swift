@@ -47,7 +47,9 @@ struct JobActor<Job: DurableJob>: DurableBehavior {
 
     mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
         switch consume message {
-        case .start(let new): (order, status) = (new, JobStatus(startedAt: turn.time))
+        case .start(let new):
+            order = new
+            status = JobStatus(startedAt: turn.time)
         case .cancel: if order != nil, let end = status.cancel() { try finish(end, &turn) }
         case .deliver(let order, let end): try Self.deliver(end, of: order, &turn)
         case .claim(let claim, let mayRunAlone, let reply):
@@ -68,7 +70,8 @@ struct JobActor<Job: DurableJob>: DurableBehavior {
     private mutating func answer(_ claim: JobClaim, mayRunAlone: Bool, _ turn: inout Turn<Self>) throws -> Answer {
         guard let order else { return .ended }
         let parts = turn.cluster.parts
-        let (lease, members) = (parts.times.lease / 1000, parts.memberStatus(parts.replicaView.content.ownership))
+        let lease = parts.times.lease / 1000
+        let members = parts.memberStatus(parts.replicaView.content.ownership)
         switch status.claim(claim, mayRunAlone: mayRunAlone, at: turn.time, lease: lease, members) {
         case .run: return .granted(order, status)
         case .wait(let time): return .wait(until: time)

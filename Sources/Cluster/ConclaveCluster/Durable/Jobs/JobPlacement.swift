@@ -22,7 +22,8 @@ struct JobPlacement {
     /// Returns whether a job may need a claim although its state has not changed.
     mutating func follow(_ content: ReplicaView.Content, kind: ClusterName, process: ServerProcess) -> Bool {
         let old = self
-        (ownership, restores) = (content.ownership, content.restores)
+        ownership = content.ownership
+        restores = content.restores
         let own = ownership.memberships.first { $0.holder == process }?.epoch
         let shards = content.shards.kinds[kind]?.shards
         isOwned = isOwned.indices.map { own != nil && shards?[$0].owner == own }

@@ -82,7 +82,11 @@ struct JobRunner<Job: DurableJob>: Behavior {
     private var warnings = WarningLimit()
 
     init(_ kind: ClusterName, _ policy: JobPolicy, _ work: JobWork<Job>, jobs: Jobs, _ parts: ClusterParts) {
-        (self.kind, self.policy, self.work, self.jobs, self.parts) = (kind, policy, work, jobs, parts)
+        self.kind = kind
+        self.policy = policy
+        self.work = work
+        self.jobs = jobs
+        self.parts = parts
     }
 
     func started(_ context: borrowing Context<Message>) {
@@ -115,7 +119,8 @@ struct JobRunner<Job: DurableJob>: Behavior {
         case .overdue(let job): abandon(job, context)
         case .workerEnded(let attempt, let worker, let reason): ended(attempt, worker, reason, context)
         case .drain(let reply):
-            (isDraining, drained) = (true, reply)
+            isDraining = true
+            drained = reply
             for entry in abandoned { entry.worker.kill() }
             for job in slots.keys.sorted() { cancel(job, .released, context) }
         }
@@ -174,7 +179,9 @@ struct JobRunner<Job: DurableJob>: Behavior {
 
     private func call(_ job: ActorKey, _ context: borrowing Context<Message>) {
         guard let slot = slots[job] else { return }
-        let (key, claim, isAlone) = (job.key.text, slot.claim, slot.isAlone)
+        let key = job.key.text
+        let claim = slot.claim
+        let isAlone = slot.isAlone
         let timeout = Duration.nanoseconds(2 * parts.times.lease)
         switch slot.phase {
         case .claiming:
@@ -297,9 +304,8 @@ struct JobRunner<Job: DurableJob>: Behavior {
     private mutating func cancel(_ job: ActorKey, _ fallback: JobReport, _ context: borrowing Context<Message>) {
         guard case .working(var working)? = slots[job]?.phase, working.fallback == nil else { return }
         context.cancel(working.timer)
-        (working.fallback, working.timer) = (
-            fallback, context.after(.nanoseconds(parts.times.patience), send: .overdue(job))
-        )
+        working.fallback = fallback
+        working.timer = context.after(.nanoseconds(parts.times.patience), send: .overdue(job))
         slots[job]?.phase = .working(working)
         working.worker.stop()
     }
@@ -339,7 +345,8 @@ struct JobRunner<Job: DurableJob>: Behavior {
         _ context: borrowing Context<Message>
     ) {
         guard let index = abandoned.firstIndex(where: { $0.worker == worker }) else { return }
-        let (job, claim) = (attempt.job, abandoned.remove(at: index).claim)
+        let job = attempt.job
+        let claim = abandoned.remove(at: index).claim
         if let report = attempt.finalReport(after: reason) {
             context.ask(jobs, timeout: .nanoseconds(2 * parts.times.lease)) {
                 .to(job.key.text, .report(report, by: claim, isAbandoned: false, mayWait: true, $0))

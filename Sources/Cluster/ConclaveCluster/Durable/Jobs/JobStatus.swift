@@ -82,7 +82,8 @@ struct JobStatus: Codable, Equatable, Sendable {
             guard ownership.membership(epoch: held.epoch) == nil else { return .wait(until: now + lease) }
             claim = nil
             if !hasRejoined(held) {
-                (lost, isSuspect) = (lost + [held], true)
+                lost += [held]
+                isSuspect = true
                 // The failed server gets its shards back when it rejoins, so further crashes hit the same server.
                 if lost.count < 3 { notBefore = now + lease * (lost.count < 2 ? 2 : 15) }
             }
@@ -95,7 +96,8 @@ struct JobStatus: Codable, Equatable, Sendable {
         // A claim whose membership this replica does not know would count as lost at once.
         if ownership.membership(epoch: new.epoch) == nil { return .wait(until: now + lease) }
         if lost.count == 2, !mayRunAlone { return .needsToRunAlone }
-        (claim, attempts) = (new, attempts + 1)
+        claim = new
+        attempts += 1
         return .run
     }
 
@@ -113,7 +115,9 @@ struct JobStatus: Codable, Equatable, Sendable {
         case _ where isCancelled: return .cancelled
         case .failed(let text, nil): return .failed(text)
         case .failed(let text, let pause?):
-            (failures, lost, lastError) = (failures + 1, [], text)
+            failures += 1
+            lost = []
+            lastError = text
             notBefore = now + min(pause, DurableLimit.number)
             return nil
         case .released, .done, .trapped: return nil

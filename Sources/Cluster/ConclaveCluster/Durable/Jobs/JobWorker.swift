@@ -7,7 +7,10 @@ final class RunningAttempt: Sendable {
     let failures: Int
     private let ended = Guarded<Result<[UInt8], any Error>?>(nil)
 
-    init(of job: ActorKey, failures: Int) { (self.job, self.failures) = (job, failures) }
+    init(of job: ActorKey, failures: Int) {
+        self.job = job
+        self.failures = failures
+    }
 
     /// The encoded message for the starter, or the work's error. Nil unless the work has returned.
     var result: Result<[UInt8], any Error>? { ended.withLock { $0 } }

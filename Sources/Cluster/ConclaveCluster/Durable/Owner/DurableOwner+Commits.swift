@@ -51,7 +51,8 @@ extension DurableOwner {
     mutating func finishCommit(_ slot: Gates.Slot, _ result: CommitResult?) {
         switch result {
         case .applied, .appliedInCycle:
-            let (turns, actor) = (gates[slot].release(), gates.id(of: slot).actor)
+            let turns = gates[slot].release()
+            let actor = gates.id(of: slot).actor
             if result == .appliedInCycle {
                 let text =
                     "is in a cycle of full inboxes, whose actors wait for each other. They continue in extra room"
@@ -134,7 +135,8 @@ extension DurableOwner {
     // MARK: Turns that wait
 
     private mutating func postpone(_ slot: Gates.Slot, needsRoom: Bool) {
-        let (id, turn) = (gates.id(of: slot), gates[slot].postpone())
+        let id = gates.id(of: slot)
+        let turn = gates[slot].postpone()
         gates.passivate(slot)
         guard let turn else { return }
         // An item's turn never waits for its own inbox.

@@ -60,7 +60,8 @@ extension DurableOwner {
         callCount: Int,
         _ context: borrowing Context<Message>
     ) {
-        let (id, inputs) = (gates.id(of: slot), (0..<callCount).map { TurnInput.call(gates[slot].waiting[$0]) })
+        let id = gates.id(of: slot)
+        let inputs = (0..<callCount).map { TurnInput.call(gates[slot].waiting[$0]) }
         let needsIsolation = owned.content.shards[id.actor.shard].mayRepeatCrash(inEpoch: id.epoch, owned.members)
         let batch = TurnBatch(gate: slot, actor: id.actor, activation: activation, inputs: inputs)
         runners.start(batch, needsIsolation: needsIsolation, context)

@@ -60,10 +60,12 @@ struct DurableOwner: Behavior {
     private var shutdownWait: (reply: Reply<Void>, routers: [ServerProcess])?
 
     init(_ parts: ClusterParts, noticeSender: ActorRef<Notice>) {
-        (self.parts, self.noticeSender, owned, pendingCommits) = (
-            parts, noticeSender, OwnedShards(parts), PendingCommits(parts)
-        )
-        (runners, outboxes) = (TurnRunners(parts), Outboxes(parts))
+        self.parts = parts
+        self.noticeSender = noticeSender
+        owned = OwnedShards(parts)
+        pendingCommits = PendingCommits(parts)
+        runners = TurnRunners(parts)
+        outboxes = Outboxes(parts)
     }
 
     func started(_ context: borrowing Context<Message>) { context.runAfterReadyActors() }

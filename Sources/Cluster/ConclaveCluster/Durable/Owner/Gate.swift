@@ -53,7 +53,8 @@ struct Gate: Sendable {
         guard !isBusy, hasMail || ready > 0, held.count < Self.heldLimit, heldBytes < Self.heldLimitBytes,
             singles == 0 || held.isEmpty
         else { return nil }
-        (isBusy, busyCount) = (true, min(ready, singles > 0 ? 1 : Self.heldLimit - held.count))
+        isBusy = true
+        busyCount = min(ready, singles > 0 ? 1 : Self.heldLimit - held.count)
         let requests = (0..<busyCount).compactMap { waiting[$0].request }
         return NextCalls(count: busyCount, requests: requests, mayFollowMail: exchange(&hasMail, with: false))
     }
@@ -121,7 +122,8 @@ struct Gate: Sendable {
 
     /// Returns the steps to commit, with only the last state.
     mutating func beginCommit() -> [CommitStep] {
-        (inFlightCount, isEnqueued) = (nextCommitTurnCount, false)
+        inFlightCount = nextCommitTurnCount
+        isEnqueued = false
         // A turn saves at most once.
         guard inFlightCount > 1 else {
             let mayWait = held[0].item != nil && held[0].steps.contains { $0.receiver != nil }
@@ -149,7 +151,8 @@ struct Gate: Sendable {
     /// The commit exceeded a limit. Its turns and all later ones run again, unless it had only one: `failing` then
     /// makes the turn that replaces it.
     mutating func refuse(failing: (HeldTurn) -> HeldTurn) {
-        let (count, failed) = (inFlightCount, inFlightCount == 1 ? held.removeFirst() : nil)
+        let count = inFlightCount
+        let failed = inFlightCount == 1 ? held.removeFirst() : nil
         rollBack()
         if let failed { append([failing(failed)]) } else { singles = count }
     }
@@ -167,12 +170,16 @@ struct Gate: Sendable {
     mutating func close() -> (calls: [Call], inFlight: Int) {
         let inFlight = held.prefix(inFlightCount).count { $0.call != nil }
         rollBack()
-        (hasMail, waitsForRoom) = (false, false)
+        hasMail = false
+        waitsForRoom = false
         return (exchange(&waiting, with: []), inFlight)
     }
 
     private mutating func rollBack() {
         waiting.insert(contentsOf: exchange(&held, with: []).compactMap(\.call), at: 0)
-        (inFlightCount, heldBytes, isOutdated, hasMail) = (0, 0, isBusy, true)
+        inFlightCount = 0
+        heldBytes = 0
+        isOutdated = isBusy
+        hasMail = true
     }
 }

@@ -31,7 +31,8 @@ struct Gates {
     private var slots: [GateID: Slot] = [:]
     private var free: [Slot] = []
     private var changed: [Slot] = []
-    private var (restingCount, restingBytes) = (0, 0)
+    private var restingCount = 0
+    private var restingBytes = 0
     /// The activations that are no longer needed. The owner takes them.
     var passivated: [Activation] = []
 
@@ -81,7 +82,8 @@ struct Gates {
                 kept += 1
                 continue
             }
-            (entries[slot].gate, entries[slot].isChanged) = (Gate(), false)
+            entries[slot].gate = Gate()
+            entries[slot].isChanged = false
             guard let state = entries[slot].activation?.stored, case let bytes = state.bytes.count + Self.overheadBytes,
                 restingBytes + bytes <= Self.restingLimitBytes
             else {
@@ -89,10 +91,16 @@ struct Gates {
                 continue
             }
             entries[slot].restingBytes = bytes
-            (restingCount, restingBytes) = (restingCount + 1, restingBytes + bytes)
+            restingCount += 1
+            restingBytes += bytes
         }
         changed.removeLast(changed.count - kept)
-        if slots.isEmpty, entries.count > 256 { (entries, slots, free, changed) = ([], [:], [], []) }
+        if slots.isEmpty, entries.count > 256 {
+            entries = []
+            slots = [:]
+            free = []
+            changed = []
+        }
     }
 
     /// Removes the gates that have rested since before the last call.
@@ -119,8 +127,10 @@ struct Gates {
     }
 
     private mutating func endRest(_ slot: Slot) {
-        (restingCount, restingBytes) = (restingCount - 1, restingBytes - entries[slot].restingBytes)
-        (entries[slot].restingBytes, entries[slot].isUnused) = (0, false)
+        restingCount -= 1
+        restingBytes = restingBytes - entries[slot].restingBytes
+        entries[slot].restingBytes = 0
+        entries[slot].isUnused = false
     }
 
     private mutating func remove(_ slot: Slot) {

@@ -23,7 +23,10 @@ struct HeldTurn: Sendable {
         let id: UInt64
         let failures: UInt64
 
-        init(_ item: InboxItem) { (id, failures) = (item.id, item.failures) }
+        init(_ item: InboxItem) {
+            id = item.id
+            failures = item.failures
+        }
     }
 
     var call: Call?

@@ -36,7 +36,8 @@ struct NameLookups: Sendable {
         since releasedAt: UInt64,
         in cluster: ActorCluster
     ) async throws -> ActorRef<Message> {
-        let (key, beganAt) = (try ClusterName(name), cluster.parts.now)
+        let key = try ClusterName(name)
+        let beganAt = cluster.parts.now
         if let known = latest[key], known.beganAt > releasedAt, known.type == type,
             let actor = try known.found.get().reference(of: type)
         {

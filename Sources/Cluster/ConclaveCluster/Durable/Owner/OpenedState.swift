@@ -27,7 +27,8 @@ final class OpenedState<Actor: DurableBehavior> {
     ///   loses only others. It is empty while servers of release 0.2.0 are members.
     /// - Throws: `ClusterError`, with `incompatible` if this build must not use the state at all.
     init(_ stored: StoredState?, of actor: ActorKey, fieldsOfVersion: Set<UInt64> = []) throws {
-        (self.actor, areFieldsDeclared) = (actor, !fieldsOfVersion.isEmpty)
+        self.actor = actor
+        areFieldsDeclared = !fieldsOfVersion.isEmpty
         guard let stored else {
             let value = Actor()
             self.value = value
@@ -55,7 +56,9 @@ final class OpenedState<Actor: DurableBehavior> {
         } catch {
             throw Self.refusal(actor, error)
         }
-        (self.form, self.defaults, baseline) = (form, defaults, try Self.encode(value, limit: .max))
+        self.form = form
+        self.defaults = defaults
+        baseline = try Self.encode(value, limit: .max)
         self.value = consume value
     }
 

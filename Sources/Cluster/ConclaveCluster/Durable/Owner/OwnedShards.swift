@@ -39,7 +39,8 @@ struct OwnedShards {
     }
 
     mutating func add(_ kind: ClusterName, _ fields: KindFields) {
-        (kinds, self.fields[kind]) = ((kinds + [kind]).sorted(), fields)
+        kinds = (kinds + [kind]).sorted()
+        self.fields[kind] = fields
     }
 
     /// Reads the replica's placement, offers the kinds that it lacks, and asks for the inboxes of new shards.
@@ -51,7 +52,9 @@ struct OwnedShards {
         // A snapshot brings inbox items that no wake has announced.
         let isRestored = old.restores != content.restores
         guard isRestored || old.shards != content.shards else { return false }
-        let (before, own, now) = (exchange(&shards, with: [:]), membership?.epoch, parts.now)
+        let before = exchange(&shards, with: [:])
+        let own = membership?.epoch
+        let now = parts.now
         for kind in kinds {
             for (index, shard) in (content.shards.kinds[kind]?.shards ?? []).enumerated() where shard.owner == own {
                 let id = ShardID(kind: kind, index: index)

@@ -87,7 +87,8 @@ struct PendingCommits {
     private mutating func propose(_ lane: Int, _ owner: Owner) {
         guard let batch = lanes[lane]?.batch else { return }
         lanes[lane]?.isWaitingForRetry = false
-        let (memberEpoch, sequence) = (batch.memberEpoch, batch.sequence)
+        let memberEpoch = batch.memberEpoch
+        let sequence = batch.sequence
         let completion = CommandCompletion<ClusterMachine> { [parts] result in
             guard case .success(.committed) = result else { return owner.send(.proposed(lane, result)) }
             // With a full disk, the leader answers before this replica has the batch. The next turns load from here.

@@ -12,7 +12,8 @@ struct RequestFilter: Sendable {
 
     /// Nil if the actor has too many ids.
     init?(_ log: RequestLog?, forgottenThrough: Microseconds) {
-        (tags, self.forgottenThrough) = (log?.tags ?? [], forgottenThrough)
+        tags = log?.tags ?? []
+        self.forgottenThrough = forgottenThrough
         if isFull { return nil }
     }
 

@@ -21,7 +21,10 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
     @exclusivity(unchecked) private var opened: OpenedState<Actor>?
 
     init(_ key: ActorKey, stored: StoredState?, fieldsOfVersion: Set<UInt64>, in cluster: ActorCluster) {
-        (self.cluster, self.key, keyText, self.fieldsOfVersion) = (cluster, key, key.key.text, fieldsOfVersion)
+        self.cluster = cluster
+        self.key = key
+        keyText = key.key.text
+        self.fieldsOfVersion = fieldsOfVersion
         instrument = cluster.parts.durable.instrument(forTurnsOf: key.kind)
         super.init(stored: stored)
     }
@@ -30,7 +33,9 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
 
     /// The items come first. Calls that do not run remain at the gate.
     override func run(_ inputs: [TurnInput], with runnerState: RunnerState) {
-        var (steps, bytes, hasFailedItem) = ([CommitStep](), 0, false)
+        var steps = [CommitStep]()
+        var bytes = 0
+        var hasFailedItem = false
         var callsEndAt = UInt64.max
         for index in inputs.indices {
             let now = cluster.parts.now
@@ -41,7 +46,8 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
             } else if let call = inputs[index].call {
                 // Large items must not hold back the calls forever, and slow calls not each other's answers.
                 guard bytes < Gate.heldLimitBytes || itemStreak >= Gate.heldLimit, now < callsEndAt else { return }
-                (itemStreak, callsEndAt) = (0, min(callsEndAt, now + Self.callNanoseconds))
+                itemStreak = 0
+                callsEndAt = min(callsEndAt, now + Self.callNanoseconds)
                 guard now < call.expiresAt else {
                     runnerState.end(HeldTurn(call: call, outcome: .timedOut))
                     continue
@@ -64,9 +70,12 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
         time = max(time, cluster.parts.replicaView.timeOfDay)
         switch input {
         case .decided(let turn): return turn
-        case .call(let call): (turn, message) = (HeldTurn(call: call), call.message)
+        case .call(let call):
+            turn = HeldTurn(call: call)
+            message = call.message
         case .item(let item):
-            (turn, message) = (HeldTurn(item: .init(item), steps: [.consume(item.id)]), item.message)
+            turn = HeldTurn(item: .init(item), steps: [.consume(item.id)])
+            message = item.message
             // A later send can prove that a timer is due before this server's clock says so.
             time = max(time, item.due)
         }
@@ -109,7 +118,9 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
             let deadline = cluster.parts.commitDeadline(of: request)
             held.steps.append(.remember(request.id, answer: outcome.stored, digest: request.digest, deadline: deadline))
         }
-        (held.outcome, held.notices, held.lines) = (outcome, turn.notices, turn.lines)
+        held.outcome = outcome
+        held.notices = turn.notices
+        held.lines = turn.lines
         if turn.isDeleted || saved != nil { stored = saved }
         if !turn.isDeleted { opened = state }
     }

@@ -19,9 +19,12 @@ struct LoadedActor: Sendable {
     private(set) var filter: RequestFilter?
 
     init(_ actor: ActorKey, for calls: Gate.NextCalls, at now: Microseconds, from table: DurableTable) {
-        (state, shard, callCount) = (table.state(of: actor), table.map[actor.shard], calls.count)
+        state = table.state(of: actor)
+        shard = table.map[actor.shard]
+        callCount = calls.count
         let inbox = table.inbox(of: actor)
-        (items, nextDue) = (inbox?.due(at: now, limit: Self.itemLimit) ?? [], inbox?.nextDue)
+        items = inbox?.due(at: now, limit: Self.itemLimit) ?? []
+        nextDue = inbox?.nextDue
         hasRequests = !calls.requests.isEmpty
         if hasRequests {
             let log = table.requests(of: actor)
@@ -169,7 +172,8 @@ struct TurnPlan {
             let error = ClusterError(.stopped, InboxItem.failedServerText)
             inputs = [.decided(HeldTurn(.item(first), failed: .failed(error), .fatal))]
         } else if isSuspect(first), suspected >= 3 {
-            (wakesAt, waitsForFailedServer) = (situation.now + situation.lease / 4, true)
+            wakesAt = situation.now + situation.lease / 4
+            waitsForFailedServer = true
         } else if isSuspect(first), shard.failedServer != nil, situation.ownedFor < patience {
             wakesAt = situation.now + patience - situation.ownedFor
         } else if suspected < 2 {

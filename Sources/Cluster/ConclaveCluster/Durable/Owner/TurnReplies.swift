@@ -35,7 +35,8 @@ final class TurnReplies: ReplyReader {
     /// Ends the replies like `discard`, and returns their answers in the order of the message.
     func takeAnswers(_ parts: ClusterParts) throws(ClusterError) -> [Answer] {
         let limit = parts.durable.messageLimitBytes
-        var (answers, bytes) = ([Answer](), 0)
+        var answers = [Answer]()
+        var bytes = 0
         while let entry = made.popLast() {
             let answer = try Self.take(entry.reply, entry.type, parts)
             switch answer {

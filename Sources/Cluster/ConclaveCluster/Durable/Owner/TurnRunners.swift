@@ -31,16 +31,23 @@ final class RunnerState: @unchecked Sendable {
     let isGuarded: Bool
 
     fileprivate init(isGuarded: Bool, in root: ActorHandle) {
-        (self.isGuarded, replies) = (isGuarded, TurnReplies(in: root))
+        self.isGuarded = isGuarded
+        replies = TurnReplies(in: root)
     }
 
-    func begin(_ input: Int, at now: UInt64) { work.withLock { ($0.running, $0.beganAt) = (input, now) } }
+    func begin(_ input: Int, at now: UInt64) {
+        work.withLock {
+            $0.running = input
+            $0.beganAt = now
+        }
+    }
 
     func end(_ turn: consuming HeldTurn) {
         let turn = consume turn
         work.withLock {
             $0.turns.append(turn)
-            ($0.running, $0.beganAt) = (nil, nil)
+            $0.running = nil
+            $0.beganAt = nil
         }
     }
 
@@ -57,7 +64,8 @@ final class RunnerState: @unchecked Sendable {
     fileprivate func clear(after reason: ExitReason?) -> TurnRunners.Result? {
         let work = work.withLock { exchange(&$0, with: Work()) }
         guard let batch = work.batch else { return nil }
-        let (turns, running) = (work.turns, work.running)
+        let turns = work.turns
+        let running = work.running
         guard let reason else { return (batch.gate, turns, batch.activation) }
         // The handler of a runner that has ended may still be using the activation.
         guard let running else { return (batch.gate, turns, nil) }
@@ -96,7 +104,8 @@ struct TurnRunners {
     static let survivedTraps = 32
 
     private let parts: ClusterParts
-    private var (own, guarded) = (Pool(), Pool())
+    private var own = Pool()
+    private var guarded = Pool()
     private var runnerStates: [ObjectIdentifier: RunnerState] = [:]
     /// Made for the first suspect batch. It ends with the owner.
     private var guardedSystem: ActorSystem?
@@ -141,8 +150,10 @@ struct TurnRunners {
 
     private mutating func spawn(_ isGuarded: Bool, _ context: borrowing Context<DurableOwner.Message>) throws -> Runner
     {
-        let (runnerState, owner) = (RunnerState(isGuarded: isGuarded, in: parts.root), context.myself)
-        let (options, delay) = (SpawnOptions(restart: .temporary), parts.durable.batchDelay)
+        let runnerState = RunnerState(isGuarded: isGuarded, in: parts.root)
+        let owner = context.myself
+        let options = SpawnOptions(restart: .temporary)
+        let delay = parts.durable.batchDelay
         if isGuarded, guardedSystem == nil { guardedSystem = try context.startGuardedSystem(parts) }
         let runner =
             if isGuarded, let guardedSystem {
@@ -177,7 +188,9 @@ private struct TurnRunner: Behavior {
     private var isDelayed = false
 
     init(_ runnerState: RunnerState, _ owner: ActorRef<DurableOwner.Message>, _ delay: Delay?) {
-        (self.runnerState, self.owner, self.delay) = (runnerState, owner, delay)
+        self.runnerState = runnerState
+        self.owner = owner
+        self.delay = delay
     }
 
     mutating func receive(_ message: consuming Void, _ context: borrowing Context<Void>) {

@@ -12,7 +12,9 @@ struct WaitingTurns {
         let retriesAt: UInt64
 
         init(_ id: GateID, isItem: Bool, receivers: [ActorKey], retriesAt: UInt64) {
-            (self.id, self.isItem, self.retriesAt) = (id, isItem, retriesAt)
+            self.id = id
+            self.isItem = isItem
+            self.retriesAt = retriesAt
             needs = Dictionary(receivers.map { ($0, 1) }, uniquingKeysWith: +).sorted { $0.key < $1.key }.map {
                 ($0, $1)
             }

@@ -41,8 +41,13 @@ final class Call: Sendable {
         number: UInt64,
         trace: String? = nil
     ) {
-        (self.actor, self.request, self.message, self.expiresAt) = (actor, request, message, expiresAt)
-        (self.origin, self.number, self.trace) = (origin, number, trace)
+        self.actor = actor
+        self.request = request
+        self.message = message
+        self.expiresAt = expiresAt
+        self.origin = origin
+        self.number = number
+        self.trace = trace
     }
 
     /// Limits both the number and the size of calls.

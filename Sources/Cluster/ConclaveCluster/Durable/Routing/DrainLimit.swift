@@ -14,7 +14,9 @@ struct DrainLimit {
 
     /// - Parameter shutdown: nil if only the cluster stops.
     init(_ shutdown: ActorSystem.ShutdownPlan?, lease: UInt64, at now: UInt64) {
-        (self.lease, beganAt, lastOutcomeAt) = (lease, now, now)
+        self.lease = lease
+        beganAt = now
+        lastOutcomeAt = now
         deadline = shutdown?.deadline.map { $0 - min(2 * lease, ($0 - min($0, now)) / 4) }
         waitsForMajority = shutdown?.isAfterMail == true
     }

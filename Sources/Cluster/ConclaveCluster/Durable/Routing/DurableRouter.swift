@@ -55,7 +55,9 @@ struct DurableRouter: Behavior {
     private var isFollowing = false
 
     init(_ parts: ClusterParts, owner: ActorRef<DurableOwner.Message>, _ room: RouterRoom) {
-        (self.parts, self.owner, self.room) = (parts, owner, room)
+        self.parts = parts
+        self.owner = owner
+        self.room = room
         keys = KeyQueues(parts.durable)
     }
 
@@ -74,7 +76,8 @@ struct DurableRouter: Behavior {
             drainLimit?.noteOutcome(at: context.now.nanoseconds)
         case .shutdownNotice(let server):
             if let index = link(to: server, context) {
-                (links[index].isClosed, links[index].owesSettled) = (true, true)
+                links[index].isClosed = true
+                links[index].owesSettled = true
             }
         case .lost(let server):
             links.removeAll { $0.queue.receiver == server }
@@ -134,8 +137,10 @@ struct DurableRouter: Behavior {
     }
 
     private mutating func follow(_ context: borrowing Context<Message>) {
-        let (now, lease) = (context.now.nanoseconds, parts.times.lease)
-        (content, changed) = (parts.replicaView.content, busyShards)
+        let now = context.now.nanoseconds
+        let lease = parts.times.lease
+        changed = busyShards
+        content = parts.replicaView.content
         var overdue: [ShardID] = []
         for id in changed {
             let epoch = content.shards[id].epoch
@@ -156,7 +161,8 @@ struct DurableRouter: Behavior {
             // If many keys are slow at once, their calls keep their room, and so slow down their kinds.
             if sideBytes < 3 * KeyQueues.limitBytes {
                 freeRoom(of: pending)
-                (pending.holdsRoom, sideBytes) = (false, sideBytes + pending.sizeBytes)
+                sideBytes += pending.sizeBytes
+                pending.holdsRoom = false
             }
             keys.append(pending)
         case .refused:
@@ -297,7 +303,8 @@ struct DurableRouter: Behavior {
     }
 
     private mutating func failAll(because reason: String) {
-        let (count, unknown) = (pendingCalls.count + keys.waitingCount, pendingCalls.values.count { $0.isInFlight })
+        let count = pendingCalls.count + keys.waitingCount
+        let unknown = pendingCalls.values.count { $0.isInFlight }
         guard count > 0 else { return }
         let text = "\(count) messages for durable actors are discarded, because \(reason). "
         parts.log(.warning, text + "\(unknown) of them may have taken effect", ["count": "\(count)"])

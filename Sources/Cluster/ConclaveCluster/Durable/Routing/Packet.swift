@@ -33,7 +33,8 @@ enum Packet: Sendable {
     /// - Parameter time: nil before the upgrade, when the receiver may run release 0.2.0.
     func encoded(from sender: ServerProcess, to process: UInt64, at time: PacketTime? = nil) -> [[UInt8]] {
         func split<Part>(_ kind: Kind, _ parts: [Part], _ put: (Part, inout FieldWriter) -> Void) -> [[UInt8]] {
-            var (packets, writer) = ([[UInt8]](), FieldWriter())
+            var packets = [[UInt8]]()
+            var writer = FieldWriter()
             writer.reserve(
                 bytes: min(64 + parts.count * (kind == .outcomes ? 16 : FieldWriter.usualEntryBytes), Self.targetBytes)
             )
@@ -82,7 +83,8 @@ enum Packet: Sendable {
         throws(UnreadableClusterData) -> (Self, ServerProcess)?
     {
         var from = FieldReader(bytes[...])
-        let (format, code) = try (from.byte(), from.byte())
+        let format = try from.byte()
+        let code = try from.byte()
         try from.require(format == 1)
         let sender = try ServerProcess(server: from.server(), process: from.number())
         guard try from.number() == process else { return nil }
@@ -137,7 +139,9 @@ extension FieldReader {
         let number = try short()
         let epoch = try short()
         let hasTimes = kind != .calls
-        var (expiresAt, digest, waited) = (UInt64.max, MessageDigest(), transit * 1000)
+        var expiresAt = UInt64.max
+        var digest = MessageDigest()
+        var waited = transit * 1000
         if hasTimes, case let remaining = try short(), remaining > 0 {
             // A difference of the clocks must not expire a call that is still awaited.
             let certainTransit = (transit - min(transit, DurableLimit.clockSkew)) * 1000

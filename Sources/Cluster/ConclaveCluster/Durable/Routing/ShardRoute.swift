@@ -51,7 +51,8 @@ struct ShardRoute {
     /// Returns nil if none may go yet.
     mutating func dispatch(newCount: Int, epoch: UInt64, owner: MembershipEntry) -> [UInt64]? {
         guard epoch > refusedEpoch, inFlightCount == 0 || epoch == target?.epoch else { return nil }
-        (target, givesUpAt) = ((epoch, owner), nil)
+        target = (epoch, owner)
+        givesUpAt = nil
         inFlightCount += waiting.count + newCount
         return waiting.isEmpty ? [] : exchange(&waiting, with: []).sorted()
     }

@@ -61,7 +61,8 @@ struct CommitBatch: Equatable, Sendable {
 
     @inline(__always)
     private func read(onlyChecks: Bool, _ body: (Commit) -> Void) throws(UnreadableClusterData) {
-        var (from, steps) = (FieldReader(commits), [CommitStep]())
+        var from = FieldReader(commits)
+        var steps = [CommitStep]()
         from.skipsBlobs = onlyChecks
         while !from.isAtEnd {
             let actor = try from.actor()
@@ -140,7 +141,8 @@ extension DurableCommand {
     static func decode(_ bytes: ArraySlice<UInt8>) throws(UnreadableClusterData) -> (Self, time: Microseconds) {
         guard let code = code(of: bytes) else { throw UnreadableClusterData() }
         var from = FieldReader(bytes.dropFirst(2))
-        let (time, isUpgraded) = (try from.number(), bytes.first == 1)
+        let time = try from.number()
+        let isUpgraded = bytes.first == 1
         let command: Self =
             switch code {
             case .host: try .host(from.name(), memberEpoch: from.short(), isUpgraded ? from.fields() : nil)
@@ -282,7 +284,8 @@ extension FieldReader {
         let lane = try count(atMost: DurableLimit.lanes - 1)
         let sequence = try short()
         var batch = CommitBatch(memberEpoch: memberEpoch, lane: lane, sequence: sequence, commits: rest())
-        (batch.mustNotGrow, batch.isUpgraded) = (mustNotGrow, isUpgraded)
+        batch.mustNotGrow = mustNotGrow
+        batch.isUpgraded = isUpgraded
         return batch
     }
 

@@ -4,7 +4,8 @@ import RaftCore
 // format 3. See Internals/Formats.md.
 
 extension DurableTable {
-    fileprivate static let (firstFormat, upgradedFormat): (UInt8, UInt8) = (2, 3)
+    fileprivate static let firstFormat: UInt8 = 2
+    fileprivate static let upgradedFormat: UInt8 = 3
     /// A chunk ends with the record that reaches this size.
     private static let chunkBytes = 1 << 16
 
@@ -105,7 +106,8 @@ extension DurableTable {
             map.kinds[name] = kind
             try from.require(map.kinds.count <= DurableLimit.kinds)
         case 3:
-            var (memberEpoch, read) = (try from.short(), [Lane]())
+            let memberEpoch = try from.short()
+            var read = [Lane]()
             for _ in 0..<DurableLimit.lanes { read.append(try Lane(sequence: from.short(), results: from.blob())) }
             lanes[memberEpoch] = read
         case 4:
@@ -126,7 +128,10 @@ extension DurableTable {
             let delayedThrough = try from.short()
             var waitsFor: ActorKey?
             if let kind = try from.optionalName() { waitsFor = ActorKey(kind: kind, key: try from.name()) }
-            changeInbox(of: actor) { ($0.delayedThrough, $0.waitsFor) = (delayedThrough, waitsFor) }
+            changeInbox(of: actor) {
+                $0.delayedThrough = delayedThrough
+                $0.waitsFor = waitsFor
+            }
         case 8 where map.isUpgraded:
             let shard = try ShardID(kind: from.name(), index: from.count(atMost: ShardID.count - 1))
             noteForgotten(through: try from.short(), in: shard)

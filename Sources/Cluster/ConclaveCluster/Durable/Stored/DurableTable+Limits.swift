@@ -20,7 +20,8 @@ extension DurableTable {
     /// A sender waits while its receiver's inbox is full. Where that wait would not end, the inbox takes up to twice
     /// its limit: if the receiver is the sender, waits for the sender, or has no sends to handle.
     func room(for commit: Commit) -> Room {
-        let (actor, limit) = (commit.actor, settings.inboxLimit)
+        let actor = commit.actor
+        let limit = settings.inboxLimit
         let (added, newTimers) = additions(of: commit)
         let exceeding = added.filter { $0.value > 0 && $0.value + (inbox(of: $0.key)?.count ?? 0) > limit }
         guard !exceeding.isEmpty else { return .enough }
@@ -44,7 +45,8 @@ extension DurableTable {
 
     /// How many messages a sender may add, unless it is in a cycle.
     func room(of receiver: ActorKey) -> InboxRoom {
-        let (inbox, limit) = (inbox(of: receiver) ?? Inbox(), settings.inboxLimit)
+        let inbox = inbox(of: receiver) ?? Inbox()
+        let limit = settings.inboxLimit
         let free = inbox.mail.isEmpty ? min(limit, 2 * limit - inbox.count) : limit - inbox.count
         return InboxRoom(free: free, isDraining: !inbox.mail.isEmpty)
     }
@@ -86,7 +88,8 @@ extension DurableTable {
     /// A job may add 4 KiB, for its status or its value. Otherwise a backlog that fills the memory could not end.
     func grows(_ commit: Commit) -> Bool {
         let isJob = map.isUpgraded && commit.actor.kind.isKindOfJob
-        let (actor, inbox) = (commit.actor, inbox(of: commit.actor))
+        let actor = commit.actor
+        let inbox = inbox(of: commit.actor)
         let before = state(of: actor).map { Self.sizeBytes($0, actor) } ?? 0
         let deletes = before > 0 && commit.steps.last(where: \.changesState) == .delete
         if deletes, !isJob { return false }

@@ -95,7 +95,10 @@ struct DurableTable: Sendable {
             guard let old = changeInbox(of: actor, { $0.removeSetAside(id) }) else { return .absent }
             var item = makeSend(old.message, at: now)
             if let name = old.timer, inbox(of: actor)?.timer(named: name) == nil {
-                (item.timer, item.interval, item.due, item.time) = (name, old.interval, now, old.time)
+                item.timer = name
+                item.interval = old.interval
+                item.due = now
+                item.time = old.time
             }
             changeInbox(of: actor) { $0.add(item) }
             wake(actor)
@@ -113,7 +116,8 @@ struct DurableTable: Sendable {
         let actor = commit.actor
         guard map[actor.shard].epoch == commit.epoch || PlantedBug.noEpochCheck.fires else { return .stale }
         // Most commits only save, and remember a request id. One pass without copies finds that.
-        var (result, changesAnInbox) = (CommitResult.applied, false)
+        var result = CommitResult.applied
+        var changesAnInbox = false
         for index in commit.steps.indices {
             switch commit.steps[index] {
             case .save: break
@@ -215,13 +219,16 @@ struct DurableTable: Sendable {
                     item.due = min(item.due, item.time + 2 * pause - pause >> item.failures)
                 }
                 // The handler has returned, so the item does not end the process.
-                (item.failures, item.attempts, item.failedOwners) = (item.failures + failures, 0, [])
+                item.failures += failures
+                item.attempts = 0
+                item.failedOwners = []
             }
         }
     }
 
     private mutating func noteAttempt(_ id: UInt64, of actor: ActorKey, _ ownership: Ownership) {
-        let (since, failed) = (next(), map[actor.shard].failedOwner)
+        let since = next()
+        let failed = map[actor.shard].failedOwner
         changeInbox(of: actor) { inbox in
             inbox.change(id) { item in
                 item.since = since
@@ -256,7 +263,9 @@ struct DurableTable: Sendable {
         _ message: [UInt8]
     ) {
         var item = InboxItem(id: next(), message: message)
-        (item.timer, item.due, item.interval) = (name, min(due, DurableLimit.number), interval)
+        item.timer = name
+        item.due = min(due, DurableLimit.number)
+        item.interval = interval
         changeInbox(of: actor) { $0.add(item) }
     }
 
@@ -288,7 +297,8 @@ struct DurableTable: Sendable {
 
     mutating func remember(_ entry: RequestLog.Entry, answer: [UInt8], of actor: ActorKey) {
         func add(to log: inout RequestLog) -> (bytes: Int, mayExpireEarlier: Bool) {
-            let (before, wentBack) = (log.sizeBytes, entry.time < log.lastTime)
+            let before = log.sizeBytes
+            let wentBack = entry.time < log.lastTime
             log.remember(entry, answer: answer)
             return (log.sizeBytes - before, wentBack || log.count == 1 || log.count == RequestLog.keptCount + 1)
         }

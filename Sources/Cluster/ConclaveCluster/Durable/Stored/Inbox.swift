@@ -22,7 +22,11 @@ struct InboxItem: Equatable, Sendable {
     /// Why it was set aside. Empty for other items.
     var reason: [UInt8] = []
 
-    init(id: UInt64, message: [UInt8]) { (self.id, self.message, since) = (id, message, id) }
+    init(id: UInt64, message: [UInt8]) {
+        self.id = id
+        self.message = message
+        since = id
+    }
 
     static let overheadBytes = 160
     static let failedOwnerLimit = 16
@@ -85,7 +89,9 @@ struct Inbox: Sendable {
 
     /// The first items that can be delivered, in order.
     func due(at now: Microseconds, limit: Int) -> [InboxItem] {
-        var (items, mail, timers) = ([InboxItem](), mail, timers[...])
+        var items = [InboxItem]()
+        var mail = mail
+        var timers = timers[...]
         while items.count < limit {
             if timers.first?.mayFire(before: mail.first, at: now) == true {
                 items.append(timers.removeFirst())

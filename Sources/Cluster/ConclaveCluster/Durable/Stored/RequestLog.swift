@@ -73,7 +73,8 @@ struct RequestLog: Sendable {
         records.put(entry.id)
         records.put(short: entry.time)
         records.put(entry.digest)
-        (count, lastTime) = (count + 1, entry.time)
+        count += 1
+        lastTime = entry.time
         sizeBytes += Self.overheadBytes + entry.id.count + answer.count
         guard count > Self.scannedCount || !slots.isEmpty else { return }
         if 4 * tags.count <= 3 * slots.count { index(entry.id, at: place) } else { compact() }
@@ -136,7 +137,8 @@ struct RequestLog: Sendable {
             tags = Array(tags.suffix(count))
             for index in answers.indices { answers[index].place -= start }
         }
-        (start, slots) = (0, [])
+        start = 0
+        slots = []
         guard count > Self.scannedCount else { return }
         slots = Array(repeating: -1, count: 1 << (Int.bitWidth - (2 * count - 1).leadingZeroBitCount))
         var place = 0

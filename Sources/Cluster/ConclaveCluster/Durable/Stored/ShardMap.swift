@@ -57,7 +57,8 @@ struct ShardMap: Equatable, Sendable {
             for index in kind.shards.indices {
                 var shard = kind.shards[index]
                 if let owner = ownership.membership(epoch: shard.owner), owner.phase == .suspended {
-                    (shard.suspectThrough, shard.failedServer) = (counter, owner.server)
+                    shard.suspectThrough = counter
+                    shard.failedServer = owner.server
                     if isUpgraded { shard.failedOwner = owner.holder }
                 } else if let failed = shard.failedServer, active.contains(where: { $0.server == failed }) {
                     shard.failedServer = nil
@@ -65,7 +66,8 @@ struct ShardMap: Equatable, Sendable {
                 let best = active.max { Self.score($0.server, index) < Self.score($1.server, index) }?.epoch ?? 0
                 if best != shard.owner {
                     counter += 1
-                    (shard.owner, shard.epoch) = (best, counter)
+                    shard.owner = best
+                    shard.epoch = counter
                 }
                 kind.shards[index] = shard
             }

@@ -98,7 +98,9 @@ public struct DurableStates<Actor: DurableBehavior & Sendable>: AsyncSequence, S
             case .new:
                 actor = try ActorKey(kind: Actor.kind, key: states.key)
                 iterator = try await states.open(actor).makeAsyncIterator()
-            case .open(let key, let open): (actor, iterator) = (key, open)
+            case .open(let key, let open):
+                actor = key
+                iterator = open
             case .failed: return nil
             }
             guard let stored = try await iterator.next() else { throw CancellationError() }
@@ -113,7 +115,8 @@ public struct DurableStates<Actor: DurableBehavior & Sendable>: AsyncSequence, S
 
     /// One linearizable query reads the first state and registers the reader, so no commit falls between the two.
     private func open(_ actor: ActorKey) async throws -> StateWatches.Stream {
-        let (parts, watches) = (cluster.parts, cluster.parts.replicaView.watches)
+        let parts = cluster.parts
+        let watches = cluster.parts.replicaView.watches
         let (number, stream) = try watches.add(for: actor, on: parts.system.taskExecutor)
         let query = DurableQuery { watches.open(number, of: actor, in: $0, at: parts.now) }
         _ = try await cluster.query(.durable(query), timeout: .nanoseconds(5 * parts.times.lease))

@@ -60,8 +60,10 @@ final class StateWatches: Sendable {
             guard state.count < Self.limit else {
                 throw ClusterError(.limit, "a server has at most 100,000 watches. End some, or use another server")
             }
-            (state.lastNumber, state.count) = (state.lastNumber + 1, state.count + 1)
-            (state.opening[state.lastNumber], state.executor) = (continuation, executor)
+            state.count += 1
+            state.lastNumber += 1
+            state.opening[state.lastNumber] = continuation
+            state.executor = executor
             return state.lastNumber
         }
         continuation.onTermination = { [weak self] _ in self?.remove(number, of: actor) }
@@ -157,7 +159,8 @@ final class StateWatches: Sendable {
     /// Ends all readers, and refuses new ones.
     func close() {
         let opening = state.withLock { state in
-            (state.isClosed, state.executor) = (true, nil)
+            state.isClosed = true
+            state.executor = nil
             return state.opening
         }
         for (_, reader) in opening.sorted(by: { $0.key < $1.key }) { reader.finish(throwing: ClusterError.stopped) }

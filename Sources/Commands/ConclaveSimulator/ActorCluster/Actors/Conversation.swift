@@ -98,7 +98,10 @@ struct Caller: Behavior {
     }
 
     init(_ runState: RunState, _ deliveries: DeliveryLedger, _ process: SimulatedProcess, desks: Group<Desk.Message>) {
-        (self.runState, self.deliveries, self.process, self.desks) = (runState, deliveries, process, desks)
+        self.runState = runState
+        self.deliveries = deliveries
+        self.process = process
+        self.desks = desks
     }
 
     func started(_ context: borrowing Context<Message>) {

@@ -7,7 +7,10 @@ final class OwnerLedger: Sendable {
         let number: Int
         private let ledger: OwnerLedger
 
-        init(_ number: Int, _ ledger: OwnerLedger) { (self.number, self.ledger) = (number, ledger) }
+        init(_ number: Int, _ ledger: OwnerLedger) {
+            self.number = number
+            self.ledger = ledger
+        }
 
         deinit { ledger.end(number) }
     }

@@ -18,9 +18,12 @@ struct RemoteWorkload: ActorWorkload {
         let holders = Mutex<[(name: String, actor: ActorRef<Holder.Message>)]>([])
 
         fileprivate init(_ cluster: ActorCluster, _ process: SimulatedProcess, _ workload: RemoteWorkload) throws {
-            (self.cluster, self.process) = (cluster, process)
+            self.cluster = cluster
+            self.process = process
             lastingExports = cluster.remote.exportCount + 3
-            let (runState, deliveries, owners) = (workload.runState, workload.deliveries, workload.owners)
+            let runState = workload.runState
+            let deliveries = workload.deliveries
+            let owners = workload.owners
             let desks = try cluster.group("desks", of: Desk.Message.self)
             self.desks = desks
             desks.join(try cluster.system.spawn("desk") { Desk(deliveries: deliveries, process: process) })
@@ -60,7 +63,8 @@ struct RemoteWorkload: ActorWorkload {
 
     init(_ runState: RunState) {
         self.runState = runState
-        (deliveries, owners) = (DeliveryLedger(runState), OwnerLedger(runState))
+        deliveries = DeliveryLedger(runState)
+        owners = OwnerLedger(runState)
     }
 
     func configure(_ options: inout ActorClusterOptions) {}
@@ -99,7 +103,8 @@ struct RemoteWorkload: ActorWorkload {
     private func register(_ name: String, on program: Program) async throws -> Int {
         guard program.beginUsing(name) else { return 0 }
         defer { program.endUsing(name) }
-        let (number, process) = (owners.nextClaim(), program.process)
+        let number = owners.nextClaim()
+        let process = program.process
         let actor = try program.cluster.system.spawn {
             Holder(claim: OwnerLedger.Claim(number, owners), deliveries: deliveries, process: process)
         }
@@ -149,7 +154,8 @@ struct RemoteWorkload: ActorWorkload {
     func verify(_ programs: [Program]) async throws {
         let named = owners.owners.filter { Self.names.contains($0.name) }
         for program in programs {
-            let (process, count) = (program.process, program.cluster.status.nameCount)
+            let process = program.process
+            let count = program.cluster.status.nameCount
             if let finding = try await program.caller.ask({ .audit($0) }) { throw Unsettled(description: finding) }
             try Unsettled.unless(program.desks.count == programs.count, "\(process) has \(program.desks.count) desks")
             try Unsettled.unless(count == named.count, "\(process) knows \(count) names, not \(named.count)")

@@ -13,7 +13,10 @@ final class Callers: Sendable {
         /// No attempt begins from then on.
         let end: Duration
 
-        init(attempt: @escaping Attempt, end: Duration) { (self.attempt, self.end) = (attempt, end) }
+        init(attempt: @escaping Attempt, end: Duration) {
+            self.attempt = attempt
+            self.end = end
+        }
     }
 
     private struct State {
@@ -30,7 +33,8 @@ final class Callers: Sendable {
     private let state: Mutex<State>
 
     init(_ runState: RunState, _ limits: SmallLimits) {
-        (self.runState, retention) = (runState, limits.retention)
+        self.runState = runState
+        retention = limits.retention
         state = Mutex(State(random: runState.simulation.makeRandom()))
     }
 

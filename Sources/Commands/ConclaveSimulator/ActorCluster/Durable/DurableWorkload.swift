@@ -28,7 +28,8 @@ final class DurableWorkload: ActorWorkload {
         self.runState = runState
         var random = runState.simulation.makeRandom()
         limits = SmallLimits(&random)
-        (callers, hangs) = (Callers(runState, limits), HungKeys(runState.simulation))
+        callers = Callers(runState, limits)
+        hangs = HungKeys(runState.simulation)
         handlerLog = HandlerLog(runState.simulation)
         bank = BankLoad(runState, callers, hangs, limits)
         sessions = SessionLoad(runState, callers, hangs, handlerLog)
@@ -137,7 +138,8 @@ struct DurableProgram: Sendable {
     let profiles: Profiles
 
     init(_ cluster: ActorCluster, _ process: SimulatedProcess, _ build: Build) throws {
-        (self.cluster, self.process) = (cluster, process)
+        self.cluster = cluster
+        self.process = process
         accounts = try cluster.host(Account.self)
         sessions = try cluster.host(Session.self)
         services = try cluster.host(Service.self)

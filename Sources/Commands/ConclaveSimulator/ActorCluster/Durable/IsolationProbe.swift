@@ -5,7 +5,8 @@ import ConclaveSimulation
 ///
 /// Only a healthy cluster must answer in time, so this runs after a repair.
 struct IsolationProbe {
-    private static let (hungKey, healthyKey) = ("hung", "healthy")
+    private static let hungKey = "hung"
+    private static let healthyKey = "healthy"
 
     let program: DurableProgram
     let hangs: HungKeys

@@ -14,11 +14,18 @@ struct StoreChecker {
         /// How the request looks in the log.
         fileprivate let steps: [KeyValueWrite]
 
-        init(_ call: StoreCall) { (calls, isTransaction, watch, steps) = ([call], false, nil, [call.step]) }
+        init(_ call: StoreCall) {
+            calls = [call]
+            isTransaction = false
+            watch = nil
+            steps = [call.step]
+        }
 
         init(transaction: [StoreCall], marker: String, watch: WatchModel?) {
             calls = [.set(.marker, marker)] + transaction
-            (isTransaction, self.watch, steps) = (true, watch, calls.map(\.step))
+            isTransaction = true
+            self.watch = watch
+            steps = calls.map(\.step)
         }
 
         fileprivate var checker: String { isTransaction ? "transactions" : "store model" }
@@ -98,7 +105,8 @@ struct StoreChecker {
                 (.deadline(key), .deadline(key: name, isRelative: false, inSeconds: false)),
             ]
             for (call, read) in reads {
-                let (found, expected) = (store.answer(read), keys.answer(call, at: revision))
+                let found = store.answer(read)
+                let expected = keys.answer(call, at: revision)
                 guard found != expected else { continue }
                 let checker = revision == lastTransaction ? "transactions" : checker(of: call, at: revision)
                 return "\(checker): after entry \(revision), \(call) gives \(found.brief) on server \(id), not "
@@ -141,7 +149,8 @@ struct StoreChecker {
         guard outcome.revision > cursor.readRevision, outcome.order > cursor.lastOrder else {
             return "\(what) in entry \(outcome.revision) overtook an earlier command of its connection"
         }
-        (cursor.writeRevision, cursor.lastOrder) = (outcome.revision, outcome.order)
+        cursor.writeRevision = outcome.revision
+        cursor.lastOrder = outcome.order
         return nil
     }
 

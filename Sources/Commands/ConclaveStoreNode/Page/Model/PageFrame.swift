@@ -56,7 +56,10 @@ package struct PageFrame: Encodable, Sendable {
         if reports.count < Self.bound { reports.append(report) }
     }
 
-    mutating func removeNews() { (notes, reports) = ([], []) }
+    mutating func removeNews() {
+        notes = []
+        reports = []
+    }
 }
 
 /// Milliseconds since 1970. It only orders the events of processes on one machine for display.

@@ -47,7 +47,8 @@ package struct ServerReport: Codable, Sendable {
         _ service: KeyValueService,
         keys: Int
     ) {
-        let (status, totals) = (server.status.current, service.statistics.current)
+        let status = server.status.current
+        let totals = service.statistics.current
         self.raft = raft
         self.keys = keys
         isQuarantined = status.isQuarantined

@@ -25,7 +25,10 @@ final class BankLoad: Sendable {
     private let state = Mutex(State())
 
     init(_ runState: RunState, _ callers: Callers, _ hangs: HungKeys, _ limits: SmallLimits) {
-        (self.runState, self.callers, self.hangs, self.limits) = (runState, callers, hangs, limits)
+        self.runState = runState
+        self.callers = callers
+        self.hangs = hangs
+        self.limits = limits
         keys = (0..<4).map { "account-\(runState.simulation.seed % 100)-\($0)" }
     }
 
@@ -64,7 +67,8 @@ final class BankLoad: Sendable {
     /// All accounts pay a slow one more often than its inbox allows. Half of the time, it also pays them.
     private func fillInbox(of key: String, on program: DurableProgram, _ random: inout SimulationRandom) {
         hangs.hang(key, kind: Account.kind, for: random.milliseconds(0...3_000))
-        let (isCycle, delay) = (random.oneIn(2), random.oneIn(2) ? random.number(0...1_000) : nil)
+        let isCycle = random.oneIn(2)
+        let delay = random.oneIn(2) ? random.number(0...1_000) : nil
         for other in (0..<limits.inbox + 6).compactMap({ _ in random.pick(keys) }) {
             for (payer, receiver) in [(other, key), (key, other)].prefix(isCycle ? 2 : 1) {
                 send(add(from: payer, to: receiver, amount: 0, delay: delay, sentBy: program.process), program)
@@ -89,7 +93,8 @@ final class BankLoad: Sendable {
     private func add(from key: String, sentBy sender: SimulatedProcess? = nil, _ random: inout SimulationRandom)
         -> BankModel.Payment
     {
-        let (receiver, delay) = (random.pick(keys) ?? key, random.oneIn(5) ? random.number(0...2_000) : nil)
+        let receiver = random.pick(keys) ?? key
+        let delay = random.oneIn(5) ? random.number(0...2_000) : nil
         return add(from: key, to: receiver, amount: random.number(1...40), delay: delay, sentBy: sender)
     }
 
@@ -123,7 +128,9 @@ final class BankLoad: Sendable {
     private func pay(_ payment: BankModel.Payment, hasRequestID: Bool, _ program: DurableProgram, timeout: Duration)
         async throws
     {
-        let (key, id, accounts) = (payment.payer, payment.transfer.id, program.accounts)
+        let key = payment.payer
+        let id = payment.transfer.id
+        let accounts = program.accounts
         let message: @Sendable (Reply<Account>) -> Account.Message = {
             .pay(payment.transfer, known: payment.start.known, $0)
         }
@@ -151,7 +158,8 @@ final class BankLoad: Sendable {
     private func misuseRequestID(on program: DurableProgram, _ random: inout SimulationRandom) {
         guard let payment = pickRepeatable(&random), state.withLock({ $0.model.hasTakenEffect(payment.transfer.id) })
         else { return }
-        let (transfer, isRead) = (payment.transfer, random.oneIn(2))
+        let transfer = payment.transfer
+        let isRead = random.oneIn(2)
         let other = Account.Transfer(
             id: transfer.id,
             amount: transfer.amount + 1,
@@ -174,7 +182,8 @@ final class BankLoad: Sendable {
     }
 
     private func observe(_ account: Account, of key: String, start: BankModel.Start, payment: Int?) {
-        let (now, tolerance) = (runState.simulation.time, runState.clockTolerance)
+        let now = runState.simulation.time
+        let tolerance = runState.clockTolerance
         update { (model) throws(Violation) in
             model.clockTolerance = tolerance
             try model.observe(account, of: key, start: start, payment: payment, at: now)
@@ -191,7 +200,8 @@ final class BankLoad: Sendable {
 
     /// - Parameter inOrder: false if an operator has put a message back at the end of its inbox.
     func verify(_ programs: [DurableProgram], inOrder: Bool) async throws {
-        let (first, timeout) = (programs[0], Callers.usualTimeout)
+        let first = programs[0]
+        let timeout = Callers.usualTimeout
         if state.withLock({ $0.tickCount == nil }) {
             _ = try await first.accounts.ask(keys[0], timeout: timeout) { .startTicking($0) }
             state.withLock { $0.tickCount = 0 }

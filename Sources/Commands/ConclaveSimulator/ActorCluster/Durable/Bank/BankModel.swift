@@ -74,7 +74,8 @@ struct BankModel {
         throws(Violation)
     {
         func violation(_ finding: String) -> Violation { Violation(checker: "linearizability", finding: finding) }
-        let (entries, end) = (account.entries.map(Account.Entry.init), account.forgotten + account.entries.count)
+        let entries = account.entries.map(Account.Entry.init)
+        let end = account.forgotten + account.entries.count
         guard end >= start.known + (payment == nil ? 0 : 1) else {
             let before = payment == nil ? end : end - 1
             throw violation("a call came after \(before) turns of \(key), although an earlier call saw \(start.known)")
@@ -152,12 +153,14 @@ struct BankModel {
         for route in Set(sent.keys).union(credited.keys).sorted(by: {
             ($0.payer, $0.receiver) < ($1.payer, $1.receiver)
         }) {
-            let (sent, credited) = (sent[route] ?? [], credited[route] ?? [])
+            let sent = sent[route] ?? []
+            let credited = credited[route] ?? []
             try Unsettled.unless(
                 inOrder ? sent == credited : sent.sorted() == credited.sorted(),
                 "\(route.payer) has sent \(sent) to \(route.receiver), which got \(credited)"
             )
         }
-        (sent, credited) = ([:], [:])
+        sent = [:]
+        credited = [:]
     }
 }

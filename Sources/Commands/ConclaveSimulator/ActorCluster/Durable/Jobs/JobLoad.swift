@@ -21,13 +21,15 @@ final class JobLoad: Sendable {
     private let state: Mutex<State>
 
     init(_ runState: RunState, _ callers: Callers) {
-        (self.runState, self.callers) = (runState, callers)
+        self.runState = runState
+        self.callers = callers
         watchers = Watchers(runState, keys: (0..<2).map { "customer-\(runState.simulation.seed % 100)-\($0)" })
         state = Mutex(State(random: runState.simulation.makeRandom()))
     }
 
     func setUp(_ program: DurableProgram) throws {
-        let (cluster, backoff) = (program.cluster, RestartBackoff(.milliseconds(100), upTo: .seconds(2)))
+        let cluster = program.cluster
+        let backoff = RestartBackoff(.milliseconds(100), upTo: .seconds(2))
         try cluster.run(Charge.self, limit: 2, timeout: .seconds(2), backoff: backoff) { [weak self, weak cluster] in
             guard let self, let cluster else { throw Unavailable() }
             return try await charge($0, key: $1.key, on: cluster)
@@ -74,7 +76,8 @@ final class JobLoad: Sendable {
     // MARK: After a repair
 
     func verify(_ programs: [DurableProgram]) async throws {
-        let (cluster, begun) = (programs[0].cluster, state.withLock { $0.begun })
+        let cluster = programs[0].cluster
+        let begun = state.withLock { $0.begun }
         var customers: [Customer] = []
         for key in watchers.keys {
             customers.append(try await cluster.wait(for: Customer.self, key: key) { _ in true })

@@ -19,13 +19,17 @@ final class Watchers: Sendable {
     private let runState: RunState
     private let state = Mutex(State())
 
-    init(_ runState: RunState, keys: [String]) { (self.runState, self.keys) = (runState, keys) }
+    init(_ runState: RunState, keys: [String]) {
+        self.runState = runState
+        self.keys = keys
+    }
 
     /// The tasks end with their server.
     func start(on program: DurableProgram) {
         state.withLock { $0.latest = $0.latest.filter { runState.isRunning($0.key.process) } }
         for key in keys {
-            let (cluster, place) = (program.cluster, Place(key: key, process: program.process))
+            let cluster = program.cluster
+            let place = Place(key: key, process: program.process)
             Task(executorPreference: cluster.system.taskExecutor) { [self] in
                 while runState.isRunning(place.process) {
                     do { try await watch(place, cluster) } catch let error as ClusterError

@@ -17,7 +17,8 @@ final class ProfileLoad: Sendable {
     private let visitCounts = Mutex<[String: Int]>([:])
 
     init(_ runState: RunState, _ callers: Callers) {
-        (self.runState, self.callers) = (runState, callers)
+        self.runState = runState
+        self.callers = callers
         keys = (0..<2).map { "profile-\(runState.simulation.seed % 100)-\($0)" }
     }
 
@@ -46,7 +47,8 @@ final class ProfileLoad: Sendable {
     private func ask(_ key: String, _ call: Call, _ program: DurableProgram, timeout: Duration) async throws
         -> ProfileView
     {
-        var (visitCount, hasBonus) = (visitCounts.withLock { $0[key] ?? 0 }, false)
+        var visitCount = visitCounts.withLock { $0[key] ?? 0 }
+        var hasBonus = false
         if case .visit(let wantsBonus) = call {
             visitCount += 1
             if case .new = program.profiles { hasBonus = wantsBonus }

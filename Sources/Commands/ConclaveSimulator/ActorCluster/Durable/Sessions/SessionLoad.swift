@@ -26,7 +26,10 @@ final class SessionLoad: Sendable {
     private let state = Mutex(State())
 
     init(_ runState: RunState, _ callers: Callers, _ hangs: HungKeys, _ log: HandlerLog) {
-        (self.runState, self.callers, self.hangs, self.log) = (runState, callers, hangs, log)
+        self.runState = runState
+        self.callers = callers
+        self.hangs = hangs
+        self.log = log
         keys = (0..<3).map { "session-\(runState.simulation.seed % 100)-\($0)" }
     }
 
@@ -45,7 +48,8 @@ final class SessionLoad: Sendable {
         case 8...10: pay(key, on: program)
         default:
             // Both a payment and a timer wait when the session continues.
-            let (timer, isHung) = (makeTimer(name, random.number(1_200...3_000), .nothing), random.oneIn(2))
+            let timer = makeTimer(name, random.number(1_200...3_000), .nothing)
+            let isHung = random.oneIn(2)
             callers.call(on: program) { [self] program, timeout in
                 try await call(key, .start(timer), program, timeout: timeout)
                 if isHung { hangs.hang(key, kind: Session.kind, for: timer.delay + .milliseconds(200)) }
@@ -95,7 +99,8 @@ final class SessionLoad: Sendable {
         let model = state.withLock { $0.model }
         try model.requireConfirmedCalls()
         for key in keys {
-            let (actor, session) = (try await program.cluster.durableActors.actor(key, of: Session.kind), model[key])
+            let actor = try await program.cluster.durableActors.actor(key, of: Session.kind)
+            let session = model[key]
             let isSame = actor.timers.sorted() == session.timers.keys.sorted() && actor.waitingMessages == 0
             try Unsettled.unless(
                 isSame && (actor.stateJSON == nil) == (session.turnCount == 0),
@@ -117,10 +122,13 @@ final class SessionLoad: Sendable {
         try Unsettled.unless(isWhole, "a message is set aside")
         let known = state.withLock { $0.replayed }
         let numbers = try await program.services.ask(Service.journal) { .list(forgetting: known, $0) }
-        let (runs, tolerance) = ((inOrder ? numbers : numbers.sorted()).map { log[$0] }, runState.clockTolerance)
+        let runs = (inOrder ? numbers : numbers.sorted()).map { log[$0] }
+        let tolerance = runState.clockTolerance
         runState.check { () throws(Violation) in
             try state.withLock { (state) throws(Violation) in
-                (state.replayed, state.model.isInOrder, state.model.clockTolerance) = (numbers, inOrder, tolerance)
+                state.replayed = numbers
+                state.model.isInOrder = inOrder
+                state.model.clockTolerance = tolerance
                 for run in runs { try state.model.replay(run) }
             }
         }
@@ -132,7 +140,9 @@ final class SessionLoad: Sendable {
 
     /// Starts a timer that keeps failing. Once it is set aside, cancels, replaces or deletes it, which must remove it.
     func tendFailingTimer(_ program: DurableProgram) async throws {
-        let (key, name, timeout) = (Self.failingKey, Self.names[0], Callers.usualTimeout)
+        let key = Self.failingKey
+        let name = Self.names[0]
+        let timeout = Callers.usualTimeout
         let directory = program.cluster.durableActors
         if try await directory.setAsideMessages().contains(where: isFailingTimer) {
             let other = makeTimer(name, Self.hourMilliseconds, .nothing)

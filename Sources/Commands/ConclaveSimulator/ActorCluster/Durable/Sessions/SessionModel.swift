@@ -37,11 +37,14 @@ struct SessionModel {
             throw Violation(checker: "deletion", finding: finding)
         }
         answeredRuns.remove(run.number)
-        (session.lastRun, session.turnCount) = (run.number, session.turnCount + 1)
+        session.lastRun = run.number
+        session.turnCount += 1
         switch run.event {
         case .start(let timer): session.timers[timer.name] = (timer, run.time + timer.delay)
         case .cancel(let name): session.timers[name] = nil
-        case .delete: (session.turnCount, session.timers) = (0, [:])
+        case .delete:
+            session.turnCount = 0
+            session.timers = [:]
         case .fire(let timer): try fire(timer, run, &session)
         case .payment(let id): try receive(id, run, session)
         }
@@ -58,7 +61,10 @@ struct SessionModel {
         }
         session.firedThrough = max(session.firedThrough, due)
         session.timers[timer.name] = timer.effect == .repeats ? (timer, due + timer.delay) : nil
-        if timer.effect == .deletes { (session.turnCount, session.timers) = (0, [:]) }
+        if timer.effect == .deletes {
+            session.turnCount = 0
+            session.timers = [:]
+        }
     }
 
     private mutating func receive(_ id: Int, _ run: HandlerLog.Run, _ session: State) throws(Violation) {
