@@ -15,7 +15,7 @@ package final class PayloadCoder {
 
     package func encode(_ value: some Encodable) throws(RemoteError) -> [UInt8] {
         var bytes: [UInt8] = []
-        let encoding = Encoding(directory)
+        let encoding = Encoding(directory, to: nil)
         do {
             try WireFormat.encode(value, into: &bytes, limit: directory.options.messageLimitBytes, context: encoding)
         } catch {
@@ -45,6 +45,8 @@ final class PayloadReading: DecodingContext {
     func reference<Message: Codable>(at address: UnsafeRawBufferPointer) throws -> ActorRef<Message> {
         try references.add()
         var reader = RecordReader(address)
-        return coder.directory.resolve(try RemoteAddress(from: &reader), of: Message.self)
+        let reference = coder.directory.resolve(try RemoteAddress(from: &reader), of: Message.self)
+        if let mapping = try AddressSuffix(after: address).mapping { ActorHandle(reference).setRemoteMapping(mapping) }
+        return reference
     }
 }

@@ -82,8 +82,7 @@ struct GroupKeeper: Behavior {
     private mutating func look(at candidate: any AnyGroupCandidate, in name: ClusterName) {
         let update: GroupUpdate
         if let group = group(name), let address = candidate.address(in: group, parts.remote) {
-            guard address.server == parts.id, own[name, default: [:]].updateValue(address, forKey: candidate.key) == nil
-            else { return }
+            guard own[name, default: [:]].updateValue(address, forKey: candidate.key) == nil else { return }
             update = .joined(group: name.bytes, address)
             ownCount += 1
         } else {

@@ -41,7 +41,7 @@ struct TypedGroup<Message: Codable & Sendable>: AnyGroup {
 /// An actor that may be in a group. Changes on several threads are published in any order, so the keeper looks.
 protocol AnyGroupCandidate: Sendable {
     var key: AnyHashable { get }
-    /// Nil if the actor is not a member now.
+    /// Nil if the actor is not a member now, or is one of another server.
     func address(in group: any AnyGroup, _ remote: RemoteNode) -> RemoteAddress?
 }
 
@@ -51,7 +51,8 @@ private struct GroupCandidate<Message: Codable & Sendable>: AnyGroupCandidate {
     var key: AnyHashable { actor }
 
     func address(in group: any AnyGroup, _ remote: RemoteNode) -> RemoteAddress? {
-        (group as? TypedGroup<Message>)?.group.contains(actor) == true ? remote.export(actor) : nil
+        guard ActorHandle(actor).outlet == nil else { return nil }
+        return (group as? TypedGroup<Message>)?.group.contains(actor) == true ? remote.export(actor) : nil
     }
 }
 

@@ -10,6 +10,8 @@ extension ActorCluster {
     /// unregistered. The name is freed shortly after the actor ends. If this server's lease ends, the actor is killed
     /// and loses the name. If its supervisor then restarts it, it has no name until it is registered again.
     /// Registering an actor that has the name changes nothing, so an actor can register itself at each start.
+    /// It can also do so with a new `mapping` of the same message type. That replaces the earlier mapping as soon as
+    /// the call begins, also for the references that other servers have found under this name.
     ///
     /// If the name's actor has ended, the call waits until the name is free. If that actor's server does not answer,
     /// it waits up to three leases (6 s by default) for the server's eviction.
@@ -30,7 +32,7 @@ extension ActorCluster {
         timeout: Duration = .seconds(10)
     ) async throws -> UInt64 {
         let name = try ClusterName(name)
-        let address = remote.export(actor)
+        let address = remote.export(actor, named: name.bytes)
         guard address.server == id, address.process == parts.process else {
             throw ClusterError(.invalid, "the actor for \(name) lives in another process. Register it there")
         }

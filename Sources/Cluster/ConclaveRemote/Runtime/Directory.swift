@@ -46,18 +46,36 @@ final class Directory: Sendable {
         address(of: ActorHandle(actor), ExportedActor(actor))
     }
 
+    func export<Message: Codable>(_ actor: ActorRef<Message>, named name: [UInt8]) -> RemoteAddress {
+        let handle = ActorHandle(actor)
+        guard handle.isMapped else { return export(actor) }
+        let key = Exports.Key.name(name, handle.resolved, messageType: ObjectIdentifier(Message.self))
+        let address = ownAddress(of: handle, ExportedActor(actor), as: key)
+        exports.redirect(address.export, to: actor)
+        return address
+    }
+
+    /// Returns an address that is valid until the actor ends.
+    ///
     /// - Parameters:
     ///   - actor: a local actor or a proxy.
     ///   - recipient: nil for a proxy.
-    ///   - isClaim: the address may never be used. The caller must pass its number to `Exports.endClaims`.
-    func address(of actor: ActorHandle, _ recipient: (any Recipient)?, isClaim: Bool = false) -> RemoteAddress {
-        if let outlet = actor.outlet as? ProxyOutlet { return outlet.original.address }
-        return ownAddress(of: actor, recipient, isClaim: isClaim)
+    func address(of actor: ActorHandle, _ recipient: (any Recipient)?) -> RemoteAddress {
+        guard let outlet = actor.outlet as? ProxyOutlet else { return ownAddress(of: actor, recipient) }
+        outlet.session?.keep(outlet.original)
+        return outlet.original.address
     }
 
     /// An address on this server, even for a proxy. A peer accepts links only from such addresses.
-    func ownAddress(of actor: ActorHandle, _ recipient: (any Recipient)?, isClaim: Bool = false) -> RemoteAddress {
-        exports.add(actor, recipient, isClaim: isClaim) { number in
+    ///
+    /// With `isClaim`, the caller gets `Weight.issued`. It must send or release that weight, or keep the export.
+    func ownAddress(
+        of actor: ActorHandle,
+        _ recipient: (any Recipient)?,
+        as key: Exports.Key? = nil,
+        isClaim: Bool = false
+    ) -> RemoteAddress {
+        exports.add(actor, recipient, as: key ?? .reference(actor), isClaim: isClaim) { number in
             var address = RemoteAddress(server: id, process: process, export: number, path: actor.path)
             if case .bounded(let capacity, let overflow) = actor.mailbox, overflow != .dropOldest {
                 address.credits = capacity
@@ -65,6 +83,20 @@ final class Directory: Sendable {
             }
             return address
         }
+    }
+
+    /// Nil unless an actor has made the reference with `mapping`, on its actor's server.
+    func mapping(of reference: ActorHandle) -> RemoteMapping? {
+        guard let (maker, incarnation) = reference.maker else { return reference.remoteMapping }
+        // An export of a proxy would keep its weight from returning.
+        guard reference.resolved.outlet == nil else { return nil }
+        let origin = RemoteMapping.Origin(
+            server: id.rawValue,
+            process: process,
+            actor: ownAddress(of: reference.resolved, nil).export,
+            maker: ownAddress(of: maker, nil).export
+        )
+        return RemoteMapping(origin, incarnation: incarnation)
     }
 
     func resolve<Message: Codable>(_ address: RemoteAddress, of type: Message.Type) -> ActorRef<Message> {

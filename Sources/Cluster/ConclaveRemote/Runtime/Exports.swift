@@ -3,32 +3,51 @@ import Conclave
 /// A local actor that has an address.
 final class Export: @unchecked Sendable {
     // SAFETY: the lock of `Exports` guards the variables.
+    fileprivate let key: Exports.Key
+    /// Never a mapped reference.
     let actor: ActorHandle
     let address: RemoteAddress
     /// The address as it travels.
     let bytes: [UInt8]
+    /// The actor, or a mapped reference to it.
+    @exclusivity(unchecked) fileprivate var reference: ActorHandle
     /// Nil while the actor is known only as the end of a link.
     @exclusivity(unchecked) fileprivate var recipient: (any Recipient)?
-    /// How often the address is in values that may still be sent. Nil once it is in use.
-    @exclusivity(unchecked) fileprivate var claims: Int?
-    /// The sessions that have a proxy, each with the number by which it knows the actor.
+    /// The `Weight` that has not returned from values and from peers. Nil if the export lasts until its actor ends.
+    @exclusivity(unchecked) fileprivate var weight: UInt64?
+    /// The sessions that have had a proxy, each with the number by which it knows the actor.
     fileprivate var watchers: [(session: Session, number: UInt64)] = []
     fileprivate var cancelWatch: (@Sendable () -> Void)?
 
-    fileprivate init(_ actor: ActorHandle, _ address: RemoteAddress, _ recipient: (any Recipient)?, isClaim: Bool) {
-        self.actor = actor
+    fileprivate init(
+        _ key: Exports.Key,
+        _ reference: ActorHandle,
+        _ address: RemoteAddress,
+        _ recipient: (any Recipient)?,
+        isClaim: Bool
+    ) {
+        self.key = key
+        actor = reference.resolved
+        self.reference = reference
         self.address = address
         self.recipient = recipient
         bytes = address.bytes
-        claims = isClaim ? 1 : nil
+        weight = isClaim ? Weight.issued : nil
     }
 }
 
-/// The local actors that have an address. An export lasts until its actor ends, unless its address is never used.
+/// The local actors that have an address. An export lasts until its actor ends, or until all its weight has returned.
 final class Exports: Sendable {
+    /// What has one address.
+    enum Key: Hashable {
+        case reference(ActorHandle)
+        /// The mapped references with one message type that an actor is registered with, one after the other.
+        case name([UInt8], ActorHandle, messageType: ObjectIdentifier)
+    }
+
     private struct State {
         var byNumber: [UInt64: Export] = [:]
-        var byActor: [ActorHandle: Export] = [:]
+        var byKey: [Key: Export] = [:]
         var services: [UInt64: UInt64] = [:]
         /// Lower numbers stand for services.
         var lastNumber = UInt64(UInt8.max)
@@ -36,18 +55,20 @@ final class Exports: Sendable {
 
         func find(_ number: UInt64) -> Export? { byNumber[number <= UInt8.max ? services[number] ?? number : number] }
 
-        /// Nil unless the actor has an export.
-        func complete(_ actor: ActorHandle, _ recipient: (any Recipient)?, _ isClaim: Bool) -> Export? {
-            guard let export = byActor[actor] else { return nil }
+        /// Nil unless the key has an export.
+        func complete(_ key: Key, _ recipient: (any Recipient)?, _ isClaim: Bool) -> Export? {
+            guard let export = byKey[key] else { return nil }
             if export.recipient == nil { export.recipient = recipient }
-            if let claims = export.claims { export.claims = isClaim ? claims + 1 : nil }
+            if let weight = export.weight {
+                export.weight = isClaim && weight <= .max - Weight.issued ? weight + Weight.issued : nil
+            }
             return export
         }
 
         /// Afterwards, only the caller uses the export's variables.
         mutating func remove(_ number: UInt64) -> Export? {
             let export = byNumber.removeValue(forKey: number)
-            if let export { byActor[export.actor] = nil }
+            if let export { byKey[export.key] = nil }
             return export
         }
     }
@@ -56,7 +77,8 @@ final class Exports: Sendable {
 
     var count: Int { state.withLock { $0.byNumber.count } }
 
-    func actor(_ number: UInt64) -> ActorHandle? { state.withLock { $0.find(number) }?.actor }
+    /// May be a mapped reference.
+    func actor(_ number: UInt64) -> ActorHandle? { state.withLock { $0.find(number)?.reference } }
 
     /// Nil unless the actor takes messages from peers.
     func find(_ number: UInt64) -> (export: Export, recipient: any Recipient)? {
@@ -69,46 +91,65 @@ final class Exports: Sendable {
     /// The actor's address, if sending it changes nothing here.
     func bytesInUse(of actor: ActorHandle) -> [UInt8]? {
         state.withLock { state in
-            guard let export = state.byActor[actor], export.claims == nil, export.recipient != nil else { return nil }
+            guard let export = state.byKey[.reference(actor)], export.weight == nil, export.recipient != nil else {
+                return nil
+            }
             return export.bytes
         }
     }
 
     func serve(_ export: UInt64, as service: UInt8) { state.withLock { $0.services[UInt64(service)] = export } }
 
-    /// Returns the actor's address. Calls `makeAddress` if it has none.
-    func add(_ actor: ActorHandle, _ recipient: (any Recipient)?, isClaim: Bool, makeAddress: (UInt64) -> RemoteAddress)
-        -> RemoteAddress
-    {
-        if let known = state.withLock({ $0.complete(actor, recipient, isClaim) }) { return known.address }
+    /// Returns the key's address. Calls `makeAddress` if it has none.
+    func add(
+        _ actor: ActorHandle,
+        _ recipient: (any Recipient)?,
+        as key: Key,
+        isClaim: Bool,
+        makeAddress: (UInt64) -> RemoteAddress
+    ) -> RemoteAddress {
+        if let known = state.withLock({ $0.complete(key, recipient, isClaim) }) { return known.address }
         let number = state.withLock { state in
             state.lastNumber += 1
             return state.lastNumber
         }
-        let export = Export(actor, makeAddress(number), recipient, isClaim: isClaim)
+        let export = Export(key, actor, makeAddress(number), recipient, isClaim: isClaim)
         let other: Export? = state.withLock { state in
             if state.isClosed { return export }
-            if let raced = state.complete(actor, recipient, isClaim) { return raced }
-            state.byActor[actor] = export
+            if let raced = state.complete(key, recipient, isClaim) { return raced }
+            state.byKey[key] = export
             state.byNumber[number] = export
             return nil
         }
         if let other { return other.address }
-        let cancel = actor.watch { self.remove(number, $0) }
+        let cancel = export.actor.watch { self.remove(number, $0) }
         if state.withLock({ ($0.byNumber[number]?.cancelWatch = cancel) == nil }) { cancel() }
         return export.address
     }
 
-    /// Keeps the claimed exports until their actors end, or else removes those that nothing else needs.
-    func endClaims(_ numbers: [UInt64], keeping isKept: Bool) {
-        for number in numbers {
-            let unused: Export? = state.withLock { state in
-                guard let export = state.byNumber[number], let claims = export.claims else { return nil }
-                export.claims = isKept ? nil : claims - 1
-                return !isKept && claims == 1 ? state.remove(number) : nil
-            }
-            unused?.cancelWatch?()
+    /// Lets further messages for the export pass through another mapped reference of its actor.
+    func redirect<Message: Codable>(_ number: UInt64, to actor: ActorRef<Message>) {
+        let (reference, recipient) = (ActorHandle(actor), ExportedActor(actor))
+        // The earlier mapping is destroyed outside the lock.
+        _ = state.withLock { state -> (ActorHandle, (any Recipient)?)? in
+            guard let export = state.byNumber[number] else { return nil }
+            return (exchange(&export.reference, with: reference), exchange(&export.recipient, with: recipient))
         }
+    }
+
+    /// Lets the export last until its actor ends.
+    func keep(_ number: UInt64) { state.withLock { $0.byNumber[number]?.weight = nil } }
+
+    /// Takes back weight, and removes the export if that was the last. Ignores more weight than was issued.
+    func release(_ number: UInt64, weight returned: UInt64) {
+        let unused: Export? = state.withLock { state in
+            guard let export = state.byNumber[number], let weight = export.weight, returned <= weight else {
+                return nil
+            }
+            export.weight = weight - returned
+            return weight == returned ? state.remove(number) : nil
+        }
+        unused?.cancelWatch?()
     }
 
     /// Sends `session` a DOWN when the actor ends, after everything that the actor has sent.

@@ -13,6 +13,8 @@ final class IncomingMessage: @unchecked Sendable {
     /// The replies that the decoder has read. Kept until it is known whether the whole value is readable.
     @exclusivity(unchecked) private var replies: [Int: Any] = [:]
     @exclusivity(unchecked) private var references = ReferenceCount()
+    /// The references whose weight was added. Retained, so that the session cannot return it before a second read.
+    @exclusivity(unchecked) private var weighed: [RemoteAddress: ActorHandle] = [:]
     private var result: Result<Recipient.Delivery, RemoteError>?
 
     init(_ header: MessageHeader, _ session: Session) {
@@ -59,6 +61,21 @@ final class IncomingMessage: @unchecked Sendable {
 
     func reference<Message: Codable>(at address: UnsafeRawBufferPointer) throws -> ActorRef<Message> {
         try references.add()
+        let suffix = try AddressSuffix(after: address)
+        let reference: ActorRef<Message> = try resolve(address)
+        if let mapping = suffix.mapping { ActorHandle(reference).setRemoteMapping(mapping) }
+        if suffix.weight > 0 { add(suffix.weight, to: ActorHandle(reference)) }
+        return reference
+    }
+
+    /// A message has one weight for each reference, however often it holds the reference or its type reads it.
+    private func add(_ weight: UInt64, to proxy: ActorHandle) {
+        guard let outlet = proxy.outlet as? ProxyOutlet, weighed[outlet.original.address] == nil else { return }
+        weighed[outlet.original.address] = proxy
+        outlet.session?.addWeight(weight, to: outlet.original)
+    }
+
+    private func resolve<Message: Codable>(_ address: UnsafeRawBufferPointer) throws -> ActorRef<Message> {
         var reader = RecordReader(address)
         if try reader.varint() == session.server.rawValue, try reader.varint() == session.process,
             let known = session.knownProxy(of: try reader.varint(), taking: Message.self)?.reference(of: Message.self)

@@ -19,7 +19,7 @@ final class OutgoingMessage: Encoding, @unchecked Sendable {
     /// Runs the value's own code, so the caller must hold no lock.
     init(_ value: some Encodable, for session: Session, to proxy: ActorHandle? = nil) throws(RemoteError) {
         self.proxy = proxy
-        super.init(session.directory)
+        super.init(session.directory, to: session.server)
         var bytes: [UInt8] = []
         do {
             try WireFormat.encode(value, into: &bytes, limit: session.messageLimitBytes, context: self)

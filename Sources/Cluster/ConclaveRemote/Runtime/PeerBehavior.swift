@@ -56,6 +56,7 @@ struct PeerBehavior: Behavior {
         case .tick:
             if let reason = association.tick(at: context.now.nanoseconds) { endSession(reason) }
             session?.sweep()
+            session?.releaseUnusedProxies()
         case .linkUp: association.offerAgain()
         case .progress: association.noteProgress(at: context.now.nanoseconds)
         case .end(let reason): end(reason)
@@ -194,6 +195,7 @@ struct PeerBehavior: Behavior {
         case .cancel(FrameRecord.takesEncodedErrors): session.state.withLock { $0.takesEncodedErrors = true }
         case .cancel(let number): session.expire(number)
         case .watch(let export): peer.directory.exports.watch(export, for: session)
+        case .release(let export, let weight): peer.directory.exports.release(export, weight: weight)
         case .down(let export, let reason): session.endProxies(of: export, reason.unpacked(options.errors))
         case .stop(let export, let order): peer.directory.exports.actor(export)?.stop(order)
         case .link(let number, let address, let export): try session.acceptLink(number, from: address, to: export)

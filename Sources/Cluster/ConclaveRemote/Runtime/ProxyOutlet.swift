@@ -12,6 +12,10 @@ final class Original: @unchecked Sendable {
     var creditWaiters = WaitingLine()
     /// All its senders in the session's `WaitingRoom`, by their numbers.
     var waiters: [UInt64: WaitingSender] = [:]
+    /// What this server holds of a mapped reference. See `Weight`.
+    var weight: UInt64 = 0
+    /// The weight is never returned, so the proxies last until the original ends.
+    var isKept = false
 
     init(_ address: RemoteAddress, endReason: ExitReason? = nil) {
         self.address = address
@@ -31,7 +35,7 @@ final class ProxyOutlet: Outlet, @unchecked Sendable {
     // SAFETY: `type` is set once, under the session's lock, before there is a reference that could send.
     let original: Original
     /// Nil if the proxy had ended when it was made.
-    private let session: Session?
+    let session: Session?
     /// Nil while the proxy is only the end of a link.
     private(set) var type: (any Encodable.Type)?
 

@@ -1,4 +1,4 @@
-// Proxies and links. A session keeps a proxy until its original ends, so that equal addresses give equal references.
+// Proxies and links. A session keeps its proxies, so that equal addresses give equal references.
 
 import Conclave
 

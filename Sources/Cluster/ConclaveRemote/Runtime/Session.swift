@@ -9,6 +9,8 @@ final class Session: Sendable {
     typealias Order = SendQueue<ActorHandle?>.Order
 
     struct State {
+        typealias Proxies = [(actor: ActorHandle, outlet: ProxyOutlet)]
+
         enum Phase {
             case open
             /// A record was dropped at the hard limit, so no later one may leave. The peer's actor ends the session.
@@ -27,7 +29,8 @@ final class Session: Sendable {
         /// How often the session has tried to queue a waiting sender's message.
         var waitersTried = 0
         /// By export number. An original has one proxy for each message type that it was resolved with.
-        var proxies: [UInt64: [(actor: ActorHandle, outlet: ProxyOutlet)]] = [:]
+        var proxies: [UInt64: Proxies] = [:]
+        var weighted = WeightedOriginals()
         /// Replies that the peer owes.
         var replies: [UInt64: any OpenReply] = [:]
         var nextReply: UInt64 = 0

@@ -11,7 +11,7 @@ struct Endpoint: Hashable {
 ///
 /// Its fields are varints, after one byte each for the version and `isHello`.
 struct FrameHeader: Hashable {
-    /// Changes with the frames, the records and the version of `WireFormat`.
+    /// Changes if an earlier release could get a frame, a record or a version of `WireFormat` that it cannot read.
     static let version: UInt8 = 1
     static let maximumSizeBytes = 72
 

@@ -46,13 +46,15 @@ enum FrameRecord {
     case link(UInt64, from: RemoteAddress, export: UInt64)
     case unlink(UInt64)
     case exit(link: UInt64, ExitReason)
+    /// Returns the `Weight` of a mapped reference. Releases up to 0.3.0 issue no weight, so they never get this record.
+    case release(export: UInt64, weight: UInt64)
 
     /// A `cancel` with this number says that its sender reads an `EncodedError`. Release 0.2.0 ignores it, because no
     /// reply has the number. It is the first record of an association, so it precedes each ask and watch.
     static let takesEncodedErrors = UInt64.max
 
     fileprivate enum Tag: UInt8 {
-        case message, piece, receipt, credit, thrown, dropped, cancel, watch, down, stop, link, unlink, exit
+        case message, piece, receipt, credit, thrown, dropped, cancel, watch, down, stop, link, unlink, exit, release
     }
 
     /// Whether it may exceed a piece. A message's header has less than 64 bytes, and at most ten more for each reply.
@@ -103,6 +105,9 @@ enum FrameRecord {
         case .exit(let number, let reason):
             start(.exit, number)
             bytes.append(reason)
+        case .release(let export, let weight):
+            start(.release, export)
+            bytes.append(varint: weight)
         }
     }
 }
@@ -133,6 +138,7 @@ extension RecordReader {
         case .link: return .link(number, from: try RemoteAddress(from: &self), export: try varint())
         case .unlink: return .unlink(number)
         case .exit: return .exit(link: number, try exitReason())
+        case .release: return .release(export: number, weight: try varint())
         }
     }
 }

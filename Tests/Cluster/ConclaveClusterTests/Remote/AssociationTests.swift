@@ -163,7 +163,7 @@ import Testing
         var headerCount = 0
         var recordCount = 0
         for _ in 0..<5000 {
-            let bytes = [UInt8(random.below(14))] + random.bytes(random.below(30)).map { $0 >> [0, 5, 7][Int($0) % 3] }
+            let bytes = [UInt8(random.below(15))] + random.bytes(random.below(30)).map { $0 >> [0, 5, 7][Int($0) % 3] }
             if let header = try? read(bytes, { try FrameHeader(from: &$0) }) {
                 var copy: [UInt8] = []
                 header.write(to: &copy)

@@ -262,10 +262,13 @@ import Testing
             for round in 0..<150 {
                 let near = try world.desk(on: 1)
                 let far = try world.desk()
+                let lasting = try world.desk()
                 let script = try world.script { context in
                     context.link(far)
                     context.ask(far, { .mirror(near, $0) }, { _ in .log("") })
                     context.ask(far, { .refuse($0) }, { _ in .log("") })
+                    // The other server releases this reference while it lives.
+                    lasting.send(.tell(near.mapping { $0 }, [.note(round)]))
                     if round % 10 == 0 { far.send(.blob(RemoteDesk.pattern(70_000))) }
                     context.ask(far, { .crash($0) }, { _ in .log("") })
                 }

@@ -4,18 +4,31 @@ internal import Synchronization
 
 /// An actor or a proxy, whatever its message type.
 package struct ActorHandle: Hashable, Sendable {
-    /// For stopping the actor. No message can be sent through it.
-    package let untyped: ActorRef<Never>
-    var cell: ActorCell { untyped.cell }
+    private(set) var cell: ActorCell
 
-    init(_ cell: ActorCell) { untyped = ActorRef(cell) }
+    init(_ cell: ActorCell) { self.cell = cell }
     package init<Message>(_ actor: ActorRef<Message>) { self.init(actor.cell) }
     package init(rootOf system: ActorSystem) throws(SpawnError) { self.init(try system.rootForSpawn()) }
+
+    package static func == (a: Self, b: Self) -> Bool { a.cell === b.cell }
+    package func hash(into hasher: inout Hasher) { hasher.combine(ObjectIdentifier(cell)) }
 
     /// The actor whose handler or hook runs on this thread.
     package static var current: ActorHandle? {
         ThreadState.current.incarnationInCode.map { ActorHandle($0.pointee.cell) }
     }
+
+    /// For stopping the actor. No message can be sent through it.
+    package var untyped: ActorRef<Never> { ActorRef(cell) }
+
+    /// Whether this stands for a result of `ActorRef.mapping`.
+    package var isMapped: Bool { cell.header.pointee.isMapped }
+
+    /// The actor or proxy behind a mapped reference, or else this one.
+    package var resolved: ActorHandle { ActorHandle(cell.resolved) }
+
+    /// Whether no other handle, reference, monitor or link refers to this proxy.
+    package mutating func isOnlyReference() -> Bool { isKnownUniquelyReferenced(&cell) }
 
     package var path: String { cell.path }
     package var messageType: Any.Type { cell.header.pointee.runtime.messageType }

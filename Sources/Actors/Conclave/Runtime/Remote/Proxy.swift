@@ -26,15 +26,20 @@ package enum StopOrder: UInt8, Sendable {
 
 /// Makes a cell forward everything to an `Outlet`. Internals/Runtime.md says why it never runs and keeps no mail.
 final class Proxy: @unchecked Sendable {
-    // SAFETY: `watches` and `endReason` are only accessed under `lock`. The rest is constant or atomic.
+    // SAFETY: the variables are only accessed under `lock`. The rest is constant or atomic.
     let outlet: any Outlet
     private let lock = SpinLock()
     private var watches: CellRelations?
     private var endReason: ExitReason?
+    private var knownMapping: RemoteMapping?
     /// Relaxed: no other data depends on the count.
     fileprivate let overflows = Atomic<Int>(0)
 
     init(_ outlet: any Outlet) { self.outlet = outlet }
+
+    var mapping: RemoteMapping? { lock.withLock { knownMapping } }
+
+    func setMapping(_ mapping: RemoteMapping) { lock.withLock { knownMapping = knownMapping ?? mapping } }
 
     func send(_ node: NodePointer, to cell: ActorCell) {
         outlet.send(node.payload, to: ActorHandle(cell))

@@ -1,0 +1,36 @@
+import Conclave
+
+/// What follows the address of a mapped reference in a value. Releases up to 0.3.0 do not read that far.
+struct AddressSuffix {
+    /// See `Weight`.
+    var weight: UInt64 = 0
+    var mapping: RemoteMapping?
+
+    /// The address as it travels with this suffix.
+    func bytes(after address: RemoteAddress) -> [UInt8] {
+        var bytes = address.bytes
+        if weight > 0 || mapping != nil { bytes.append(varint: weight) }
+        guard let mapping else { return bytes }
+        bytes.append(varint: mapping.origin.actor)
+        bytes.append(varint: mapping.origin.maker)
+        bytes.append(varint: UInt64(mapping.incarnation))
+        return bytes
+    }
+}
+
+extension AddressSuffix {
+    /// Skips the address without allocating its path.
+    init(after address: UnsafeRawBufferPointer) throws(AssociationEnd) {
+        self.init()
+        var reader = RecordReader(address)
+        let (server, process, _) = (try reader.varint(), try reader.varint(), try reader.varint())
+        _ = try reader.take(reader.size(atMost: WireLimit.textBytes))
+        for _ in 0..<2 { _ = try reader.varint() }
+        guard reader.remaining > 0 else { return }
+        weight = try reader.varint()
+        guard reader.remaining > 0 else { return }
+        let (actor, maker) = (try reader.varint(), try reader.varint())
+        let origin = RemoteMapping.Origin(server: server, process: process, actor: actor, maker: maker)
+        mapping = RemoteMapping(origin, incarnation: UInt32(truncatingIfNeeded: try reader.varint()))
+    }
+}
