@@ -2,10 +2,10 @@
 ///
 /// Its owner guards it.
 struct MappedMembers {
-    /// The mappings retain both actors, so their identifiers are not reused.
-    private struct Origin: Hashable {
-        let original: ObjectIdentifier
-        let maker: ObjectIdentifier
+    private enum Origin: Hashable {
+        /// The mappings retain both actors, so their identifiers are not reused.
+        case local(original: ObjectIdentifier, maker: ObjectIdentifier)
+        case remote(RemoteMapping.Origin)
     }
 
     /// By the incarnation that made them. Invariant: no dictionary or list is empty.
@@ -13,8 +13,9 @@ struct MappedMembers {
 
     /// Nil unless an actor has made the reference with `mapping`.
     private static func place(of cell: ActorCell) -> (origin: Origin, incarnation: UInt32)? {
+        if let remote = cell.proxy?.mapping { return (.remote(remote.origin), remote.incarnation) }
         guard let mapping = cell.mapping, let maker = mapping.maker else { return nil }
-        let origin = Origin(original: ObjectIdentifier(mapping.original), maker: ObjectIdentifier(maker.cell))
+        let origin = Origin.local(original: ObjectIdentifier(mapping.original), maker: ObjectIdentifier(maker.cell))
         return (origin, maker.incarnation)
     }
 
