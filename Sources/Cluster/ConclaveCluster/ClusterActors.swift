@@ -23,7 +23,7 @@ struct ClusterActors: Sendable {
                 MembershipActor(parts, names: names)
             }
             let inbox = try context.spawn("inbox", options: options) {
-                PeerInbox(remote: parts.remote, groups: groups, membershipActor: membershipActor)
+                PeerInbox(parts: parts, groups: groups, membershipActor: membershipActor)
             }
             let durable = try DurableActors(parts, options, under: context)
             // Children stop in reverse order, so the others still run while this one stops.
@@ -52,6 +52,8 @@ enum PeerMessage: Codable, RoutineMessage, Sendable {
     case drained(server: UInt64, epoch: UInt64)
     /// Asks about an actor of the receiving server.
     case isAlive(RemoteAddress, Reply<Bool>)
+    /// Asks about a name whose address `isMapped`, so releases up to 0.3.0 never get this. See `MappedNames`.
+    case latestMapping(name: String, token: UInt64, Reply<AnyReference?>)
 }
 
 extension RemoteNode {
@@ -61,7 +63,7 @@ extension RemoteNode {
 }
 
 private struct PeerInbox: Behavior {
-    let remote: RemoteNode
+    let parts: ClusterParts
     let groups: ActorRef<GroupKeeper.Message>
     let membershipActor: ActorRef<MembershipActor.Message>
 
@@ -69,7 +71,9 @@ private struct PeerInbox: Behavior {
         switch consume message {
         case .groups(let server, let updates): groups.send(.announced(NodeID(server), updates))
         case .drained(let server, let epoch): membershipActor.send(.drained(NodeID(server), epoch: epoch))
-        case .isAlive(let address, let reply): reply(remote.hasLivingActor(at: address))
+        case .isAlive(let address, let reply): reply(parts.remote.hasLivingActor(at: address))
+        case .latestMapping(let name, let token, let reply):
+            reply((try? ClusterName(name)).flatMap { parts.mappedNames.latest(of: $0, token: token) })
         }
     }
 }

@@ -38,6 +38,7 @@ final class ClusterParts: Sendable {
     /// Only the `GroupKeeper` changes it.
     let foreignMembers = Guarded(ForeignMembers())
     let groups = Guarded(GroupTable())
+    let mappedNames = MappedNames()
     /// An actor may have joined or left the group with this name.
     let groupChanges = Topic<(ClusterName, any AnyGroupCandidate)>()
     /// By the kinds of actors and of jobs.

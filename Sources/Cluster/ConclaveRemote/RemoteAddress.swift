@@ -14,7 +14,13 @@ package struct RemoteAddress: Hashable, Codable, Sendable {
     /// Whether `offer` uses these credits too. It does not if a full mailbox must fail its actor.
     var offerWaits = false
 
+    /// Set in the export number of a mapped reference. Releases up to 0.3.0 never set it.
+    static let mappedBit: UInt64 = 1 << 48
+
     package var server: NodeID { NodeID(serverNumber) }
+
+    /// Whether this is a mapped reference whose server issues `Weight`, and knows the latest mapping of a name.
+    package var isMapped: Bool { export & Self.mappedBit != 0 }
 
     package init(server: NodeID, process: UInt64, export: UInt64, path: String = "") {
         serverNumber = server.rawValue

@@ -47,11 +47,6 @@ package final class RemoteNode: Sendable {
     /// The actor's address, which stays the same until the actor ends. For a proxy, the address of its original.
     package func export<Message: Codable>(_ actor: ActorRef<Message>) -> RemoteAddress { directory.export(actor) }
 
-    /// The address for a name. An actor's mapped references with one message type share it, and the latest is used.
-    package func export<Message: Codable>(_ actor: ActorRef<Message>, named name: [UInt8]) -> RemoteAddress {
-        directory.export(actor, named: name)
-    }
-
     /// The original if it lives here, or else its proxy. Without an association, the proxy has ended.
     ///
     /// If the original takes another type, messages that it cannot read become dead letters. At home all do.

@@ -10,8 +10,8 @@ extension ActorCluster {
     /// unregistered. The name is freed shortly after the actor ends. If this server's lease ends, the actor is killed
     /// and loses the name. If its supervisor then restarts it, it has no name until it is registered again.
     /// Registering an actor that has the name changes nothing, so an actor can register itself at each start.
-    /// It can also do so with a new `mapping` of the same message type. That replaces the earlier mapping as soon as
-    /// the call begins, also for the references that other servers have found under this name.
+    /// If a `mapping` has the name, the actor can register another one with the same message type. Once that call has
+    /// returned, `find` returns the new mapping. If it throws, the earlier mapping keeps the name.
     ///
     /// If the name's actor has ended, the call waits until the name is free. If that actor's server does not answer,
     /// it waits up to three leases (6 s by default) for the server's eviction.
@@ -32,11 +32,7 @@ extension ActorCluster {
         timeout: Duration = .seconds(10)
     ) async throws -> UInt64 {
         let name = try ClusterName(name)
-        let address = remote.export(actor, named: name.bytes)
-        guard address.server == id, address.process == parts.process else {
-            throw ClusterError(.invalid, "the actor for \(name) lives in another process. Register it there")
-        }
-        let stored = try address.stored()
+        let reference = AnyReference(actor)
         func checkIsAlive() throws {
             guard ActorHandle(actor).isKnownToHaveEnded else { return }
             guard !parts.isStopped else { throw ClusterError.stopped }
@@ -45,13 +41,17 @@ extension ActorCluster {
         let start = system.clock.now
         var remaining: Duration { max(timeout - start.duration(to: system.clock.now), .zero) }
         while true {
+            let stored = try parts.mappedNames.address(of: name, for: reference) ?? ownAddress(of: actor, for: name)
             try checkIsAlive()
             do {
-                let token = try await change(name, remaining) { .register($0, name, stored, actor, $1) }
+                let token = try await change(name, remaining) { .register($0, name, stored, reference, $1) }
                 // The actor may have ended while the call waited for a lease. Its end frees the name.
                 try checkIsAlive()
+                parts.mappedNames.pass(name, token: token, to: reference)
                 return token
             } catch let refusal as ClusterError where refusal.reason == .nameTaken {
+                // Another mapping of the actor may have taken the name during this call.
+                if let held = parts.mappedNames.address(of: name, for: reference), held != stored { continue }
                 guard try await becomesFree(name, within: remaining) else { throw refusal }
             }
         }
@@ -73,7 +73,8 @@ extension ActorCluster {
     /// - Parameters:
     ///   - name: 1 to 255 bytes.
     ///   - type: the actor's messages.
-    ///   - timeout: includes the wait for a majority and for a connection to the actor's server.
+    ///   - timeout: includes the wait for a majority and for a connection to the actor's server. If a `mapping` has the
+    ///     name, that server must also answer.
     /// - Throws: `ClusterError`, with `notFound` if no actor has the name; `CancellationError`.
     public func find<Message: Codable & Sendable>(
         _ name: String,
@@ -93,17 +94,49 @@ extension ActorCluster {
         let start = system.clock.now
         let pause = Duration.nanoseconds(parts.times.tick)
         var remaining: Duration { timeout - start.duration(to: system.clock.now) }
+        var unknownToken: UInt64?
         while true {
             guard case .bound(let binding) = try await query(.name(name.bytes), timeout: max(remaining, .zero)),
                 let address = RemoteAddress(stored: binding.address)
             else { throw ClusterError(.notFound, "no actor has the name \(name)") }
-            if parts.reaches(address.server, process: address.process) { return remote.resolve(address, of: type) }
+            if parts.reaches(address.server, process: address.process) {
+                guard address.isMapped, binding.token != unknownToken else { return remote.resolve(address, of: type) }
+                switch await latestMapping(of: name, token: binding.token, at: address.server, within: remaining) {
+                case .success(let latest?): return remote.resolve(latest, of: type) ?? remote.resolve(address, of: type)
+                case .success(nil):
+                    // The name was freed since the query, or its server has yet to learn that it has the name.
+                    unknownToken = binding.token
+                    continue
+                case .failure: break
+                }
+            }
             // The connection may be about to open, or the name about to be freed.
             guard waitsForConnection, remaining > pause * 2 else {
                 throw ClusterError(.unreachable, "the actor \(name) is on \(address.server), which is not connected")
             }
             do { try await system.clock.sleep(for: pause) } catch { throw callError(timedOut: false) }
         }
+    }
+
+    private func latestMapping(of name: ClusterName, token: UInt64, at server: NodeID, within timeout: Duration) async
+        -> Result<AnyReference?, any Error>
+    {
+        do {
+            let latest = try await remote.inbox(at: server).ask(timeout: max(timeout, .zero)) {
+                .latestMapping(name: name.text, token: token, $0)
+            }
+            return .success(latest)
+        } catch {
+            return .failure(error)
+        }
+    }
+
+    private func ownAddress(of actor: ActorRef<some Codable>, for name: ClusterName) throws -> StoredAddress {
+        let address = remote.export(actor)
+        guard address.server == id, address.process == parts.process else {
+            throw ClusterError(.invalid, "the actor for \(name) lives in another process. Register it there")
+        }
+        return try address.stored()
     }
 
     private func change(

@@ -1,5 +1,6 @@
 import Conclave
 import ConclaveRaft
+import ConclaveRemote
 import RaftCore
 
 /// An actor of any message type that has a name.
@@ -28,7 +29,7 @@ extension ActorRef: NamedActor {
 /// It is separate from the `MembershipActor`, so that a flood of registrations delays no renewal.
 struct NameKeeper: Behavior {
     enum Message: RoutineMessage, Sendable {
-        case register(NameClaims.Request, ClusterName, StoredAddress, any NamedActor, Reply<UInt64>)
+        case register(NameClaims.Request, ClusterName, StoredAddress, AnyReference, Reply<UInt64>)
         case unregister(NameClaims.Request, ClusterName, Reply<UInt64>)
         case abandon(NameClaims.Request, ClusterName)
         case answered(ticket: UInt64, Result<ClusterAnswer, RaftError>)
@@ -41,10 +42,11 @@ struct NameKeeper: Behavior {
         case killedHaveEnded
     }
 
+    private typealias Applicant = (address: StoredAddress, reference: AnyReference)
+
     private let parts: ClusterParts
     private var claims = NameClaims()
-    private var requests: [NameClaims.Request: (name: ClusterName, actor: (any NamedActor)?, reply: Reply<UInt64>)] =
-        [:]
+    private var requests: [NameClaims.Request: (name: ClusterName, applicant: Applicant?, reply: Reply<UInt64>)] = [:]
     private var holders: [ClusterName: (actor: any NamedActor, unwatch: @Sendable () -> Void)] = [:]
     /// The former holders that a graceful stop waits for.
     private var leaving: [ClusterName: any NamedActor] = [:]
@@ -58,8 +60,8 @@ struct NameKeeper: Behavior {
         // Checked for each message, so that a long mailbox does not delay the kills.
         followLease(context)
         switch consume message {
-        case .register(let request, let name, let address, let actor, let reply):
-            requests[request] = (name, actor, reply)
+        case .register(let request, let name, let address, let reference, let reply):
+            requests[request] = (name, (address, reference), reply)
             perform(claims.register(name, address, request), context)
         case .unregister(let request, let name, let reply):
             requests[request] = (name, nil, reply)
@@ -120,6 +122,7 @@ struct NameKeeper: Behavior {
     private mutating func takeHolders() -> [(ClusterName, any NamedActor)] {
         exchange(&holders, with: [:]).sorted { $0.key < $1.key }.map { name, holder in
             holder.unwatch()
+            parts.mappedNames.remove(name)
             return (name, holder.actor)
         }
     }
@@ -136,8 +139,10 @@ struct NameKeeper: Behavior {
                 }
                 parts.server.propose(command.encoded, completion)
             case .grant(let request, let name, let token):
-                guard let (_, actor, reply) = requests.removeValue(forKey: request), let actor else { continue }
+                guard let (_, applicant, reply) = requests.removeValue(forKey: request), let applicant else { continue }
                 if holders[name] == nil {
+                    let actor = applicant.reference.handle.untyped
+                    parts.mappedNames.add(name, token: token, applicant.address, applicant.reference)
                     holders[name] = (actor, actor.watch { myself.send(.actorEnded(name, token: token)) })
                     parts.log(.debug, "registered \(name)", ["name": name.text, "token": "\(token)"])
                 }
@@ -147,6 +152,7 @@ struct NameKeeper: Behavior {
                 if let error = Self.error(answer, name) { reply(throwing: error) } else { reply(0) }
             case .forget(let name):
                 holders.removeValue(forKey: name)?.unwatch()
+                parts.mappedNames.remove(name)
                 parts.log(.debug, "freed \(name)", ["name": name.text])
             }
         }

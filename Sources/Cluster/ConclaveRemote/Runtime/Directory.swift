@@ -46,15 +46,6 @@ final class Directory: Sendable {
         address(of: ActorHandle(actor), ExportedActor(actor))
     }
 
-    func export<Message: Codable>(_ actor: ActorRef<Message>, named name: [UInt8]) -> RemoteAddress {
-        let handle = ActorHandle(actor)
-        guard handle.isMapped else { return export(actor) }
-        let key = Exports.Key.name(name, handle.resolved, messageType: ObjectIdentifier(Message.self))
-        let address = ownAddress(of: handle, ExportedActor(actor), as: key)
-        exports.redirect(address.export, to: actor)
-        return address
-    }
-
     /// Returns an address that is valid until the actor ends.
     ///
     /// - Parameters:
@@ -69,13 +60,8 @@ final class Directory: Sendable {
     /// An address on this server, even for a proxy. A peer accepts links only from such addresses.
     ///
     /// With `isClaim`, the caller gets `Weight.issued`. It must send or release that weight, or keep the export.
-    func ownAddress(
-        of actor: ActorHandle,
-        _ recipient: (any Recipient)?,
-        as key: Exports.Key? = nil,
-        isClaim: Bool = false
-    ) -> RemoteAddress {
-        exports.add(actor, recipient, as: key ?? .reference(actor), isClaim: isClaim) { number in
+    func ownAddress(of actor: ActorHandle, _ recipient: (any Recipient)?, isClaim: Bool = false) -> RemoteAddress {
+        exports.add(actor, recipient, isClaim: isClaim) { number in
             var address = RemoteAddress(server: id, process: process, export: number, path: actor.path)
             if case .bounded(let capacity, let overflow) = actor.mailbox, overflow != .dropOldest {
                 address.credits = capacity

@@ -3,14 +3,13 @@ import Conclave
 /// A local actor that has an address.
 final class Export: @unchecked Sendable {
     // SAFETY: the lock of `Exports` guards the variables.
-    fileprivate let key: Exports.Key
     /// Never a mapped reference.
     let actor: ActorHandle
     let address: RemoteAddress
     /// The address as it travels.
     let bytes: [UInt8]
     /// The actor, or a mapped reference to it.
-    @exclusivity(unchecked) fileprivate var reference: ActorHandle
+    fileprivate let reference: ActorHandle
     /// Nil while the actor is known only as the end of a link.
     @exclusivity(unchecked) fileprivate var recipient: (any Recipient)?
     /// The `Weight` that has not returned from values and from peers. Nil if the export lasts until its actor ends.
@@ -19,14 +18,7 @@ final class Export: @unchecked Sendable {
     fileprivate var watchers: [(session: Session, number: UInt64)] = []
     fileprivate var cancelWatch: (@Sendable () -> Void)?
 
-    fileprivate init(
-        _ key: Exports.Key,
-        _ reference: ActorHandle,
-        _ address: RemoteAddress,
-        _ recipient: (any Recipient)?,
-        isClaim: Bool
-    ) {
-        self.key = key
+    fileprivate init(_ reference: ActorHandle, _ address: RemoteAddress, _ recipient: (any Recipient)?, isClaim: Bool) {
         actor = reference.resolved
         self.reference = reference
         self.address = address
@@ -38,16 +30,9 @@ final class Export: @unchecked Sendable {
 
 /// The local actors that have an address. An export lasts until its actor ends, or until all its weight has returned.
 final class Exports: Sendable {
-    /// What has one address.
-    enum Key: Hashable {
-        case reference(ActorHandle)
-        /// The mapped references with one message type that an actor is registered with, one after the other.
-        case name([UInt8], ActorHandle, messageType: ObjectIdentifier)
-    }
-
     private struct State {
         var byNumber: [UInt64: Export] = [:]
-        var byKey: [Key: Export] = [:]
+        var byReference: [ActorHandle: Export] = [:]
         var services: [UInt64: UInt64] = [:]
         /// Lower numbers stand for services.
         var lastNumber = UInt64(UInt8.max)
@@ -55,9 +40,9 @@ final class Exports: Sendable {
 
         func find(_ number: UInt64) -> Export? { byNumber[number <= UInt8.max ? services[number] ?? number : number] }
 
-        /// Nil unless the key has an export.
-        func complete(_ key: Key, _ recipient: (any Recipient)?, _ isClaim: Bool) -> Export? {
-            guard let export = byKey[key] else { return nil }
+        /// Nil unless the actor has an export.
+        func complete(_ actor: ActorHandle, _ recipient: (any Recipient)?, _ isClaim: Bool) -> Export? {
+            guard let export = byReference[actor] else { return nil }
             if export.recipient == nil { export.recipient = recipient }
             if let weight = export.weight {
                 export.weight = isClaim && weight <= .max - Weight.issued ? weight + Weight.issued : nil
@@ -68,7 +53,7 @@ final class Exports: Sendable {
         /// Afterwards, only the caller uses the export's variables.
         mutating func remove(_ number: UInt64) -> Export? {
             let export = byNumber.removeValue(forKey: number)
-            if let export { byKey[export.key] = nil }
+            if let export { byReference[export.reference] = nil }
             return export
         }
     }
@@ -78,7 +63,7 @@ final class Exports: Sendable {
     var count: Int { state.withLock { $0.byNumber.count } }
 
     /// May be a mapped reference.
-    func actor(_ number: UInt64) -> ActorHandle? { state.withLock { $0.find(number)?.reference } }
+    func actor(_ number: UInt64) -> ActorHandle? { state.withLock { $0.find(number) }?.reference }
 
     /// Nil unless the actor takes messages from peers.
     func find(_ number: UInt64) -> (export: Export, recipient: any Recipient)? {
@@ -91,7 +76,7 @@ final class Exports: Sendable {
     /// The actor's address, if sending it changes nothing here.
     func bytesInUse(of actor: ActorHandle) -> [UInt8]? {
         state.withLock { state in
-            guard let export = state.byKey[.reference(actor)], export.weight == nil, export.recipient != nil else {
+            guard let export = state.byReference[actor], export.weight == nil, export.recipient != nil else {
                 return nil
             }
             return export.bytes
@@ -100,24 +85,20 @@ final class Exports: Sendable {
 
     func serve(_ export: UInt64, as service: UInt8) { state.withLock { $0.services[UInt64(service)] = export } }
 
-    /// Returns the key's address. Calls `makeAddress` if it has none.
-    func add(
-        _ actor: ActorHandle,
-        _ recipient: (any Recipient)?,
-        as key: Key,
-        isClaim: Bool,
-        makeAddress: (UInt64) -> RemoteAddress
-    ) -> RemoteAddress {
-        if let known = state.withLock({ $0.complete(key, recipient, isClaim) }) { return known.address }
+    /// Returns the actor's address. Calls `makeAddress` if it has none.
+    func add(_ actor: ActorHandle, _ recipient: (any Recipient)?, isClaim: Bool, makeAddress: (UInt64) -> RemoteAddress)
+        -> RemoteAddress
+    {
+        if let known = state.withLock({ $0.complete(actor, recipient, isClaim) }) { return known.address }
         let number = state.withLock { state in
             state.lastNumber += 1
-            return state.lastNumber
+            return actor.isMapped ? state.lastNumber | RemoteAddress.mappedBit : state.lastNumber
         }
-        let export = Export(key, actor, makeAddress(number), recipient, isClaim: isClaim)
+        let export = Export(actor, makeAddress(number), recipient, isClaim: isClaim)
         let other: Export? = state.withLock { state in
             if state.isClosed { return export }
-            if let raced = state.complete(key, recipient, isClaim) { return raced }
-            state.byKey[key] = export
+            if let raced = state.complete(actor, recipient, isClaim) { return raced }
+            state.byReference[actor] = export
             state.byNumber[number] = export
             return nil
         }
@@ -125,16 +106,6 @@ final class Exports: Sendable {
         let cancel = export.actor.watch { self.remove(number, $0) }
         if state.withLock({ ($0.byNumber[number]?.cancelWatch = cancel) == nil }) { cancel() }
         return export.address
-    }
-
-    /// Lets further messages for the export pass through another mapped reference of its actor.
-    func redirect<Message: Codable>(_ number: UInt64, to actor: ActorRef<Message>) {
-        let (reference, recipient) = (ActorHandle(actor), ExportedActor(actor))
-        // The earlier mapping is destroyed outside the lock.
-        _ = state.withLock { state -> (ActorHandle, (any Recipient)?)? in
-            guard let export = state.byNumber[number] else { return nil }
-            return (exchange(&export.reference, with: reference), exchange(&export.recipient, with: recipient))
-        }
     }
 
     /// Lets the export last until its actor ends.

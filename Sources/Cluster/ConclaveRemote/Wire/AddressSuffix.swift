@@ -19,17 +19,20 @@ struct AddressSuffix {
 }
 
 extension AddressSuffix {
-    /// Skips the address without allocating its path.
+    /// Skips the address without allocating its path. Ignores what follows an address that is not mapped.
     init(after address: UnsafeRawBufferPointer) throws(AssociationEnd) {
         self.init()
         var reader = RecordReader(address)
-        let (server, process, _) = (try reader.varint(), try reader.varint(), try reader.varint())
+        let server = try reader.varint()
+        let process = try reader.varint()
+        guard try reader.varint() & RemoteAddress.mappedBit != 0 else { return }
         _ = try reader.take(reader.size(atMost: WireLimit.textBytes))
         for _ in 0..<2 { _ = try reader.varint() }
         guard reader.remaining > 0 else { return }
         weight = try reader.varint()
         guard reader.remaining > 0 else { return }
-        let (actor, maker) = (try reader.varint(), try reader.varint())
+        let actor = try reader.varint()
+        let maker = try reader.varint()
         let origin = RemoteMapping.Origin(server: server, process: process, actor: actor, maker: maker)
         mapping = RemoteMapping(origin, incarnation: UInt32(truncatingIfNeeded: try reader.varint()))
     }

@@ -26,14 +26,35 @@ import Testing
         }
     }
 
+    private struct Mirror: Behavior {
+        enum Message: Codable, Sendable {
+            case keep(ActorRef<Int>, Reply<Done>)
+            case kept(Reply<ActorRef<Int>?>)
+        }
+
+        var kept: ActorRef<Int>?
+
+        mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
+            switch consume message {
+            case .keep(let reference, let reply):
+                kept = reference
+                reply()
+            case .kept(let reply): reply(kept)
+            }
+        }
+    }
+
     @Test("an actor registers a new mapping at each start, and keeps its name and token", .proves("unique-2"))
     func restarts() throws {
-        let (world, ledger) = (try CounterCluster(), CounterLedger())
-        let (home, other) = (try world.cluster(NodeID(1)), try world.cluster(NodeID(2)))
+        let world = try CounterCluster()
+        let ledger = CounterLedger()
+        let home = try world.cluster(NodeID(1))
+        let other = try world.cluster(NodeID(2))
         world.simulation.allowFailures()
         let meter = try home.system.spawn(options: .permanent) { Meter(cluster: home, ledger: ledger) }
         try world.wait(.seconds(1)) { ledger.now.starts.count == 1 }
-        let (early, exportCount) = (try find("readings", from: other, world), home.remote.exportCount)
+        let early = try find("readings", from: other, world)
+        let exportCount = home.remote.exportCount
         for starts in 2...3 {
             meter.send(.fail)
             try world.wait(.seconds(1)) { ledger.now.starts.count == starts }
@@ -42,20 +63,23 @@ import Testing
         try find("readings", from: other, world).send(2)
         try find("readings", from: home, world).send(3)
         try world.wait(.seconds(1)) { ledger.now.numbers.count == 3 }
-        #expect(ledger.now.numbers.sorted() == [301, 302, 303])
+        #expect(ledger.now.numbers.sorted() == [101, 302, 303])
         #expect(Set(ledger.now.starts.map(\.token)).count == 1)
-        #expect(home.remote.exportCount == exportCount)
+        try world.wait(.seconds(1)) { home.remote.exportCount == exportCount }
     }
 
     @Test("a new mapping replaces only that of the same name, actor and message type", .proves("unique-2"))
     func others() throws {
-        let (world, ledger) = (try CounterCluster(), CounterLedger())
-        let (home, other) = (try world.cluster(NodeID(1)), try world.cluster(NodeID(2)))
+        let world = try CounterCluster()
+        let ledger = CounterLedger()
+        let home = try world.cluster(NodeID(1))
+        let other = try world.cluster(NodeID(2))
         func register<Message: Codable & Sendable>(_ actor: ActorRef<Message>, as name: String) -> ClusterError.Reason?
         {
             clusterFailure { try world.simulation.run { try await home.register(actor, as: name) } }
         }
-        let (actor, rival) = (try home.system.spawn { LedgerCounter(ledger) }, try world.spawn(on: NodeID(1)))
+        let actor = try home.system.spawn { LedgerCounter(ledger) }
+        let rival = try world.spawn(on: NodeID(1))
         let first = actor.mapping(Int.self) { .add($0) }
         #expect(register(first, as: "a") == nil)
         #expect(register(first, as: "b") == nil)
@@ -68,6 +92,89 @@ import Testing
 
         actor.stop()
         try world.wait(.seconds(1)) { other.status.nameCount == 0 }
+    }
+
+    @Test("find returns a reference that equals the same mapping in a message", .proves("unique-2"), arguments: [1, 2])
+    func equality(finder: UInt64) throws {
+        let world = try CounterCluster()
+        let home = try world.cluster(NodeID(1))
+        let other = try world.cluster(NodeID(finder))
+        let mirror = try other.system.spawn { Mirror() }
+        _ = try world.simulation.run { try await other.register(mirror, as: "mirror") }
+        let actor = try world.spawn(on: NodeID(1))
+        var earlier: [ActorRef<Int>] = []
+        for _ in 0..<3 {
+            let mapping = actor.mapping(Int.self) { .add($0) }
+            try world.simulation.run {
+                _ = try await home.find("mirror", of: Mirror.Message.self).ask { .keep(mapping, $0) }
+                for name in ["a", "b"] { try await home.register(mapping, as: name) }
+            }
+            let received = try #require(try world.simulation.run { try await mirror.ask { .kept($0) } })
+            #expect(try find("a", from: other, world) == received)
+            #expect(try find("b", from: other, world) == received)
+            #expect(!earlier.contains(received))
+            earlier.append(received)
+        }
+    }
+
+    @Test("a found mapping works for as long as it is held", .proves("remote-17"))
+    func held() throws {
+        let world = try CounterCluster()
+        let ledger = CounterLedger()
+        let home = try world.cluster(NodeID(1))
+        let actor = try home.system.spawn { LedgerCounter(ledger) }
+        var found: [ActorRef<Int>] = []
+        for offset in [100, 200, 300] {
+            _ = try world.simulation.run {
+                try await home.register(actor.mapping(Int.self) { .add(offset + $0) }, as: "a")
+            }
+            found.append(try find("a", from: world.cluster(NodeID(2)), world))
+        }
+        try world.simulation.advance(by: .seconds(2))
+        for reference in found { reference.send(1) }
+        try world.wait(.seconds(1)) { ledger.now.numbers == [101, 201, 301] }
+    }
+
+    @Test("a mapping whose registration throws does not replace the earlier one", .proves("unique-3"))
+    func failedRegistration() throws {
+        let world = try CounterCluster()
+        let home = try world.cluster(NodeID(1))
+        let actor = try world.spawn(on: NodeID(1))
+        let first = actor.mapping(Int.self) { .add($0) }
+        let second = actor.mapping(Int.self) { .add(-$0) }
+        _ = try world.simulation.run { try await home.register(first, as: "a") }
+        let failure = clusterFailure {
+            try world.simulation.run { try await home.register(second, as: "a", timeout: .microseconds(1)) }
+        }
+        #expect(failure == .timeout)
+        try world.simulation.advance(by: .seconds(1))
+        #expect(try find("a", from: home, world) == first)
+    }
+
+    @Test("two mappings of one actor can ask for a name at the same time", .proves("unique-2"))
+    func atOnce() throws {
+        let world = try CounterCluster()
+        let home = try world.cluster(NodeID(1))
+        let actor = try world.spawn(on: NodeID(1))
+        let tokens = try world.simulation.run {
+            async let first = home.register(actor.mapping(Int.self) { .add($0) }, as: "a")
+            async let second = home.register(actor.mapping(Int.self) { .add(-$0) }, as: "a")
+            return try await [first, second]
+        }
+        #expect(tokens[0] == tokens[1])
+    }
+
+    @Test("a name that is freed forgets its mappings", .proves("unique-2"))
+    func freed() throws {
+        let world = try CounterCluster()
+        let home = try world.cluster(NodeID(1))
+        let actor = try world.spawn(on: NodeID(1))
+        let name = try ClusterName("a")
+        let token = try world.simulation.run { try await home.register(actor.mapping(Int.self) { .add($0) }, as: "a") }
+        #expect(home.parts.mappedNames.latest(of: name, token: token) != nil)
+        try world.simulation.run { try await home.unregister("a") }
+        #expect(home.parts.mappedNames.latest(of: name, token: token) == nil)
+        #expect(clusterFailure { try find("a", from: world.cluster(NodeID(2)), world) } == .notFound)
     }
 
     private func find(_ name: String, from cluster: ActorCluster, _ world: CounterCluster) throws -> ActorRef<Int> {

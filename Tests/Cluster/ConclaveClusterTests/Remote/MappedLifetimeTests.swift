@@ -32,12 +32,28 @@ import Testing
         func encode(to encoder: any Encoder) throws { try reference.encode(to: encoder) }
     }
 
+    /// Writes bytes in the place of a reference.
+    private struct Written: Codable {
+        var bytes: [UInt8] = []
+        var reference: Numbers?
+
+        init(_ bytes: [UInt8]) { self.bytes = bytes }
+
+        init(from decoder: any Decoder) throws { reference = try Numbers(from: decoder) }
+
+        func encode(to encoder: any Encoder) throws {
+            var container = encoder.singleValueContainer()
+            try container.encode(bytes)
+        }
+    }
+
     private struct Clerk: Behavior {
         enum Message: Codable, Sendable {
             case answer(Int, Numbers)
             case keep([Numbers], padding: [UInt8] = [])
             case readTwice(ReadTwice)
             case fetch(Reply<Numbers>)
+            case keepWritten(Written)
         }
 
         let shelf: Shelf
@@ -46,6 +62,7 @@ import Testing
             switch consume message {
             case .answer(let number, let asker): asker.send(number)
             case .keep(let references, _): shelf.add(references)
+            case .keepWritten(let written): shelf.add(written.reference.map { [$0] } ?? [])
             case .readTwice: break
             case .fetch(let reply): reply(shelf.all[0])
             }
@@ -115,7 +132,8 @@ import Testing
     @Test("a mapped reply address is freed on both servers when the peer has dropped it", .proves("remote-17"))
     func replyAddresses() throws {
         try RemoteWorld.run { world in
-            let (office, count) = (try Office(world), 5000)
+            let office = try Office(world)
+            let count = 5000
             let clerk = office.clerk(2)
             for number in 0..<count { clerk.send(.answer(number, office.mapping())) }
             _ = try await world.desk().ask { .ping($0) }
@@ -151,7 +169,8 @@ import Testing
     func sentAgain() throws {
         try RemoteWorld.run { world in
             let office = try Office(world)
-            let (reference, clerk) = (office.mapping(), office.clerk(2))
+            let reference = office.mapping()
+            let clerk = office.clerk(2)
             // A message leaves in each half millisecond around a heartbeat, so one crosses the release.
             for number in 0..<600 {
                 clerk.send(.answer(number, reference))
@@ -305,7 +324,8 @@ import Testing
     )
     func storedAddress(server: Int, isPayload: Bool) throws {
         try RemoteWorld.run { world in
-            let (office, node) = (try Office(world), world.node(UInt64(server)))
+            let office = try Office(world)
+            let node = world.node(UInt64(server))
             office.shelf(1).add([office.mapping()])
             office.clerk(2).send(.keep(office.shelf(1).all))
             await world.pass()
@@ -320,10 +340,75 @@ import Testing
         }
     }
 
+    // Release 0.3.0 would end the association at a release. It exports no address that is mapped.
+    @Test("a weight after an address that is not mapped is never returned", .proves("remote-17"))
+    func weightOfPlainAddress() throws {
+        try RemoteWorld.run { world in
+            let office = try Office(world)
+            let address = world.node(1).export(try world.desk(on: 1))
+            office.clerk(2).send(.keepWritten(Written(AddressSuffix(weight: 7).bytes(after: address))))
+            await world.pass()
+            #expect(office.shelf(2).all.count == 1)
+            office.shelf(2).clear()
+            await office.settle()
+            #expect(world.traffic(at: 2).proxies == 1)
+        }
+    }
+
+    // Release 0.3.0 passes an address on without its suffix, and returns no weight.
+    @Test("a mapped address without a suffix gives an equal reference that works", .proves("remote-17"))
+    func withoutSuffix() throws {
+        try RemoteWorld.run(servers: 3) { world in
+            let office = try Office(world, servers: 3)
+            office.shelf(1).add([office.mapping()])
+            office.clerk(2).send(.keep(office.shelf(1).all))
+            await world.pass()
+            let outlet = try #require(ActorHandle(office.shelf(2).all[0]).outlet as? ProxyOutlet)
+            office.clerk(3, from: 2).send(.keepWritten(Written(outlet.original.address.bytes)))
+            await office.move(from: 1, to: 3)
+            #expect(Set(office.shelf(3).all).count == 1)
+            await office.use(3, 3)
+            await office.use(2, 2)
+            #expect(world.log.lines == ["3", "3", "2"])
+        }
+    }
+
+    @Test("a damaged suffix makes its message a dead letter", .proves("remote-16"), arguments: [[0x80], [1, 1, 1]])
+    func damagedSuffix(suffix: [UInt8]) throws {
+        try RemoteWorld.run { world in
+            let office = try Office(world)
+            office.clerk(2).send(.keepWritten(Written(world.node(1).export(office.mapping()).bytes + suffix)))
+            await world.pass()
+            #expect(office.shelf(2).all.isEmpty)
+            #expect(world.deadLetters.count == 1)
+            #expect(world.losses(at: 2).isEmpty)
+        }
+    }
+
+    @Test("dropping many mapped references at once does not overload the connection", .proves("remote-17"))
+    func manyAtOnce() throws {
+        var options = RemoteOptions()
+        options.messageLimitBytes = 1000
+        options.queueLimitBytes = 1000
+        try RemoteWorld.run(options: options) { world in
+            let office = try Office(world)
+            for _ in 0..<100 {
+                office.clerk(2).send(.keep((0..<10).map { _ in office.mapping() }))
+                await world.pass(.milliseconds(5))
+            }
+            #expect(office.shelf(2).all.count == 1000)
+            office.shelf(2).clear()
+            await world.pass(.seconds(2))
+            #expect(world.losses(at: 2).isEmpty)
+            #expect(office.closureCount == 0)
+        }
+    }
+
     @Test("the DOWN of a mapped reference follows its actor's large message", .proves("remote-7"))
     func downOrder() throws {
         try RemoteWorld.run { world in
-            let (office, desk) = (try Office(world), try world.desk())
+            let office = try Office(world)
+            let desk = try world.desk()
             await office.lend()
             ActorHandle(office.shelf(2).all[0]).watch { _ in world.log.add("down") }
             office.owner.send(
