@@ -49,7 +49,7 @@ package struct ConfigurationHistory: Sendable {
 
     /// Appends the configurations among `entries`, which must be readable. Returns whether there were any.
     @discardableResult
-    mutating func append(_ entries: ArraySlice<Entry>) -> Bool {
+    mutating func append(_ entries: ArraySlice<LogEntry>) -> Bool {
         var found = false
         for entry in entries where entry.kind == .configuration {
             guard let configuration = Configuration(decoding: entry.payload) else {

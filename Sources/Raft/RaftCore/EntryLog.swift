@@ -3,13 +3,13 @@
 /// Returns copies of entries, not slices. A slice would share the buffer, and the next append would copy the whole log.
 struct EntryLog: Sendable {
     /// Invariant: `entries[i].index == start.index + 1 + i`, and terms never decrease.
-    private var entries: [Entry]
+    private var entries: [LogEntry]
     /// The position before the first entry. A snapshot covers the entries up to here.
     private(set) var start: LogPosition
     private var payloadBytes = 0
 
     /// `entries` must be consecutive and follow `start`, with terms that never decrease.
-    init(_ entries: some Sequence<Entry>, behind start: LogPosition = .start) {
+    init(_ entries: some Sequence<LogEntry>, behind start: LogPosition = .start) {
         self.entries = Array(entries)
         self.start = start
         var previous = start
@@ -24,7 +24,7 @@ struct EntryLog: Sendable {
     }
 
     /// An upper estimate of the log's memory. An array can have twice the capacity that it needs.
-    var memoryBytes: Int { payloadBytes + entries.count * (2 * MemoryLayout<Entry>.stride + 48) }
+    var memoryBytes: Int { payloadBytes + entries.count * (2 * MemoryLayout<LogEntry>.stride + 48) }
 
     var lastIndex: LogIndex { start.index + entries.count }
 
@@ -43,13 +43,13 @@ struct EntryLog: Sendable {
     func contains(_ position: LogPosition) -> Bool { term(at: position.index) == position.term }
 
     /// Copies the entries in `range`, all of which must be in the log.
-    func copy(_ range: ClosedRange<LogIndex>) -> [Entry] {
+    func copy(_ range: ClosedRange<LogIndex>) -> [LogEntry] {
         Array(entries[(range.lowerBound - start.index - 1)...(range.upperBound - start.index - 1)])
     }
 
     struct Batch {
         let first: LogIndex
-        let entries: [Entry]
+        let entries: [LogEntry]
         let bytes: Int
 
         /// No entries. Index zero never has an entry.
@@ -71,13 +71,13 @@ struct EntryLog: Sendable {
         return Batch(first: first, entries: Array(entries[low..<high]), bytes: size)
     }
 
-    mutating func append(_ entry: Entry) {
+    mutating func append(_ entry: LogEntry) {
         assert(entry.index == lastIndex.next && entry.term >= last.term)
         entries.append(entry)
         payloadBytes += entry.payload.count
     }
 
-    mutating func append(_ more: ArraySlice<Entry>) {
+    mutating func append(_ more: ArraySlice<LogEntry>) {
         assert(more.first.map { $0.index == lastIndex.next && $0.term >= last.term } ?? true)
         entries.append(contentsOf: more)
         for position in more.indices { payloadBytes += more[position].payload.count }

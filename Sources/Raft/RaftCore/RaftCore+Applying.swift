@@ -25,7 +25,7 @@ extension RaftCore {
     var isApplyingLate: Bool { handedToApply < commitIndex && !hasRoomToApply }
 
     /// The next committed entries, as many as the limits allow.
-    mutating func takeCommitted() -> [Entry] {
+    mutating func takeCommitted() -> [LogEntry] {
         guard mayApply else { return [] }
         let room = limits.unappliedEntries - (handedToApply - appliedIndex)
         let batch = log.batch(

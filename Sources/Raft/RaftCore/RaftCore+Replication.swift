@@ -50,7 +50,7 @@ extension RaftCore {
         leading.isHeartbeatDue = false
     }
 
-    private mutating func sendAppend(_ entries: [Entry], toPeerAt place: Int) {
+    private mutating func sendAppend(_ entries: [LogEntry], toPeerAt place: Int) {
         var append = AppendEntries(
             previous: previous(ofPeerAt: place),
             entries: entries,

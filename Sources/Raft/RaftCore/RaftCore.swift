@@ -15,7 +15,7 @@ package struct RaftCore: Sendable {
     // Raft, figure 2.
 
     /// Invariant: the term never decreases.
-    package internal(set) var hardState: HardState
+    package internal(set) var hardState: RaftHardState
     var log: EntryLog
     /// Invariant: the configurations in `log`, after the one in force where it starts.
     package var configurations: ConfigurationHistory
@@ -398,10 +398,10 @@ extension RaftCore {
     }
 
     @discardableResult
-    mutating func appendOwn(_ kind: Entry.Kind, _ payload: [UInt8] = []) -> LogIndex {
+    mutating func appendOwn(_ kind: LogEntry.Kind, _ payload: [UInt8] = []) -> LogIndex {
         let index = log.lastIndex.next
         leading.uncommittedBytes += payload.count
-        log.append(Entry(term: term, index: index, kind: kind, payload: payload))
+        log.append(LogEntry(term: term, index: index, kind: kind, payload: payload))
         replicationDue = true
         return index
     }

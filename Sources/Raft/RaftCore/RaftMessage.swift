@@ -81,7 +81,7 @@ package struct AppendEntries: Hashable, Sendable {
     /// The position before the first entry.
     package var previous: LogPosition
     /// Consecutive entries that follow `previous`. Empty in a heartbeat.
-    package var entries: [Entry]
+    package var entries: [LogEntry]
     /// The leader's commit index. The follower commits at most up to the last entry of this message (rule P6).
     package var leaderCommit: LogIndex
     /// The latest round of read confirmation. An answer confirms it and all earlier rounds.
@@ -93,7 +93,7 @@ package struct AppendEntries: Hashable, Sendable {
 
     package init(
         previous: LogPosition,
-        entries: [Entry],
+        entries: [LogEntry],
         leaderCommit: LogIndex,
         readRound: ReadRound,
         session: ReplicationSession

@@ -4,7 +4,7 @@
 /// entries (rule P9).
 package struct RaftOutput: Hashable, Sendable {
     /// Make durable before `entriesToAppend`, or in one atomic write with them (rule P9).
-    package var hardState: HardState?
+    package var hardState: RaftHardState?
 
     /// Make durable before `entriesToAppend`. The stored chunks replace the previous snapshot and all entries on disk.
     /// A crash must leave either the old state or the new one (rule P29). Restore the state machine before you apply
@@ -12,7 +12,7 @@ package struct RaftOutput: Hashable, Sendable {
     package var snapshotToInstall: SnapshotMetadata?
 
     /// Make durable. The entries are consecutive, and replace everything on disk from the first one's index on.
-    package var entriesToAppend: [Entry] = []
+    package var entriesToAppend: [LogEntry] = []
 
     /// Pass to `RaftCore.persisted(_:)` when the writes of this and all earlier outputs are durable. After a sync for
     /// several outputs, the last ticket is enough.
@@ -32,7 +32,7 @@ package struct RaftOutput: Hashable, Sendable {
 
     /// Apply in order, then call `RaftCore.applied(_:)`. These entries are durable on a quorum, but not necessarily on
     /// the local disk.
-    package var committed: [Entry] = []
+    package var committed: [LogEntry] = []
 
     /// Answer each read when the state machine has applied its index.
     package var readsReady: [ReadyRead] = []

@@ -1,19 +1,19 @@
 /// What a server finds on its disk when it starts.
 package struct RestoredState: Hashable, Sendable {
-    package var hardState: HardState
+    package var hardState: RaftHardState
     /// Nil if the state machine starts empty.
     package var snapshot: SnapshotMetadata?
     /// The durable log. Consecutive; the first entry is at index 1 or later, but at most one after the snapshot's last.
-    package var entries: [Entry]
+    package var entries: [LogEntry]
     /// Entries after `entries` that this server may have acknowledged, and that the disk may have lost (rule P34).
     package var lost: ClosedRange<LogIndex>?
     /// The term of the last lost entry. Nil if it is unknown.
     package var lostTerm: Term?
 
     package init(
-        hardState: HardState = HardState(),
+        hardState: RaftHardState = RaftHardState(),
         snapshot: SnapshotMetadata? = nil,
-        entries: [Entry] = [],
+        entries: [LogEntry] = [],
         lost: ClosedRange<LogIndex>? = nil,
         lostTerm: Term? = nil
     ) {
@@ -85,7 +85,7 @@ extension RestoredState {
     }
 
     /// The entries that the snapshot does not cover.
-    var entriesBehindSnapshot: ArraySlice<Entry> {
+    var entriesBehindSnapshot: ArraySlice<LogEntry> {
         guard let snapshot, let first = entries.first else { return entries[...] }
         return entries.dropFirst(max(0, snapshot.last.index - first.index + 1))
     }

@@ -48,7 +48,7 @@ package final class WriteAheadLog {
     /// The log's owner, with the incarnation in the files.
     package var identity: LogIdentity { files.identity }
     /// The hard state last appended, durable or not.
-    package private(set) var hardState: HardState
+    package private(set) var hardState: RaftHardState
     package internal(set) var snapshot: SnapshotInfo? {
         didSet { files.snapshot = snapshot?.position ?? .start }
     }
@@ -74,7 +74,7 @@ package final class WriteAheadLog {
     var bytesAtSnapshot = (total: 0, padding: 0)
     private var condition = Condition.healthy
     /// Appended but not written. Invariant: the indexes are consecutive and end at `lastIndex`.
-    private var pendingEntries: [Entry] = []
+    private var pendingEntries: [LogEntry] = []
     /// The index before the first of `pendingEntries`. Valid while there are any.
     private var pendingBase = LogIndex.zero
     private var hardStateIsPending = false
@@ -84,7 +84,7 @@ package final class WriteAheadLog {
     /// and may append the others again without truncating the log.
     private var quarantineEnd = LogIndex.zero
     /// Written before `pendingEntries`.
-    private var pendingRepairs: [Entry] = []
+    private var pendingRepairs: [LogEntry] = []
 
     private enum Condition {
         case healthy
@@ -129,7 +129,7 @@ extension WriteAheadLog {
     ///   holds from their first index on. Exception (rule P34): in a log opened with damaged entries, an entry that the
     ///   log already holds truncates nothing, and a copy of a damaged one repairs it.
     /// - Throws: `LogError.failed` after a failed write or sync.
-    package func append(hardState: HardState? = nil, entries: [Entry] = []) throws(LogError) {
+    package func append(hardState: RaftHardState? = nil, entries: [LogEntry] = []) throws(LogError) {
         try requireHealthy()
         if let hardState {
             precondition(hardState.term >= self.hardState.term, "the term went back to \(hardState.term)")
@@ -144,7 +144,7 @@ extension WriteAheadLog {
         add(entries[(entries.first?.index ?? .zero > quarantineEnd ? 0 : skipKnown(entries))...])
     }
 
-    private func add(_ entries: ArraySlice<Entry>) {
+    private func add(_ entries: ArraySlice<LogEntry>) {
         guard let first = entries.first?.index else { return }
         precondition(first > start.index && first <= lastIndex.next, "\(first) leaves a gap after \(lastIndex)")
         if first <= lastIndex { truncate(after: first - 1) }
@@ -163,7 +163,7 @@ extension WriteAheadLog {
     }
 
     /// Skips the entries that the log holds, and repairs damaged ones. Returns the position of the first new one.
-    private func skipKnown(_ entries: [Entry]) -> Int {
+    private func skipKnown(_ entries: [LogEntry]) -> Int {
         for place in entries.indices {
             let entry = entries[place]
             guard entry.index <= lastIndex else { return place }
@@ -177,13 +177,13 @@ extension WriteAheadLog {
         return entries.count
     }
 
-    private func isBetweenNeighbours(_ entry: Entry) -> Bool {
+    private func isBetweenNeighbours(_ entry: LogEntry) -> Bool {
         let before = terms.term(at: entry.index - 1) ?? .zero
         guard entry.index < lastIndex, damaged[entry.index.next] == nil else { return before <= entry.term }
         return before <= entry.term && entry.term <= terms.term(at: entry.index.next) ?? entry.term
     }
 
-    private func stageRepair(_ entry: Entry) {
+    private func stageRepair(_ entry: LogEntry) {
         damaged[entry.index] = nil
         terms.replaceTerm(at: entry.index, with: entry.term)
         pendingRepairs.append(entry)
@@ -247,7 +247,7 @@ extension WriteAheadLog {
     ///
     /// - Parameter copies: entries from other servers, in any order; those that match no damaged entry are ignored. If
     ///   `DamagedEntry.term` is unknown, the copy must be a committed entry.
-    package func repair(_ copies: [Entry]) throws(LogError) -> [LogIndex] {
+    package func repair(_ copies: [LogEntry]) throws(LogError) -> [LogIndex] {
         try requireHealthy()
         var repaired: [LogIndex] = []
         for entry in copies {
@@ -337,7 +337,7 @@ extension WriteAheadLog {
         _ purpose: FrameHeader.Purpose,
         after base: LogPosition,
         snapshot: LogPosition = .start,
-        entries: ArraySlice<Entry> = [],
+        entries: ArraySlice<LogEntry> = [],
         payloadBytes: Int = 0
     ) throws(LogError) {
         do {

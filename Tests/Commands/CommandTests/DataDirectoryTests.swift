@@ -78,7 +78,7 @@ struct DataDirectoryTests {
                 let (log, _) = try WriteAheadLog.openServer(NodeID(id), of: cluster, on: disk)
                 defer { log.close() }
                 guard id != 2 else { continue }
-                try log.append(hardState: HardState(term: Term(1)))
+                try log.append(hardState: RaftHardState(term: Term(1)))
                 try log.sync()
             }
             #expect(try DataDirectory(path: path, nodes: 3).serversWithoutData == [2])

@@ -40,7 +40,7 @@ import Testing
         #expect(try open("\(peers) --new-cluster", disk).isUnused)
         #expect(try open("\(peers),2=127.0.0.1:3", disk).isUnused)
         let (log, _) = try openLog(options("\(peers) --new-cluster"), on: disk)
-        try log.append(hardState: HardState(term: Term(1)))
+        try log.append(hardState: RaftHardState(term: Term(1)))
         try log.sync()
         log.close()
         #expect(try !open(peers, disk).isUnused)
@@ -54,10 +54,10 @@ import Testing
         #expect(refusal?.message.contains("--adopt-term is for a server with data") == true)
         let (log, recovered) = try openLog(options(peers), on: disk)
         #expect(recovered.isUnused)
-        try log.append(hardState: HardState(term: Term(1), vote: NodeID(2)))
+        try log.append(hardState: RaftHardState(term: Term(1), vote: NodeID(2)))
         try log.sync()
         log.close()
-        #expect(try open("\(peers) --adopt-term 9", disk).hardState == HardState(term: Term(9)))
-        #expect(try open(peers, disk).hardState == HardState(term: Term(9)))
+        #expect(try open("\(peers) --adopt-term 9", disk).hardState == RaftHardState(term: Term(9)))
+        #expect(try open(peers, disk).hardState == RaftHardState(term: Term(9)))
     }
 }

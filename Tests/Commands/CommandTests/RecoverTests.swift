@@ -19,10 +19,10 @@ import Testing
         let (log, _) = try WriteAheadLog.openServer(NodeID(3), of: directory.clusterID, on: disk)
         defer { log.close() }
         let members = Configuration(voters: [NodeID(1), NodeID(2), NodeID(3)])
-        try log.append(hardState: HardState(term: Term(1)))
+        try log.append(hardState: RaftHardState(term: Term(1)))
         try log.append(entries: [
-            Entry(term: Term(1), index: LogIndex(1), kind: .noop, payload: []),
-            Entry(term: Term(1), index: LogIndex(2), kind: .configuration, payload: members.encoded()),
+            LogEntry(term: Term(1), index: LogIndex(1), kind: .noop, payload: []),
+            LogEntry(term: Term(1), index: LogIndex(2), kind: .configuration, payload: members.encoded()),
         ])
         try log.sync()
         return directory.clusterID

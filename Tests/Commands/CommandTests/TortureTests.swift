@@ -69,8 +69,8 @@ struct TortureTests {
         do {
             let (log, _) = try WriteAheadLog.openServer(NodeID(1), of: .unnamed, on: disk)
             for index: UInt64 in 1...5 {
-                let entry = Entry(term: Term(1), index: LogIndex(index), kind: .command, payload: [1, 2, 3])
-                try log.append(hardState: HardState(term: Term(1), vote: nil), entries: [entry])
+                let entry = LogEntry(term: Term(1), index: LogIndex(index), kind: .command, payload: [1, 2, 3])
+                try log.append(hardState: RaftHardState(term: Term(1), vote: nil), entries: [entry])
                 try log.sync()
             }
         }

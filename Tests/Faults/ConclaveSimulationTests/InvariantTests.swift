@@ -6,7 +6,7 @@ import Testing
 private struct MadeUpCore: ObservedCore {
     var id: NodeID
     var role = RaftRole.follower
-    var hardState = HardState(term: Term(1))
+    var hardState = RaftHardState(term: Term(1))
     var commitIndex = LogIndex.zero
     var persistedIndex = LogIndex.zero
     var logStart = LogPosition.start
@@ -37,9 +37,9 @@ private struct MadeUpCore: ObservedCore {
 private let one = NodeID(1)
 private let two = NodeID(2)
 
-private func entries(_ terms: [UInt64], from index: UInt64 = 1, payload: UInt8 = 0) -> [Entry] {
+private func entries(_ terms: [UInt64], from index: UInt64 = 1, payload: UInt8 = 0) -> [LogEntry] {
     terms.enumerated().map { place, term in
-        Entry(term: Term(term), index: LogIndex(index + UInt64(place)), kind: .command, payload: [payload])
+        LogEntry(term: Term(term), index: LogIndex(index + UInt64(place)), kind: .command, payload: [payload])
     }
 }
 
@@ -148,7 +148,7 @@ private func snapshot(at index: UInt64, term: UInt64 = 1, voters: [UInt64] = [1,
     @Test("P10: an entry that counts as persisted must be on the disk")
     func persistedIndex() {
         var checker = DurabilityChecker()
-        checker.restored(RestoredState(hardState: HardState(term: Term(1)), entries: entries([1, 1])), by: one)
+        checker.restored(RestoredState(hardState: RaftHardState(term: Term(1)), entries: entries([1, 1])), by: one)
         var core = MadeUpCore(1, term: 2, log: [1, 2])
         core.persistedIndex = LogIndex(1)
         #expect(checker.look(at: core) == nil)
@@ -248,7 +248,7 @@ private func snapshot(at index: UInt64, term: UInt64 = 1, voters: [UInt64] = [1,
             return checker.look(at: core, applied: LogIndex(applied))?.hasPrefix("progress: ") == true
         }
         #expect(!complains { _ in })
-        #expect(complains { $0.hardState = HardState(term: Term(1), vote: two) })
+        #expect(complains { $0.hardState = RaftHardState(term: Term(1), vote: two) })
         #expect(complains { $0.hardState.vote = NodeID(3) })
         #expect(complains { $0.commitIndex = LogIndex(2) })
         #expect(complains(2) { _ in })
@@ -314,11 +314,11 @@ private func snapshot(at index: UInt64, term: UInt64 = 1, voters: [UInt64] = [1,
         var checker = LeaseChecker()
         func votes(_ term: UInt64, _ vote: NodeID? = two, at now: UInt64, isTransfer: Bool = false) -> String? {
             var later = checker
-            let state = HardState(term: Term(term), vote: vote)
+            let state = RaftHardState(term: Term(term), vote: vote)
             return later.look(at: one, state, now: now, patience: 15, isTransfer: isTransfer)
         }
         // After a restart, the server must wait as if it had just heard from a leader.
-        checker.restarted(one, HardState(term: Term(2), vote: two))
+        checker.restarted(one, RaftHardState(term: Term(2), vote: two))
         #expect(votes(3, at: 14)?.hasPrefix("lease promise: ") == true && votes(3, at: 15) == nil)
         checker.heard(one, at: 100)
         #expect(votes(3, at: 114)?.hasPrefix("lease promise: ") == true && votes(3, at: 115) == nil)

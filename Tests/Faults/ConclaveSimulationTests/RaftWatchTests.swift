@@ -24,9 +24,9 @@ import Testing
 
     init() { watch = RaftWatch(faultInjection: FaultInjection(), onViolation: complaint.hear) }
 
-    private func entries(_ terms: [UInt64], payload: UInt8 = 0) -> [Entry] {
+    private func entries(_ terms: [UInt64], payload: UInt8 = 0) -> [LogEntry] {
         terms.enumerated().map { place, term in
-            Entry(term: Term(term), index: LogIndex(UInt64(place) + 1), kind: .command, payload: [payload])
+            LogEntry(term: Term(term), index: LogIndex(UInt64(place) + 1), kind: .command, payload: [payload])
         }
     }
 
@@ -39,7 +39,7 @@ import Testing
         leads: Bool = false
     ) -> RaftCore {
         var found = RestoredState(
-            hardState: HardState(term: Term(term)),
+            hardState: RaftHardState(term: Term(term)),
             entries: entries(Array(terms.prefix(durable)))
         )
         let probe = watch.probe(of: id)

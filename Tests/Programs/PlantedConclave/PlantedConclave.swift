@@ -25,7 +25,7 @@ private struct CountsTooFew: ServerProbe {
     func didStart(_ core: RaftCore) {}
     func willReceive(_ message: RaftMessage, _ core: RaftCore) -> RaftMessage? { message }
     func willHandle(_ input: CoreInput, _ core: inout RaftCore) {}
-    func willWrite(_ hardState: HardState?, snapshot: LogPosition?, _ entries: [Entry]) {}
+    func willWrite(_ hardState: RaftHardState?, snapshot: LogPosition?, _ entries: [LogEntry]) {}
     func didWrite() {}
     func sendsBeforePersist(_ message: RaftMessage) -> Bool { false }
 }

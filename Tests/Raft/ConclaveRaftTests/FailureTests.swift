@@ -123,7 +123,7 @@ struct FailureTests {
         let good = ProposalHeader(id: ProposalID(process: 1, sequence: 1), purpose: .command).payload([1])
         let bad = ProposalHeader(id: ProposalID(process: 1, sequence: 2), purpose: .command).payload([])
         let entries = [good, bad, good].enumerated().map {
-            Entry(term: Term(1), index: LogIndex(UInt64($0.offset + 1)), kind: .command, payload: $0.element)
+            LogEntry(term: Term(1), index: LogIndex(UInt64($0.offset + 1)), kind: .command, payload: $0.element)
         }
         let (results, end) = AsyncStream.makeStream(of: Result<Int, RaftError>.self)
         let command = { @Sendable () -> Completion in CommandCompletion<CountingMachine> { end.yield($0) } }

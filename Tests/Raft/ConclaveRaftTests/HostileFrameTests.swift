@@ -90,7 +90,7 @@ struct HostileFrameTests {
         try await cluster.deceive(leader, .request(2, .command(registration)), as: other)
         // As from the leader of the next term.
         var append = AppendEntries.emptyHeartbeat
-        append.entries = [Entry(term: proposal.term.next, index: LogIndex(1), kind: .command, payload: payload)]
+        append.entries = [LogEntry(term: proposal.term.next, index: LogIndex(1), kind: .command, payload: payload)]
         let message = RaftMessage(from: other, to: leader, term: proposal.term.next, kind: .appendEntries(append))
         try await cluster.deceive(leader, .raft(message), as: other, thenGarbage: true)
         #expect(await cluster.count(7, on: leader) == 1)

@@ -127,8 +127,8 @@ struct MembershipLinkTests {
     private func follower(_ ports: [UInt16]) -> RaftCore {
         let ids = [n1, n2, n3]
         let members = Configuration(voters: ids, records: ids.indices.map { record(ids[$0], ports[$0]) })
-        let entry = Entry(term: Term(1), index: LogIndex(1), kind: .configuration, payload: members.encoded())
-        let found = RestoredState(hardState: HardState(term: Term(1)), entries: [entry])
+        let entry = LogEntry(term: Term(1), index: LogIndex(1), kind: .configuration, payload: members.encoded())
+        let found = RestoredState(hardState: RaftHardState(term: Term(1)), entries: [entry])
         return RaftCore(id: n1, configuration: .unknown, restored: found, seed: 1)
     }
 

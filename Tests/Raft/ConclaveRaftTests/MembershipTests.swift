@@ -164,7 +164,7 @@ struct MembershipTests {
     func onItsWayOut() {
         let founders = Configuration(voters: [NodeID(1), NodeID(2), NodeID(3)])
         var core = RaftCore(id: NodeID(2), configuration: founders, seed: 1)
-        func hear(_ entries: [Entry], after previous: LogPosition, commit: UInt64) {
+        func hear(_ entries: [LogEntry], after previous: LogPosition, commit: UInt64) {
             let append = AppendEntries(
                 previous: previous,
                 entries: entries,
@@ -175,7 +175,7 @@ struct MembershipTests {
             core.step(RaftMessage(from: NodeID(1), to: NodeID(2), term: Term(1), kind: .appendEntries(append)))
         }
         let rest = Configuration(voters: [NodeID(1), NodeID(3)]).encoded()
-        let removal = Entry(term: Term(1), index: LogIndex(1), kind: .configuration, payload: rest)
+        let removal = LogEntry(term: Term(1), index: LogIndex(1), kind: .configuration, payload: rest)
         #expect(core.standing == .voter)
         hear([removal], after: .start, commit: 0)
         #expect(core.configuration.voters.count == 2 && core.standing == .voter)

@@ -246,7 +246,7 @@ struct SnapshotTests {
             ifMissing: .create,
             options: RaftStorage.memory().logOptions
         )
-        try log.append(hardState: HardState(term: Term(1)))
+        try log.append(hardState: RaftHardState(term: Term(1)))
         let members = Configuration(voters: [NodeID(1)])
         let second = try log.snapshotFiles.write(at: LogPosition(index: LogIndex(9), term: Term(1)))
             .finish(configuration: members.encoded(), sessions: SessionTable().encoded())
@@ -270,7 +270,7 @@ struct SnapshotTests {
             )
         }
         let apply = { (index: UInt64, completion: Completion?) in
-            let entry = Entry(term: Term(1), index: LogIndex(index), kind: .noop, payload: [])
+            let entry = LogEntry(term: Term(1), index: LogIndex(index), kind: .noop, payload: [])
             applier.send(.apply([entry], completions: [completion], reportsTo: nil))
         }
         let outcome = Mutex<Result<Int, RaftError>?>(nil)

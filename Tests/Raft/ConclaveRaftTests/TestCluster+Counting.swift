@@ -87,7 +87,7 @@ extension TestCluster<CountingMachine> {
     func store(_ term: Term, on id: NodeID) throws {
         guard let disk = disks[id] else { preconditionFailure("no server \(id)") }
         let (log, _) = try openLog(of: id, on: disk)
-        try log.append(hardState: HardState(term: term))
+        try log.append(hardState: RaftHardState(term: term))
         try log.sync()
         log.close()
     }

@@ -8,10 +8,10 @@ import Testing
 @Suite("Messages between servers")
 struct WireCodecTests {
     private static let entries = [
-        Entry(term: Term(3), index: LogIndex(8), kind: .noop),
-        Entry(term: Term(4), index: LogIndex(9), kind: .command, payload: [1, 2, 3]),
-        Entry(term: Term(4), index: LogIndex(10), kind: .command, payload: [UInt8](repeating: 7, count: 300)),
-        Entry(term: Term(4), index: LogIndex(11), kind: .configuration, payload: configuration.encoded()),
+        LogEntry(term: Term(3), index: LogIndex(8), kind: .noop),
+        LogEntry(term: Term(4), index: LogIndex(9), kind: .command, payload: [1, 2, 3]),
+        LogEntry(term: Term(4), index: LogIndex(10), kind: .command, payload: [UInt8](repeating: 7, count: 300)),
+        LogEntry(term: Term(4), index: LogIndex(11), kind: .configuration, payload: configuration.encoded()),
     ]
 
     private static let configuration = Configuration(

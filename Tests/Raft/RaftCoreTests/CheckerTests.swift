@@ -66,7 +66,9 @@ import Testing
         var faultInjection = FaultInjection()
         faultInjection.changeMessage = { message, core in
             guard core.id == n3, case .appendEntries(var append) = message.kind else { return message }
-            append.entries = append.entries.map { Entry(term: $0.term, index: $0.index, kind: .command, payload: [77]) }
+            append.entries = append.entries.map {
+                LogEntry(term: $0.term, index: $0.index, kind: .command, payload: [77])
+            }
             var heard = message
             heard.kind = .appendEntries(append)
             return heard

@@ -33,7 +33,7 @@ import Testing
         switch random.next() % 5 {
         case 0, 1, 2:
             let previous = model.term(model.last) ?? .zero
-            let entry = Entry(
+            let entry = LogEntry(
                 term: Term(previous.rawValue + random.next() % 2),
                 index: model.last.next,
                 kind: .command,

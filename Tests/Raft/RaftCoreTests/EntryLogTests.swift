@@ -35,7 +35,7 @@ import Testing
     func batches() {
         var log = EntryLog([])
         for index in 1...UInt64(6) {
-            log.append(Entry(term: Term(1), index: LogIndex(index), kind: .command, payload: [1, 2, 3]))
+            log.append(LogEntry(term: Term(1), index: LogIndex(index), kind: .command, payload: [1, 2, 3]))
         }
         #expect(log.batch(from: LogIndex(2), count: 3, bytes: 100).entries.map(\.index.rawValue) == [2, 3, 4])
         #expect(log.batch(from: LogIndex(2), count: 9, bytes: 7).entries.map(\.index.rawValue) == [2, 3])
@@ -46,7 +46,7 @@ import Testing
     func tails() {
         var log = EntryLog([], behind: position(10, 1))
         for index in 11...UInt64(16) {
-            log.append(Entry(term: Term(1), index: LogIndex(index), kind: .command, payload: [1, 2, 3]))
+            log.append(LogEntry(term: Term(1), index: LogIndex(index), kind: .command, payload: [1, 2, 3]))
         }
         func start(_ entries: Int, _ bytes: Int, _ end: UInt64) -> UInt64 {
             log.startOfTail(LogTail(entries: entries, bytes: bytes), upTo: LogIndex(end)).rawValue

@@ -14,14 +14,14 @@ import Testing
         options.segmentSizeBytes = 64 << 10
         let disk = try PosixDisk(directory: "\(path)/data", createIfMissing: true)
         log = try WriteAheadLog.open(disk: disk, identity: identity, ifMissing: .create, options: options).log
-        try log.append(hardState: HardState(term: Term(1)))
+        try log.append(hardState: RaftHardState(term: Term(1)))
         try write()
     }
 
     deinit { try? FileManager.default.removeItem(atPath: path) }
 
     private func write() throws(LogError) {
-        try log.append(entries: [Entry(term: Term(1), index: log.lastIndex.next, kind: .command, payload: [1])])
+        try log.append(entries: [LogEntry(term: Term(1), index: log.lastIndex.next, kind: .command, payload: [1])])
         if try log.startSync() { try log.finishSync() } else { try log.sync() }
     }
 

@@ -27,8 +27,8 @@ enum FormatSample: String, CaseIterable, Sendable {
         ]
     )
 
-    private static func configurationEntry(_ index: UInt64) -> Entry {
-        Entry(term: Term(1), index: LogIndex(index), kind: .configuration, payload: configuration.encoded())
+    private static func configurationEntry(_ index: UInt64) -> LogEntry {
+        LogEntry(term: Term(1), index: LogIndex(index), kind: .configuration, payload: configuration.encoded())
     }
 
     /// The expected content.
@@ -51,7 +51,7 @@ enum FormatSample: String, CaseIterable, Sendable {
 
     func write(to disk: MemoryDisk) throws {
         var (log, _) = try open(disk, options: Self.options)
-        func put(_ hardState: HardState? = nil, _ added: [Entry] = []) throws {
+        func put(_ hardState: RaftHardState? = nil, _ added: [LogEntry] = []) throws {
             try log.append(hardState: hardState, entries: added)
             try log.sync()
         }

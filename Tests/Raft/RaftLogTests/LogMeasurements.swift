@@ -41,7 +41,7 @@ struct LogMeasurements {
         var next: UInt64 = 1
         func append() throws {
             let batch = (0..<entryCount).map { offset in
-                Entry(term: Term(1), index: LogIndex(next + UInt64(offset)), kind: .command, payload: payload)
+                LogEntry(term: Term(1), index: LogIndex(next + UInt64(offset)), kind: .command, payload: payload)
             }
             next += UInt64(entryCount)
             try log.append(entries: batch)
@@ -66,7 +66,7 @@ struct LogMeasurements {
         var index: UInt64 = 1
         let encode = try microseconds(2_000) {
             let batch = (0..<entryCount).map { offset in
-                Entry(term: Term(1), index: LogIndex(index + UInt64(offset)), kind: .command, payload: payload)
+                LogEntry(term: Term(1), index: LogIndex(index + UInt64(offset)), kind: .command, payload: payload)
             }
             index += UInt64(entryCount)
             try inMemory.append(entries: batch)
@@ -88,7 +88,7 @@ struct LogMeasurements {
             let (log, _) = try open(disk, options: options)
             for batch in 0..<10_000 {
                 let entries = (1...100).map { offset in
-                    Entry(
+                    LogEntry(
                         term: Term(1),
                         index: LogIndex(UInt64(batch * 100 + offset)),
                         kind: .command,

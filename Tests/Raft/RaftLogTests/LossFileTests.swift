@@ -8,7 +8,7 @@ struct LossFileTests {
     private static let options = small(segmentSizeBytes: 4096 + 400, zeroAheadBytes: 0)
     private static let lost = LogPosition(index: LogIndex(90), term: Term(2))
 
-    private func hardState(lost: LogPosition?) -> HardState {
+    private func hardState(lost: LogPosition?) -> RaftHardState {
         var state = vote(2, 3)
         state.lost = lost
         return state

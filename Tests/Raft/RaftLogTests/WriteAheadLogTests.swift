@@ -8,7 +8,7 @@ struct WriteAheadLogTests {
     func roundTrip() throws {
         let disk = MemoryDisk()
         let (log, fresh) = try open(disk)
-        #expect(fresh.entries.isEmpty && fresh.hardState == HardState() && fresh.tornTail == nil)
+        #expect(fresh.entries.isEmpty && fresh.hardState == RaftHardState() && fresh.tornTail == nil)
         try log.append(hardState: vote(1, 1), entries: [entry(1, kind: .noop)])
         try log.sync()
         try log.append(entries: entries(2...9))
@@ -90,7 +90,7 @@ struct WriteAheadLogTests {
         let (log, _) = try open(disk)
         let big = (1...4).map { index in
             let payload = [UInt8](repeating: UInt8(index), count: 12 << 20)
-            return Entry(term: Term(1), index: LogIndex(UInt64(index)), kind: .command, payload: payload)
+            return LogEntry(term: Term(1), index: LogIndex(UInt64(index)), kind: .command, payload: payload)
         }
         try log.append(hardState: vote(1, 1), entries: big)
         try log.sync()

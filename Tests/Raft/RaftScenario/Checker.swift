@@ -15,7 +15,7 @@ package struct Violation: Error, CustomStringConvertible {
 /// a bug from both.
 package struct Checker: Sendable {
     private struct Origin: Equatable {
-        let entry: Entry
+        let entry: LogEntry
         let previousTerm: Term
     }
 
@@ -27,7 +27,7 @@ package struct Checker: Sendable {
 
     /// A server's state after its last input.
     private struct Seen {
-        var hardState = HardState()
+        var hardState = RaftHardState()
         var commit = LogIndex.zero
         /// The last index of the durable snapshot.
         var snapshot = LogIndex.zero
@@ -36,7 +36,7 @@ package struct Checker: Sendable {
     }
 
     /// All committed entries, from index 1.
-    package private(set) var committed: [Entry] = []
+    package private(set) var committed: [LogEntry] = []
     /// The state after each prefix of `committed`, starting with the empty one.
     private var truth = [HashMachine()]
     /// Elections won.
@@ -166,7 +166,7 @@ package struct Checker: Sendable {
 
     /// Log matching (Raft §5.3). By induction, it suffices to check that an index and a term determine both the entry
     /// and the previous entry's term.
-    private mutating func checkLogMatching(_ entries: [Entry], _ core: RaftCore) throws(Violation) {
+    private mutating func checkLogMatching(_ entries: [LogEntry], _ core: RaftCore) throws(Violation) {
         for entry in entries {
             guard let previousTerm = core.term(at: entry.index - 1) else { continue }
             let place = LogPosition(index: entry.index, term: entry.term)
@@ -178,7 +178,7 @@ package struct Checker: Sendable {
     }
 
     /// One change of membership at a time, and none before a commit in the leader's term (rule P2).
-    private mutating func checkChanges(_ entries: [Entry], _ core: RaftCore) throws(Violation) {
+    private mutating func checkChanges(_ entries: [LogEntry], _ core: RaftCore) throws(Violation) {
         guard core.role == .leader else { return }
         for entry in entries where entry.kind == .configuration && entry.term == core.term {
             if core.term(at: core.commitIndex) != core.term {
@@ -191,7 +191,7 @@ package struct Checker: Sendable {
         }
     }
 
-    private mutating func checkCommitted(_ entry: Entry, _ core: RaftCore) throws(Violation) {
+    private mutating func checkCommitted(_ entry: LogEntry, _ core: RaftCore) throws(Violation) {
         let place = Int(entry.index.rawValue) - 1
         if place < committed.count {
             if committed[place] != entry { throw Violation("\(core.id) committed another entry at \(entry.index)") }

@@ -34,7 +34,7 @@ enum ScenarioPrinter {
     static func text(_ position: LogPosition) -> String { "\(position.index.rawValue):\(position.term)" }
 
     /// Index, term and content of each entry, such as `2:t1=- 3:t2=x`.
-    static func text(_ entries: [Entry]) -> String {
+    static func text(_ entries: [LogEntry]) -> String {
         entries.map { entry in
             let content =
                 switch entry.kind {

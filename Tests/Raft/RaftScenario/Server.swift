@@ -11,7 +11,7 @@ package struct HashMachine: Hashable, Sendable {
 
     package init() {}
 
-    package mutating func apply(_ entry: Entry) {
+    package mutating func apply(_ entry: LogEntry) {
         index = entry.index
         for value in [entry.term.rawValue, UInt64(entry.kind.rawValue)] + entry.payload.map(UInt64.init) {
             hash = (hash ^ value) &* 1_099_511_628_211
@@ -84,7 +84,7 @@ package struct Server: Sendable {
 
 extension RestoredState {
     /// Replaces the entries from `index` on.
-    mutating func append(_ more: [Entry], from index: LogIndex) {
+    mutating func append(_ more: [LogEntry], from index: LogIndex) {
         guard let last = entries.last, index <= last.index.next, index > entries[0].index else {
             entries = more
             return

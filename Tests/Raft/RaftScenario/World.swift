@@ -288,7 +288,7 @@ extension World {
         precondition(self[id].core == nil, "\(id) is running")
         self[id].disk.entries.removeAll { $0.index >= index }
         let last = self[id].disk.entries.last?.term ?? self[id].disk.snapshot?.last.term ?? .zero
-        self[id].disk.hardState = HardState(term: last)
+        self[id].disk.hardState = RaftHardState(term: last)
     }
 
     /// Corrupts a stopped server's entries, starting at `index`. The server will detect it.

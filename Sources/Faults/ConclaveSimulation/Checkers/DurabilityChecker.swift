@@ -91,9 +91,9 @@ package struct DurabilityChecker: Sendable {
     /// `check` is called with each entry and the term of the entry before it.
     package mutating func willWrite(
         snapshot: LogPosition?,
-        _ entries: [Entry],
+        _ entries: [LogEntry],
         by server: NodeID,
-        _ check: (Entry, Term) -> Void
+        _ check: (LogEntry, Term) -> Void
     ) {
         let write = Write(snapshot: snapshot, first: entries.first?.index, terms: entries.map(\.term))
         disks[server, default: ServerDisk()].write(write)

@@ -6,7 +6,7 @@ package struct LeaseChecker: Sendable {
     private struct Seen {
         /// When the server last heard from its leader, in ticks since its start.
         var heardAt: UInt64 = 0
-        var hardState = HardState()
+        var hardState = RaftHardState()
     }
 
     private var seen = NumberedTable<NodeID, Seen>()
@@ -14,7 +14,7 @@ package struct LeaseChecker: Sendable {
     package init() {}
 
     /// A restarted server must wait as if it had just heard from its leader.
-    package mutating func restarted(_ server: NodeID, _ hardState: HardState) {
+    package mutating func restarted(_ server: NodeID, _ hardState: RaftHardState) {
         seen[server] = Seen(hardState: hardState)
     }
 
@@ -23,7 +23,7 @@ package struct LeaseChecker: Sendable {
     /// `patience` is how many ticks a server withholds its vote after leader contact. Transfers are exempt.
     package mutating func look(
         at server: NodeID,
-        _ hardState: HardState,
+        _ hardState: RaftHardState,
         now: UInt64,
         patience: UInt64,
         isTransfer: Bool

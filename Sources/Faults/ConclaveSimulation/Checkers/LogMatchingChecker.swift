@@ -7,7 +7,7 @@ package struct LogMatchingChecker: Sendable {
     private struct Origin {
         let term: Term
         let previousTerm: Term
-        let kind: Entry.Kind
+        let kind: LogEntry.Kind
         let payload: [UInt8]
     }
 
@@ -16,7 +16,7 @@ package struct LogMatchingChecker: Sendable {
 
     package init() {}
 
-    package mutating func written(_ entry: Entry, behind previousTerm: Term, by server: NodeID) -> String? {
+    package mutating func written(_ entry: LogEntry, behind previousTerm: Term, by server: NodeID) -> String? {
         let place = Int(entry.index.rawValue) - 1
         while origins.count <= place { origins.append([]) }
         guard let known = origins[place].first(where: { $0.term == entry.term }) else {

@@ -4,7 +4,7 @@ package import RaftCore
 package protocol ObservedCore {
     var id: NodeID { get }
     var role: RaftRole { get }
-    var hardState: HardState { get }
+    var hardState: RaftHardState { get }
     var commitIndex: LogIndex { get }
     var persistedIndex: LogIndex { get }
     var lastIndex: LogIndex { get }

@@ -3,7 +3,7 @@ package import RaftCore
 /// A running server's indexes never decrease, and log start ≤ snapshot ≤ applied ≤ committed ≤ last.
 package struct ProgressChecker: Sendable {
     private struct Seen {
-        var hardState = HardState()
+        var hardState = RaftHardState()
         var commit = LogIndex.zero
         var applied = LogIndex.zero
         var snapshot = LogIndex.zero

@@ -15,7 +15,7 @@ final class RaftWatch: Sendable {
     /// What the checkers inspect. The last position stands for the whole log (log matching, Raft §5.3).
     fileprivate struct CheckedState: Equatable {
         let role: RaftRole
-        let hardState: HardState
+        let hardState: RaftHardState
         let commit: LogIndex
         let applied: LogIndex
         let persisted: LogIndex
@@ -211,7 +211,7 @@ final class RaftWatch: Sendable {
         }
     }
 
-    fileprivate func willWrite(_ snapshot: LogPosition?, _ entries: [Entry], by id: NodeID) {
+    fileprivate func willWrite(_ snapshot: LogPosition?, _ entries: [LogEntry], by id: NodeID) {
         check { checkers in
             var complaint: String?
             var logs = checkers.logs
@@ -331,7 +331,7 @@ private final class WatchedServer: ServerProbe {
         if core.timing.leaseDriftPercent != nil { watch.lookAtLease(of: core, after: input) }
     }
 
-    func willWrite(_ hardState: HardState?, snapshot: LogPosition?, _ entries: [Entry]) {
+    func willWrite(_ hardState: RaftHardState?, snapshot: LogPosition?, _ entries: [LogEntry]) {
         watch.willWrite(snapshot, entries, by: id)
     }
 

@@ -74,7 +74,7 @@ extension RaftStorage {
         of member: MemberRecord,
         term: Term,
         snapshot: SnapshotReader?,
-        entries: [Entry],
+        entries: [LogEntry],
         storesTime: Bool
     ) throws -> LogIdentity {
         let identity = LogIdentity(cluster: cluster, node: member.id, incarnation: .random(in: .min ... .max))
@@ -84,7 +84,7 @@ extension RaftStorage {
         let alone = Configuration(voters: [record.id], records: [record])
         // A log may have no configuration yet. With this entry, the membership never depends on the node's options.
         let last = max(entries.last?.index ?? .zero, snapshot?.info.position.index ?? .zero)
-        let members = Entry(term: term, index: last.next, kind: .configuration, payload: alone.encoded())
+        let members = LogEntry(term: term, index: last.next, kind: .configuration, payload: alone.encoded())
         let disk = try disk(createIfMissing: true)
         try Self.markIncomplete(disk)
         try WriteAheadLog.begin(

@@ -4,7 +4,7 @@ import RaftCore
 
 enum ApplierMessage: Sendable {
     /// `completions` holds each entry's waiting local client. `reportsTo` is notified once all are applied.
-    case apply([Entry], completions: [Completion?], reportsTo: ActorRef<ConsensusMessage>?)
+    case apply([LogEntry], completions: [Completion?], reportsTo: ActorRef<ConsensusMessage>?)
     /// Answer the queries once the entry at the given index is applied. Fail them at `deadline`, in ticks.
     case read([Completion], at: LogIndex, deadline: UInt64)
     /// Fail the queries whose deadline has passed. `now` is in ticks of the server's clock.
@@ -182,7 +182,7 @@ struct Applier<Machine: StateMachine>: Behavior {
 
     // MARK: Entries
 
-    private mutating func apply(_ entry: Entry, _ completion: Completion?) throws {
+    private mutating func apply(_ entry: LogEntry, _ completion: Completion?) throws {
         precondition(entry.index == applied.next, "entry \(entry.index) was to be applied after \(applied)")
         switch entry.kind {
         case .noop: break
@@ -194,7 +194,7 @@ struct Applier<Machine: StateMachine>: Behavior {
         state.last = LogPosition(index: entry.index, term: entry.term)
     }
 
-    private mutating func applyCommand(_ entry: Entry, _ completion: Completion?) throws {
+    private mutating func applyCommand(_ entry: LogEntry, _ completion: Completion?) throws {
         let (header, commandStart) = try ProposalHeader.decode(entry.payload)
         if header.version > state.sessions.versionInUse {
             try Machine.require(version: header.version)

@@ -537,7 +537,7 @@ struct Consensus: Behavior {
         return received.remove(at: place)
     }
 
-    private mutating func apply(_ entries: [Entry], _ myself: ActorRef<ConsensusMessage>) {
+    private mutating func apply(_ entries: [LogEntry], _ myself: ActorRef<ConsensusMessage>) {
         var completions: [Completion?] = []
         completions.reserveCapacity(entries.count)
         for entry in entries { completions.append(completion(of: entry)) }
@@ -548,7 +548,7 @@ struct Consensus: Behavior {
         for sequence in proposals.lostCommands(committed: lastTerm) { submit(sequence) }
     }
 
-    private mutating func completion(of entry: Entry) -> Completion? {
+    private mutating func completion(of entry: LogEntry) -> Completion? {
         guard entry.kind == .command, let id = ProposalHeader.id(of: entry.payload), id.process == process else {
             return nil
         }

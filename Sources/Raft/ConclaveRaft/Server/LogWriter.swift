@@ -5,10 +5,10 @@ import RaftCore
 
 /// One output's entries and state, and the messages to send once they are durable.
 struct LogWrite: Sendable {
-    var hardState: HardState?
+    var hardState: RaftHardState?
     /// Replaces the log before `entries` are appended.
     var snapshot: SealedSnapshot?
-    var entries: [Entry]
+    var entries: [LogEntry]
     var ticket: PersistTicket?
     var messages: [RaftMessage]
     /// Notified when the write is durable.

@@ -17,7 +17,7 @@ package protocol ServerProbe: Sendable {
     /// Called after the core has handled an input. `applied` is the state machine's last applied entry.
     func didHandle(_ input: CoreInput, _ core: inout RaftCore, applied: LogIndex)
     /// Called before the log writer writes. `snapshot` replaces the whole log, before `entries` are appended.
-    func willWrite(_ hardState: HardState?, snapshot: LogPosition?, _ entries: [Entry])
+    func willWrite(_ hardState: RaftHardState?, snapshot: LogPosition?, _ entries: [LogEntry])
     func didWrite()
     /// Whether to send a message before the data that it promises is durable.
     func sendsBeforePersist(_ message: RaftMessage) -> Bool

@@ -184,18 +184,18 @@ struct WireReader {
         guard previous.index.rawValue < UInt64(Int64.max) - UInt64(count) else {
             throw .numberOutOfRange(previous.index.rawValue)
         }
-        var entries: [Entry] = []
+        var entries: [LogEntry] = []
         entries.reserveCapacity(Int(count))
         var last = previous
         for _ in 0..<count {
             let term = try takeTerm()
             let code: UInt8 = try take()
-            guard let kind = Entry.Kind(rawValue: code) else { throw .unknownEntryKind(code) }
+            guard let kind = LogEntry.Kind(rawValue: code) else { throw .unknownEntryKind(code) }
             guard term >= last.term else { throw .badEntries }
             last = LogPosition(index: last.index.next, term: term)
             let payload = try takePayload()
             if kind == .configuration, Configuration(decoding: payload) == nil { throw .badConfiguration }
-            entries.append(Entry(term: term, index: last.index, kind: kind, payload: payload))
+            entries.append(LogEntry(term: term, index: last.index, kind: kind, payload: payload))
         }
         return AppendEntries(
             previous: previous,

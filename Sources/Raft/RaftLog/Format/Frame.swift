@@ -7,11 +7,11 @@ struct Batch {
     var previousChecksum: UInt32
     var previousBase: LogIndex
     var base: LogPosition
-    var hardState: HardState
+    var hardState: RaftHardState
     var purpose: FrameHeader.Purpose
     /// The snapshot to record, if any.
     var snapshot = LogPosition.start
-    var entries: ArraySlice<Entry>
+    var entries: ArraySlice<LogEntry>
 
     /// `frame` must have exactly the frame's length. Returns the header's checksum.
     func encode(into frame: UnsafeMutableRawBufferPointer, seed: UInt32) -> UInt32 {
@@ -82,7 +82,7 @@ extension FrameHeader {
             let word: UInt32 = frame.integer(at: table + 8)
             let count = Int(word & 0xff_ffff)
             guard payload + count <= frame.count else { return .tableDamaged }
-            guard Entry.Kind(rawValue: UInt8(word >> 24)) != nil else { return .unknownKind(UInt8(word >> 24)) }
+            guard LogEntry.Kind(rawValue: UInt8(word >> 24)) != nil else { return .unknownKind(UInt8(word >> 24)) }
             if CRC32C.checksum(frame.part(payload, count)) != frame.integer(at: table + 12, as: UInt32.self) {
                 damaged.insert(position)
             }
@@ -105,7 +105,7 @@ extension FrameHeader {
     func forEachEntry(
         in frame: UnsafeRawBufferPointer,
         damaged: Set<Int>,
-        _ body: (Entry, _ lostChecksum: UInt32?) -> Void
+        _ body: (LogEntry, _ lostChecksum: UInt32?) -> Void
     ) {
         let first = firstIndex(in: frame)
         var table = entriesOffset
@@ -113,11 +113,11 @@ extension FrameHeader {
         for position in 0..<entryCount {
             let word: UInt32 = frame.integer(at: table + 8)
             let count = Int(word & 0xff_ffff)
-            guard let kind = Entry.Kind(rawValue: UInt8(word >> 24)) else {
+            guard let kind = LogEntry.Kind(rawValue: UInt8(word >> 24)) else {
                 preconditionFailure("verify let the unknown entry kind \(word >> 24) pass")
             }
             let isLost = !damaged.isEmpty && damaged.contains(position)
-            let entry = Entry(
+            let entry = LogEntry(
                 term: Term(frame.integer(at: table)),
                 index: first + position,
                 kind: kind,

@@ -49,7 +49,7 @@ struct FrameHeader: Hashable {
     var sequence: UInt64
     /// The position before the entries; without entries, and for repairs, the end of the log.
     var base: LogPosition
-    var hardState: HardState
+    var hardState: RaftHardState
     var purpose: Purpose
     var lengthBytes: Int
     var entryCount: Int
@@ -86,7 +86,7 @@ struct FrameHeader: Hashable {
         previousBase = LogIndex(bytes.integer(at: 64))
         let flags = bytes.integer(at: 72, as: UInt32.self)
         let vote: UInt64 = bytes.integer(at: 40)
-        hardState = HardState(term: Term(bytes.integer(at: 32)), vote: flags & 1 != 0 ? NodeID(vote) : nil)
+        hardState = RaftHardState(term: Term(bytes.integer(at: 32)), vote: flags & 1 != 0 ? NodeID(vote) : nil)
         guard let purpose = Purpose(flags: flags & ~1) else { return nil }
         self.purpose = purpose
         guard lengthBytes <= Self.maximumLengthBytes, lengthBytes % 8 == 0 else { return nil }

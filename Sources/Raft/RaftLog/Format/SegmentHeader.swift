@@ -36,7 +36,7 @@ struct SegmentHeader: Hashable {
     var previousChecksum: UInt32
     var previousBase: LogIndex
     var base: LogPosition
-    var hardState: HardState
+    var hardState: RaftHardState
     /// Zero if there was no snapshot yet.
     var snapshot: LogPosition
 
@@ -104,7 +104,7 @@ struct SegmentHeader: Hashable {
             previousChecksum: bytes.integer(at: 112),
             previousBase: LogIndex(bytes.integer(at: 120)),
             base: bytes.position(at: 64),
-            hardState: HardState(term: Term(bytes.integer(at: 80)), vote: flags & 2 != 0 ? NodeID(vote) : nil),
+            hardState: RaftHardState(term: Term(bytes.integer(at: 80)), vote: flags & 2 != 0 ? NodeID(vote) : nil),
             snapshot: bytes.position(at: 96)
         )
         return .header(header, checksum: checksum)

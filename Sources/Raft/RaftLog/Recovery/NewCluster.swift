@@ -12,12 +12,12 @@ extension WriteAheadLog {
         on disk: any Disk,
         term: Term,
         snapshot reader: SnapshotReader?,
-        entries: [Entry] = [],
+        entries: [LogEntry] = [],
         configuration: Configuration
     ) throws {
         let (log, _) = try open(disk: disk, identity: identity, ifMissing: .create)
         defer { log.close() }
-        try log.append(hardState: HardState(term: term))
+        try log.append(hardState: RaftHardState(term: term))
         var first = LogIndex(1)
         if let reader {
             let writer = try log.snapshotFiles.write(at: reader.info.position)
@@ -29,7 +29,7 @@ extension WriteAheadLog {
         }
         let entries = entries.filter { $0.index >= first }.map { entry in
             guard entry.kind == .configuration else { return entry }
-            return Entry(term: entry.term, index: entry.index, kind: entry.kind, payload: configuration.encoded())
+            return LogEntry(term: entry.term, index: entry.index, kind: entry.kind, payload: configuration.encoded())
         }
         try log.append(entries: entries)
         try log.sync()

@@ -99,7 +99,7 @@ extension WriteAheadLog {
             previousChecksum: 0,
             previousBase: .zero,
             base: .start,
-            hardState: HardState(),
+            hardState: RaftHardState(),
             snapshot: .start
         )
         let segment: ActiveSegment
@@ -109,7 +109,7 @@ extension WriteAheadLog {
             throw error.isShortage ? .diskFull(error) : .io(error)
         }
         let files = SegmentFiles(disk: disk, identity: identity, options: options, active: segment)
-        let recovered = Recovered(identity: identity, hardState: HardState(), entries: [])
+        let recovered = Recovered(identity: identity, hardState: RaftHardState(), entries: [])
         return OpenedLog(log: WriteAheadLog(files: files, lockFile: lockFile), recovered: recovered)
     }
 }

@@ -4,11 +4,11 @@ package import RaftCore
 package struct Recovered: Sendable {
     /// The identity in the files, with their incarnation.
     package var identity: LogIdentity
-    package var hardState: HardState
+    package var hardState: RaftHardState
     /// The position before `entries`: zero, or a position that the snapshot covers.
     package var start = LogPosition.start
     /// All entries after `start`. Those in `damaged` have their index, the lowest possible term and no payload.
-    package var entries: [Entry]
+    package var entries: [LogEntry]
     package var snapshot: SnapshotInfo?
     package var tornTail: TornTail?
     /// Acknowledged entries whose content is lost, ascending. Empty without `IfDamaged.quarantine`. Until all are
@@ -18,7 +18,7 @@ package struct Recovered: Sendable {
     package var corruptions: [Corruption] = []
 
     /// The entries before the first damaged one. A server in quarantine may use only these.
-    package var intactEntries: [Entry] {
+    package var intactEntries: [LogEntry] {
         damaged.first.map { Array(entries[..<($0.index - start.index - 1)]) } ?? entries
     }
 
@@ -54,7 +54,7 @@ package struct DamagedEntry: Hashable, Sendable, CustomStringConvertible {
     }
 
     /// Whether a peer's copy matches what is known of this entry. If `term` is nil, pass only committed entries.
-    package func matches(_ entry: Entry) -> Bool {
+    package func matches(_ entry: LogEntry) -> Bool {
         guard entry.index == index, term == nil || entry.term == term else { return false }
         guard let checksum else { return true }
         return entry.payload.withUnsafeBytes { CRC32C.checksum($0) } == checksum

@@ -78,7 +78,7 @@ struct Recovery {
         // A snapshot is renamed only after its term is logged, so the disk has lost that term and perhaps a vote.
         // Voting for itself keeps this server from voting for another in that term.
         if snapshot.term > replay.hardState.term {
-            replay.hardState = HardState(term: snapshot.term, vote: expected.node)
+            replay.hardState = RaftHardState(term: snapshot.term, vote: expected.node)
         }
     }
 }

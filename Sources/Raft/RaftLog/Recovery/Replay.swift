@@ -2,11 +2,11 @@ import RaftCore
 
 /// The log's content during recovery, built from intact batches and from what is known about lost ones.
 struct Replay {
-    var hardState = HardState()
+    var hardState = RaftHardState()
     /// The position before the first entry.
     var start = LogPosition.start
     /// Invariant: consecutive after `start`. A damaged entry has its index, the lowest term it can have and no payload.
-    var entries: [Entry] = []
+    var entries: [LogEntry] = []
     /// Invariant: each is also in `entries`.
     var damaged: [LogIndex: DamagedEntry] = [:]
     /// A lost batch replaced an unknown range of entries ending at this index. Zero if none did.
@@ -119,7 +119,7 @@ extension Replay {
     mutating func learn(_ position: LogPosition) {
         guard let lost = damaged[position.index], lost.term == nil else { return }
         damaged[position.index]?.term = position.term
-        entries[position.index - start.index - 1] = Entry(term: position.term, index: position.index, kind: .noop)
+        entries[position.index - start.index - 1] = LogEntry(term: position.term, index: position.index, kind: .noop)
     }
 
     /// Fills in the last entry's unknown term from the torn batch after it, or else assumes the latest possible term.
@@ -129,14 +129,14 @@ extension Replay {
         learn(LogPosition(index: last.index, term: hardState.term))
     }
 
-    private mutating func append(_ entry: Entry, _ lostChecksum: UInt32?) {
+    private mutating func append(_ entry: LogEntry, _ lostChecksum: UInt32?) {
         entries.append(entry)
         if let lostChecksum {
             damaged[entry.index] = DamagedEntry(index: entry.index, term: entry.term, checksum: lostChecksum)
         }
     }
 
-    private mutating func repair(_ entry: Entry) {
+    private mutating func repair(_ entry: LogEntry) {
         guard let lost = damaged[entry.index], lost.term == nil || lost.term == entry.term else { return }
         damaged[entry.index] = nil
         entries[entry.index - start.index - 1] = entry
@@ -176,7 +176,7 @@ extension Replay {
         return addLostEntries(upTo: header.base, lost: lost, lastTruncation: header.previousBase)
     }
 
-    private mutating func resume(_ hardState: HardState, _ sequence: UInt64, _ checksum: UInt32) -> Bool {
+    private mutating func resume(_ hardState: RaftHardState, _ sequence: UInt64, _ checksum: UInt32) -> Bool {
         guard hardState.term >= self.hardState.term else { return false }
         self.hardState = hardState
         nextSequence = sequence
@@ -207,7 +207,7 @@ extension Replay {
             while last.index < base.index {
                 let index = last.index.next
                 let term = index == base.index ? base.term : known
-                entries.append(Entry(term: term ?? last.term, index: index, kind: .noop))
+                entries.append(LogEntry(term: term ?? last.term, index: index, kind: .noop))
                 damaged[index] = DamagedEntry(index: index, term: term)
             }
             return true
@@ -225,7 +225,7 @@ extension Replay {
             let index = last.index.next
             // An entry never has a later term than the server that writes it.
             let term = last.term == hardState.term ? hardState.term : nil
-            entries.append(Entry(term: last.term, index: index, kind: .noop))
+            entries.append(LogEntry(term: last.term, index: index, kind: .noop))
             damaged[index] = DamagedEntry(index: index, term: term)
         }
     }

@@ -31,7 +31,7 @@ struct SegmentFiles {
     private var previousChecksum: UInt32
     private var previousBase: LogIndex
     /// The hard state and last entry on disk. New segment headers use these, as a crash may lose the first batch.
-    private var hardState: HardState
+    private var hardState: RaftHardState
     private(set) var last: LogPosition
     /// The last complete snapshot, for the headers of new segments.
     var snapshot = LogPosition.start
@@ -117,9 +117,9 @@ extension SegmentFiles {
     mutating func write(
         _ purpose: FrameHeader.Purpose,
         after base: LogPosition,
-        _ hardState: HardState,
+        _ hardState: RaftHardState,
         snapshot: LogPosition = .start,
-        entries: ArraySlice<Entry> = [],
+        entries: ArraySlice<LogEntry> = [],
         payloadBytes: Int = 0
     ) throws(LogError) {
         let length = FrameHeader.lengthBytes(purpose, entryCount: entries.count, payloadBytes: payloadBytes)
@@ -171,8 +171,8 @@ extension SegmentFiles {
     /// blocks, such as a new segment.
     mutating func startWrite(
         after base: LogPosition,
-        _ hardState: HardState,
-        entries: ArraySlice<Entry>,
+        _ hardState: RaftHardState,
+        entries: ArraySlice<LogEntry>,
         payloadBytes: Int
     ) -> Bool {
         let length = FrameHeader.lengthBytes(.append, entryCount: entries.count, payloadBytes: payloadBytes)
@@ -261,9 +261,9 @@ extension SegmentFiles {
     private func encode(
         _ purpose: FrameHeader.Purpose,
         after base: LogPosition,
-        _ hardState: HardState,
+        _ hardState: RaftHardState,
         _ snapshot: LogPosition,
-        _ entries: ArraySlice<Entry>,
+        _ entries: ArraySlice<LogEntry>,
         lengthBytes: Int
     ) -> EncodedBatch {
         buffer.require(lengthBytes)

@@ -29,7 +29,7 @@ import Testing
         core.tick()
         #expect(core.role == .candidate && core.term == Term(4))
         let output = core.takeOutput()
-        #expect(output.hardState == HardState(term: Term(4), vote: n1) && output.entriesToAppend.isEmpty)
+        #expect(output.hardState == RaftHardState(term: Term(4), vote: n1) && output.entriesToAppend.isEmpty)
         for _ in 0..<3 { core.tick() }
         #expect(core.role == .candidate)
         core.persisted(try #require(output.ticket))
@@ -40,8 +40,8 @@ import Testing
     func loneVoterWaits() {
         func start(_ configuration: Configuration, leases: Int? = nil, lost: Bool = false) -> RaftCore {
             let alone = Configuration(voters: [n1]).encoded()
-            let entry = Entry(term: Term(1), index: LogIndex(1), kind: .configuration, payload: alone)
-            var restored = RestoredState(hardState: HardState(term: Term(1)), entries: [entry])
+            let entry = LogEntry(term: Term(1), index: LogIndex(1), kind: .configuration, payload: alone)
+            var restored = RestoredState(hardState: RaftHardState(term: Term(1)), entries: [entry])
             if lost { restored.lost = LogIndex(2)...LogIndex(2) }
             return RaftCore(
                 id: n1,
@@ -78,7 +78,7 @@ import Testing
         core.sync()
         core.hear(.voteResponse(granted: true), from: n2)
         let output = core.takeOutput()
-        let noop = Entry(term: Term(1), index: LogIndex(1), kind: .noop)
+        let noop = LogEntry(term: Term(1), index: LogIndex(1), kind: .noop)
         #expect(output.entriesToAppend == [noop])
         for peer in [n2, n3] {
             let first = AppendEntries(
@@ -199,7 +199,7 @@ import Testing
         var disks = Array(repeating: RestoredState(), count: 3)
         disks[2].hardState.term = Term(9)
         for place in 0...1 {
-            disks[place] = RestoredState(hardState: HardState(term: Term(2)), entries: entries(terms: [1, 2]))
+            disks[place] = RestoredState(hardState: RaftHardState(term: Term(2)), entries: entries(terms: [1, 2]))
         }
         var world = World(servers: 3, disks: disks)
         world.isolate(n3)
@@ -215,8 +215,8 @@ import Testing
     func betterLogWins() throws {
         for seed in 1...UInt64(30) {
             var disks = Array(repeating: RestoredState(), count: 3)
-            disks[0] = RestoredState(hardState: HardState(term: Term(1)), entries: entries(terms: [1, 1]))
-            disks[1] = RestoredState(hardState: HardState(term: Term(7)), entries: entries(terms: [1]))
+            disks[0] = RestoredState(hardState: RaftHardState(term: Term(1)), entries: entries(terms: [1, 1]))
+            disks[1] = RestoredState(hardState: RaftHardState(term: Term(7)), entries: entries(terms: [1]))
             var world = World(servers: 3, seed: seed, disks: disks)
             try world.crash(n3)
             try world.pass(ticks: 120)

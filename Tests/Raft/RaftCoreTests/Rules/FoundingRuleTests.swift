@@ -34,14 +34,14 @@ import Testing
 
     @Test("P28: a completely damaged log does not count as empty")
     func damaged() {
-        let disk = RestoredState(hardState: HardState(term: Term(3)), lost: LogIndex(1)...LogIndex(5))
+        let disk = RestoredState(hardState: RaftHardState(term: Term(3)), lost: LogIndex(1)...LogIndex(5))
         #expect(newcomer().hasNoLog && !newcomer(disk).hasNoLog)
     }
 
     @Test("P28: a restarted server that has voted or has entries does not wait")
     func remembers() {
-        #expect(!newcomer(RestoredState(hardState: HardState(term: Term(1), vote: n2))).awaitsFounding)
-        let disk = RestoredState(hardState: HardState(term: Term(1)), entries: entries(terms: [1]))
+        #expect(!newcomer(RestoredState(hardState: RaftHardState(term: Term(1), vote: n2))).awaitsFounding)
+        let disk = RestoredState(hardState: RaftHardState(term: Term(1)), entries: entries(terms: [1]))
         #expect(!newcomer(disk).awaitsFounding)
     }
 }

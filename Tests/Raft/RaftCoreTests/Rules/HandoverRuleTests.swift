@@ -42,7 +42,7 @@ import Testing
         voter.hear(vote(.start), from: n3, term: 2)
         #expect(voter.term == Term(1))
         voter.hear(vote(.start, isTransfer: true), from: n3, term: 2)
-        #expect(voter.hardState == HardState(term: Term(2), vote: n3))
+        #expect(voter.hardState == RaftHardState(term: Term(2), vote: n3))
     }
 
     @Test("P26: a removed leader is replaced within one election timeout")
@@ -114,8 +114,8 @@ import Testing
     func leavesJoint() {
         let joint = Configuration(voters: [n1, n2], outgoing: [n1, n3])
         var log = entries(terms: [1, 1])
-        log[1] = Entry(term: Term(1), index: LogIndex(2), kind: .configuration, payload: joint.encoded())
-        let disk = RestoredState(hardState: HardState(term: Term(1)), entries: log)
+        log[1] = LogEntry(term: Term(1), index: LogIndex(2), kind: .configuration, payload: joint.encoded())
+        let disk = RestoredState(hardState: RaftHardState(term: Term(1)), entries: log)
         var core = RaftCore(id: n1, voters: [n1, n3], restored: disk, seed: 1)
         while core.role == .follower { core.tick() }
         core.hear(.preVoteResponse(granted: true, campaignTerm: core.term), from: n2)
@@ -135,7 +135,7 @@ import Testing
     @Test("P34: a server with a damaged log votes only for logs that cover its loss")
     func abstains() {
         let disk = RestoredState(
-            hardState: HardState(term: Term(3)),
+            hardState: RaftHardState(term: Term(3)),
             entries: entries(terms: [1, 1]),
             lost: LogIndex(3)...LogIndex(5)
         )
@@ -158,7 +158,7 @@ import Testing
     @Test("P34: a server with a damaged log and a later term votes for an equal log")
     func votesForEqualLogs() {
         let disk = RestoredState(
-            hardState: HardState(term: Term(3)),
+            hardState: RaftHardState(term: Term(3)),
             entries: entries(terms: [1, 1]),
             lost: LogIndex(3)...LogIndex(5),
             lostTerm: Term(2)
@@ -173,7 +173,7 @@ import Testing
     @Test("P34: the quarantine ends when the lost entries are committed and durable again")
     func ends() throws {
         let disk = RestoredState(
-            hardState: HardState(term: Term(1)),
+            hardState: RaftHardState(term: Term(1)),
             entries: entries(terms: [1, 1]),
             lost: LogIndex(3)...LogIndex(4)
         )

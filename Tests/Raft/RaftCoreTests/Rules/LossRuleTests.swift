@@ -57,7 +57,7 @@ import Testing
     func notes() {
         var core = told()
         let output = core.takeOutput()
-        var expected = HardState(term: Term(3), vote: n2)
+        var expected = RaftHardState(term: Term(3), vote: n2)
         expected.lost = position(6, 3)
         #expect(output.hardState == expected && output.ticket != nil && output.early(to: n2).isEmpty)
         #expect(output.late(to: n2) == [.entriesLost(from: LogIndex(3), session: .zero)])
@@ -126,7 +126,7 @@ import Testing
         #expect(core.isQuarantined && core.hardState.lost == position(6, 3))
         core.hear(append(after: position(5, 2), terms: [3], commit: 6), from: n3)
         core.sync()
-        #expect(!core.isQuarantined && core.sync().hardState == HardState(term: Term(5), vote: n3))
+        #expect(!core.isQuarantined && core.sync().hardState == RaftHardState(term: Term(5), vote: n3))
     }
 
     @Test("P34: the quarantine ends although later commits are not yet durable")

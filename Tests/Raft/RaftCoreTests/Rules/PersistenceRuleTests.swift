@@ -11,7 +11,7 @@ import Testing
         var core = RaftCore.lone()
         core.hear(vote(.start), from: n2, term: 1)
         let output = core.takeOutput()
-        #expect(output.hardState == HardState(term: Term(1), vote: n2))
+        #expect(output.hardState == RaftHardState(term: Term(1), vote: n2))
         #expect(output.messages.isEmpty && output.late(to: n2) == [.voteResponse(granted: true)])
     }
 
@@ -42,7 +42,7 @@ import Testing
         var core = RaftCore.lone(term: 1, log: [1])
         core.hear(append(after: position(1, 1), round: 1), from: n2, term: 2)
         let output = core.sync()
-        #expect(output.hardState == HardState(term: Term(2), vote: n2))
+        #expect(output.hardState == RaftHardState(term: Term(2), vote: n2))
         #expect(output.messages.isEmpty && output.late(to: n2) == [accepted(1, round: 1)])
         core.hear(append(after: position(1, 1), round: 2), from: n2)
         #expect(core.takeOutput().early(to: n2) == [accepted(1, round: 2)])
@@ -54,7 +54,7 @@ import Testing
         while core.role == .follower { core.tick() }
         core.hear(.preVoteResponse(granted: true, campaignTerm: .zero), from: n2)
         let output = core.takeOutput()
-        #expect(output.hardState == HardState(term: Term(1), vote: n1))
+        #expect(output.hardState == RaftHardState(term: Term(1), vote: n1))
         #expect(output.late(to: n2) == [vote(.start)])
         #expect(output.late(to: n3) == [vote(.start)])
         core.hear(.voteResponse(granted: true), from: n2)
@@ -166,10 +166,10 @@ import Testing
         var core = RaftCore.lone(term: 1, log: [1])
         core.hear(append(after: position(1, 1), terms: [4]), from: n2, term: 4)
         let output = core.takeOutput()
-        #expect(output.hardState == HardState(term: Term(4), vote: n2))
+        #expect(output.hardState == RaftHardState(term: Term(4), vote: n2))
         #expect(output.entriesToAppend.map(\.term) == [Term(4)])
         // After a crash between the two writes, the disk has the term without the entries. That is valid.
-        var disk = RestoredState(hardState: HardState(term: Term(1)), entries: entries(terms: [1]))
+        var disk = RestoredState(hardState: RaftHardState(term: Term(1)), entries: entries(terms: [1]))
         var termOnly = output
         termOnly.entriesToAppend = []
         disk.write(termOnly)

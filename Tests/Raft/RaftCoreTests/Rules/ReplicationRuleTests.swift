@@ -177,7 +177,7 @@ import Testing
         let logs = [UInt64(3), 2].map { first in
             common + stride(from: first, to: first + 20, by: 2).flatMap { Array(repeating: $0, count: 1000) }
         }
-        let disks = logs.map { RestoredState(hardState: HardState(term: Term(30)), entries: entries(terms: $0)) }
+        let disks = logs.map { RestoredState(hardState: RaftHardState(term: Term(30)), entries: entries(terms: $0)) }
         var world = World(servers: 2, disks: disks)
         var rejections = 0
         try world.elect(n1, losing: { isRejection($0, &rejections) })

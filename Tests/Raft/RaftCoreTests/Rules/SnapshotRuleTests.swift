@@ -29,7 +29,7 @@ import Testing
     func configuration() throws {
         var core = RaftCore.lone(term: 1, log: [1])
         let stale = Configuration(voters: [n1])
-        let entry = Entry(term: Term(1), index: LogIndex(2), kind: .configuration, payload: stale.encoded())
+        let entry = LogEntry(term: Term(1), index: LogIndex(2), kind: .configuration, payload: stale.encoded())
         let append = AppendEntries(
             previous: position(1, 1),
             entries: [entry],
@@ -103,8 +103,10 @@ import Testing
     @Test("P30: a server does not start with a gap between snapshot and log")
     func gaps() throws {
         let log = entries(terms: [1, 1, 1, 2, 2])
-        let term = HardState(term: Term(3))
-        func check(_ snapshot: SnapshotMetadata?, _ entries: [Entry], _ state: HardState? = nil) throws(RestoreError) {
+        let term = RaftHardState(term: Term(3))
+        func check(_ snapshot: SnapshotMetadata?, _ entries: [LogEntry], _ state: RaftHardState? = nil)
+            throws(RestoreError)
+        {
             try RestoredState(hardState: state ?? term, snapshot: snapshot, entries: entries).check()
         }
         try check(snapshot(3, 1), log)
@@ -117,9 +119,9 @@ import Testing
         #expect(throws: RestoreError.notConsecutive(LogIndex(4))) { try check(nil, [log[0], log[3]]) }
         #expect(throws: RestoreError.snapshotDisagrees(position(4, 1))) { try check(snapshot(4, 1), log) }
         #expect(throws: RestoreError.termBehindLog(Term(1), position(5, 2))) {
-            try check(nil, log, HardState(term: Term(1)))
+            try check(nil, log, RaftHardState(term: Term(1)))
         }
-        let damaged = Entry(term: Term(1), index: LogIndex(1), kind: .configuration, payload: [7])
+        let damaged = LogEntry(term: Term(1), index: LogIndex(1), kind: .configuration, payload: [7])
         #expect(throws: RestoreError.unreadableConfiguration(LogIndex(1))) { try check(nil, [damaged]) }
     }
 
@@ -127,8 +129,8 @@ import Testing
     func restart() {
         let learner = Configuration(voters: [n1, n2, n3], learners: [n4])
         var log = entries(terms: [1, 1, 1, 2, 2])
-        log[4] = Entry(term: Term(2), index: LogIndex(5), kind: .configuration, payload: learner.encoded())
-        let disk = RestoredState(hardState: HardState(term: Term(2)), snapshot: snapshot(3, 1), entries: log)
+        log[4] = LogEntry(term: Term(2), index: LogIndex(5), kind: .configuration, payload: learner.encoded())
+        let disk = RestoredState(hardState: RaftHardState(term: Term(2)), snapshot: snapshot(3, 1), entries: log)
         let core = RaftCore(id: n1, configuration: .unknown, restored: disk, seed: 1)
         #expect(core.commitIndex == LogIndex(3) && core.lastIndex == LogIndex(5) && core.logStart == position(3, 1))
         #expect(core.configuration == learner && core.snapshot == snapshot(3, 1))

@@ -7,9 +7,9 @@ let n4 = NodeID(4)
 let n5 = NodeID(5)
 
 /// Entries from index 1 on, with these terms.
-func entries(terms: [UInt64]) -> [Entry] {
+func entries(terms: [UInt64]) -> [LogEntry] {
     terms.enumerated().map { place, term in
-        Entry(term: Term(term), index: LogIndex(UInt64(place + 1)), kind: .command, payload: [UInt8(place % 256)])
+        LogEntry(term: Term(term), index: LogIndex(UInt64(place + 1)), kind: .command, payload: [UInt8(place % 256)])
     }
 }
 
@@ -23,7 +23,7 @@ func append(
     round: UInt64 = 0
 ) -> RaftMessage.Kind {
     let added = terms.enumerated().map { place, term in
-        Entry(term: Term(term), index: previous.index + (place + 1), kind: .command, payload: [UInt8(term)])
+        LogEntry(term: Term(term), index: previous.index + (place + 1), kind: .command, payload: [UInt8(term)])
     }
     return .appendEntries(
         AppendEntries(
@@ -87,7 +87,10 @@ extension RaftCore {
             id: n1,
             voters: (1...voters).map { NodeID(UInt64($0)) },
             limits: limits,
-            restored: RestoredState(hardState: HardState(term: Term(term), vote: vote), entries: entries(terms: terms)),
+            restored: RestoredState(
+                hardState: RaftHardState(term: Term(term), vote: vote),
+                entries: entries(terms: terms)
+            ),
             seed: seed
         )
     }

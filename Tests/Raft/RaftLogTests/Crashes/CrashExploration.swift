@@ -182,7 +182,7 @@ struct CrashExploration {
         }
         var state = recovered.state
         let added = [entry(Int(state.lastIndex.rawValue) + 1, term: 99, payloadBytes: 9)]
-        state.append(HardState(term: Term(99), vote: NodeID(1)), added)
+        state.append(RaftHardState(term: Term(99), vote: NodeID(1)), added)
         try log.append(hardState: state.hardState, entries: added)
         try log.sync()
         disk.crash { _ in false }

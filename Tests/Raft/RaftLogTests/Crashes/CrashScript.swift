@@ -3,7 +3,7 @@ import ConclaveTestSupport
 import RaftCore
 
 enum ScriptStep {
-    case append(HardState?, [Entry])
+    case append(RaftHardState?, [LogEntry])
     case sync
     case reopen
     /// Takes a snapshot of the log, or replaces the log by one, as if a leader had sent it.
@@ -133,10 +133,10 @@ struct ScriptMaker {
     }
 
     private mutating func append() {
-        var changed: HardState?
+        var changed: RaftHardState?
         if Int.random(in: 0..<3, using: &generator) == 0 {
             term += 1
-            changed = HardState(term: Term(UInt64(term)), vote: Bool.random(using: &generator) ? NodeID(2) : nil)
+            changed = RaftHardState(term: Term(UInt64(term)), vote: Bool.random(using: &generator) ? NodeID(2) : nil)
         }
         let count = Int.random(in: 0...weights.entries, using: &generator)
         // The log can be truncated only by new entries, and never before its snapshot.
@@ -145,7 +145,7 @@ struct ScriptMaker {
             // A different entry at the same index must have a later term.
             if terms[last + 1] == term {
                 term += 1
-                changed = HardState(term: Term(UInt64(term)), vote: nil)
+                changed = RaftHardState(term: Term(UInt64(term)), vote: nil)
             }
         }
         let size = Int.random(in: 0...weights.payloadBytes, using: &generator)

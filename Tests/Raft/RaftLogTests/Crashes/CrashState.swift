@@ -4,15 +4,15 @@ import RaftCore
 
 /// The content of a log, to compare a recovered one with.
 struct LogState: Hashable {
-    var hardState = HardState()
+    var hardState = RaftHardState()
     /// The position before the entries. The log itself may start later, up to the snapshot.
     var start = LogPosition.start
-    var entries: [Entry] = []
+    var entries: [LogEntry] = []
     var snapshot = LogPosition.start
 
     var lastIndex: LogIndex { start.index + entries.count }
 
-    mutating func append(_ hardState: HardState?, _ added: [Entry]) {
+    mutating func append(_ hardState: RaftHardState?, _ added: [LogEntry]) {
         if let hardState { self.hardState = hardState }
         guard let first = added.first else { return }
         entries.removeSubrange((first.index - start.index - 1)...)
@@ -41,7 +41,7 @@ extension Recovered {
 }
 
 /// Equivalent to `==`, but about a hundred times faster in debug builds.
-func areEqual(_ some: ArraySlice<Entry>, _ others: ArraySlice<Entry>) -> Bool {
+func areEqual(_ some: ArraySlice<LogEntry>, _ others: ArraySlice<LogEntry>) -> Bool {
     guard some.count == others.count else { return false }
     return zip(some, others).allSatisfy {
         $0.index == $1.index && $0.term == $1.term && $0.kind == $1.kind && areEqual($0.payload, $1.payload)

@@ -210,7 +210,7 @@ struct CrashTests {
         try log.sync()
         disk.cutPower(atOperation: disk.operationCount + 1)
         let value = [UInt8](repeating: 1, count: 512) + batches
-        try log.append(entries: [Entry(term: Term(1), index: LogIndex(2), kind: .command, payload: value)])
+        try log.append(entries: [LogEntry(term: Term(1), index: LogIndex(2), kind: .command, payload: value)])
         #expect(throws: LogError.self) { try log.sync() }
         disk.crash { $0 > 0 }
         return disk

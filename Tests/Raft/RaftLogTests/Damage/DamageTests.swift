@@ -18,7 +18,7 @@ struct DamageTests {
         let (log, _) = try open(disk, options: Self.options)
         var sealed = 0
         var segments = 1
-        let batches: [(HardState?, [Entry])] = [
+        let batches: [(RaftHardState?, [LogEntry])] = [
             (vote(1, 1), [entry(1, kind: .noop)]), (nil, entries(2...4)), (vote(2), []),
             (nil, entries(5...7, payloadBytes: 60)), (vote(3, 2), entries(4...6, term: 3)),
             (nil, entries(7...9, term: 3)),
@@ -123,7 +123,9 @@ struct DamageTests {
         let (again, _) = try openQuarantined(disk, options: Self.options)
         let copies = truth.entries.filter { lost.contains($0.index) }
         // Copies with another term are ignored.
-        let wrong = copies.map { Entry(term: $0.term.next, index: $0.index, kind: $0.kind, payload: [1] + $0.payload) }
+        let wrong = copies.map {
+            LogEntry(term: $0.term.next, index: $0.index, kind: $0.kind, payload: [1] + $0.payload)
+        }
         if recovered.damaged.allSatisfy({ $0.term != nil }) {
             #expect(try again.repair(wrong).isEmpty, "\(place)")
         }
@@ -359,7 +361,7 @@ struct DamageTests {
     }
 }
 
-private func payloadChecksum(_ entry: Entry) -> UInt32 { entry.payload.withUnsafeBytes { CRC32C.checksum($0) } }
+private func payloadChecksum(_ entry: LogEntry) -> UInt32 { entry.payload.withUnsafeBytes { CRC32C.checksum($0) } }
 
 extension MemoryDisk {
     func segmentName(_ number: Int) -> String {

@@ -12,7 +12,7 @@ struct MisdirectedWriteTests {
         let disk = MemoryDisk()
         let (log, _) = try open(disk, options: Self.options)
         var truth = LogState()
-        let batches: [(HardState?, [Entry])] = [
+        let batches: [(RaftHardState?, [LogEntry])] = [
             (vote(1, 1), [entry(1, kind: .noop)]), (nil, entries(2...4)), (vote(2), []),
             (nil, [entry(5, term: 2)]), (nil, [entry(6, term: 2)]), (nil, entries(7...9, term: 2, payloadBytes: 60)),
             (vote(3, 2), entries(8...10, term: 3)), (nil, [entry(11, term: 3, payloadBytes: 0)]),

@@ -13,17 +13,17 @@ func small(segmentSizeBytes: Int = 8 << 10, zeroAheadBytes: Int = 1 << 10) -> Wr
 }
 
 /// An entry whose payload depends on its index and term, so that a mix-up is noticed.
-func entry(_ index: Int, term: Int = 1, payloadBytes: Int = 24, kind: Entry.Kind = .command) -> Entry {
+func entry(_ index: Int, term: Int = 1, payloadBytes: Int = 24, kind: LogEntry.Kind = .command) -> LogEntry {
     let payload = (0..<payloadBytes).map { UInt8(truncatingIfNeeded: index &* 31 &+ term &* 7 &+ $0) }
-    return Entry(term: Term(UInt64(term)), index: LogIndex(UInt64(index)), kind: kind, payload: payload)
+    return LogEntry(term: Term(UInt64(term)), index: LogIndex(UInt64(index)), kind: kind, payload: payload)
 }
 
-func entries(_ indexes: ClosedRange<Int>, term: Int = 1, payloadBytes: Int = 24) -> [Entry] {
+func entries(_ indexes: ClosedRange<Int>, term: Int = 1, payloadBytes: Int = 24) -> [LogEntry] {
     indexes.map { entry($0, term: term, payloadBytes: payloadBytes) }
 }
 
-func vote(_ term: Int, _ node: UInt64? = nil) -> HardState {
-    HardState(term: Term(UInt64(term)), vote: node.map { NodeID($0) })
+func vote(_ term: Int, _ node: UInt64? = nil) -> RaftHardState {
+    RaftHardState(term: Term(UInt64(term)), vote: node.map { NodeID($0) })
 }
 
 func open(

@@ -1,6 +1,9 @@
+// Releases offer these types. The package uses `LogEntry` and `RaftHardState`, which may change.
+
 /// An entry of the replicated log.
+@available(*, deprecated, message: "No function takes or returns it. A state machine gets its commands in `apply`.")
 public struct Entry: Hashable, Sendable {
-    /// The raw value is the byte on disk and on the network.
+    /// What the payload of an entry is.
     public enum Kind: UInt8, Sendable {
         /// Appended by each new leader, so that an entry of its own term is committed soon (Raft §8).
         case noop = 0
@@ -29,13 +32,12 @@ public struct Entry: Hashable, Sendable {
 }
 
 /// The state besides the log that must be durable before a server answers (Raft, figure 2).
+@available(*, deprecated, message: "No function takes or returns it. Read the term from `RaftStatus`.")
 public struct HardState: Hashable, Sendable {
     /// The latest term that this server has seen. Never decreases.
     public var term: Term
     /// The server that this one voted for in `term`.
     public var vote: NodeID?
-    /// Where the log may have ended before a silent loss, according to the leader. Nil if none is known (rule P34).
-    package var lost: LogPosition?
 
     /// Creates a hard state, by default that of a new server.
     public init(term: Term = .zero, vote: NodeID? = nil) {
