@@ -9,7 +9,7 @@ package protocol FaultList: Sendable {
 /// A fault that has not begun. Times are in nanoseconds.
 package struct PlannedFault: Sendable {
     /// Names the fault within its list, so that `explore` can leave it out or move it.
-    let number: Int
+    package let number: Int
     let start: UInt64
     /// If set, the fault is repaired after this time, and the rest of its list waits for that.
     let length: UInt64?
@@ -94,11 +94,18 @@ package struct FaultDriver: Sendable {
     ///
     /// - Precondition: no fault has a length.
     package func run(_ faults: some FaultList) async {
+        await run(faults) { fault in
+            let time = time(of: fault)
+            if time > world.now { await withUnsafeContinuation { world.resume($0, at: time) } }
+        }
+    }
+
+    /// Like `run`, but each fault begins when `wait` returns. For a load that has bursts and checks between the faults.
+    package func run(_ faults: some FaultList, wait: (PlannedFault) async throws -> Void) async rethrows {
         var faults = faults
         while let fault = faults.next(after: world.now) {
             precondition(fault.length == nil, "only `start` repairs faults")
-            let time = time(of: fault)
-            if time > world.now { await withUnsafeContinuation { world.resume($0, at: time) } }
+            try await wait(fault)
             begin(fault)
         }
     }
@@ -153,7 +160,7 @@ package struct FaultDriver: Sendable {
         world.locked { $0.isInjecting = false }
         switch result {
         case .success(let text): if let text { world.noteFault(text) }
-        case .failure(let error): world.fail(.violation("a restart after a fault failed: \(error)"))
+        case .failure(let error): world.fail(.violation("a server did not start during the faults: \(error)"))
         }
     }
 }

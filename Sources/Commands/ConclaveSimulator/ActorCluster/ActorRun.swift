@@ -80,14 +80,23 @@ private final class Rounds<Workload: ActorWorkload> {
         let last = FaultPlan.Step(time: max(duration, plan.steps.last?.time ?? .zero), fault: .check)
         let seed = random.next()
         let steps = plan.steps + [last]
-        for (before, step) in zip([.zero] + steps.map(\.time), steps) {
-            await work(for: step.time - before)
-            // The load around a fault stays the same when shrinking leaves out earlier faults.
-            random = SimulationRandom(seed: seed ^ UInt64(step.time / .milliseconds(1)))
-            if step.time > before { await burst() }
-            try person.inject(step.fault)
-            if step.fault == .check { try await recover() }
+        let world = runState.simulation.world
+        let faults = ClusterFaults(FaultPlan(steps), from: world.now) { [person] fault in
+            try person.inject(fault)
+            return nil
         }
+        // The plan's time stands still during bursts and checks.
+        try await FaultDriver(in: world, for: last.time).run(faults) { fault in
+            let time = steps[fault.number].time
+            let previous = steps[..<fault.number].last
+            if previous?.fault == .check { try await recover() }
+            let gap = time - (previous?.time ?? .zero)
+            await work(for: gap)
+            // The load around a fault stays the same when shrinking leaves out earlier faults.
+            random = SimulationRandom(seed: seed ^ UInt64(time / .milliseconds(1)))
+            if gap > .zero { await burst() }
+        }
+        try await recover()
         return person.faultCount
     }
 

@@ -3,7 +3,9 @@ import ConclaveSimulation
 import Synchronization
 
 /// Starts, stops, adds and removes the servers of a run, as a person or a script would.
-final class Operator<Program: Sendable> {
+final class Operator<Program: Sendable>: @unchecked Sendable {
+    // SAFETY: only the task that runs the faults accesses the variables.
+
     /// A call that runs on a server.
     private final class Attempt: Sendable {
         let process: SimulatedProcess

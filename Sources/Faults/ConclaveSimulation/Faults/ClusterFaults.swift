@@ -1,29 +1,29 @@
 internal import Conclave
-internal import ConclaveActorSimulation
+package import ConclaveActorSimulation
 
 /// The steps of a plan, for a `FaultDriver`. Faults overlap, and later steps repair them.
-struct ClusterFaults: FaultList {
+package struct ClusterFaults: FaultList {
     private let plan: FaultPlan
     private let start: UInt64
-    private let inject: @Sendable (Fault) -> String?
+    private let inject: @Sendable (Fault) throws -> String?
     private var number = 0
 
     /// - Parameters:
     ///   - start: the plan's time zero, in nanoseconds.
     ///   - inject: applies a fault, and returns the line for the story, if any.
-    init(_ plan: FaultPlan, from start: UInt64, inject: @escaping @Sendable (Fault) -> String?) {
+    package init(_ plan: FaultPlan, from start: UInt64, inject: @escaping @Sendable (Fault) throws -> String?) {
         self.plan = plan
         self.start = start
         self.inject = inject
     }
 
-    mutating func next(after now: UInt64) -> PlannedFault? {
+    package mutating func next(after now: UInt64) -> PlannedFault? {
         guard number < plan.steps.count else { return nil }
         defer { number += 1 }
         let step = plan.steps[number]
         let time = start + step.time.nanoseconds
         return PlannedFault(number: number, start: time, isRepair: step.fault == .repair) { [inject] in
-            inject(step.fault).map { InjectedFault($0) }
+            try inject(step.fault).map { InjectedFault($0) }
         }
     }
 }
