@@ -75,7 +75,7 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
     @usableFromInline var isIdleTimerSet = false
     /// `schedule.placements` and a tick of `OpenAsks` when the timer for `reconsider` was set, or nil.
     private var atTimer: (placements: UInt64, tick: UInt64)?
-    private var nextWarning: UInt64 = 0
+    private var warnings = WarningLimit()
 
     /// Makes the actor that starts and stops the others.
     ///
@@ -274,8 +274,7 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
     }
 
     private mutating func warn(_ fate: String, at now: UInt64, _ context: borrowing Context<Message>) {
-        guard now >= nextWarning else { return }
-        nextWarning = now.addingWithoutOverflow(Self.warningPause)
+        guard warnings.allows(at: now, every: Self.warningPause) else { return }
         let text = "new keys of \(context.myself) \(fate). Raise the limit."
         context.system.logLines.publish(LogLine(.warning, text, event: "keysWaiting", ["actor": context.myself.path]))
     }
