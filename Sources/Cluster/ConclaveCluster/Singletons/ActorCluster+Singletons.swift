@@ -20,7 +20,8 @@ extension ActorCluster {
     /// - Parameters:
     ///   - name: 1 to 255 bytes.
     ///   - options: how the instance is restarted on its server, where it keeps its token. If it ends for good or
-    ///     fails too often, it moves to the next server in turn half a lease later. It always has `stopsAfterMail`.
+    ///     fails too often, it moves to the next server in turn, half a lease (1 s by default) later. It always has
+    ///     `stopsAfterMail`.
     ///   - make: makes the behaviour from the fencing token. Pass the token to outside systems, and let them refuse a
     ///     token that is lower than one they have seen.
     /// - Throws: `ClusterError`, with `nameTaken` if this server has offered the singleton before.
