@@ -381,7 +381,8 @@ let package = Package(
         .testTarget(
             name: "ConclaveRaftTests",
             dependencies: [
-                "ClockTestSupport", "ConclaveRaft", "ConclaveTestSupport", "RaftTestSupport", "SocketTestSupport",
+                "ClockTestSupport", "ConclaveRaft", "ConclaveSimulation", "ConclaveTestSupport", "RaftTestSupport",
+                "SocketTestSupport",
             ],
             path: "Tests/Raft/ConclaveRaftTests"
         ),

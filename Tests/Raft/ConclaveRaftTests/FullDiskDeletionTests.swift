@@ -3,22 +3,23 @@ import RaftCore
 import Testing
 
 @testable import ConclaveRaft
+@testable import ConclaveSimulation
 
 @Suite("Deletions on full disks") struct FullDiskDeletionTests {
-    private let cluster: SteppedCluster
+    private let cluster: CountingCluster
     private let leader: NodeID
     private let segmentBytes = RaftStorage.memory().logOptions.segmentSizeBytes
 
     init() throws {
-        cluster = try SteppedCluster(3) { _ in }
-        leader = cluster.elect()
+        cluster = try CountingCluster.scripted()
+        leader = try cluster.elect()
     }
 
     /// Proposes a command that begins with `number`, and takes 1/128 of a segment.
     private func propose(_ number: UInt8, on id: NodeID) throws -> RaftError? {
         let command = [UInt8](repeating: number, count: segmentBytes / 128)
         let result: Result<Int, RaftError> = try cluster.awaitResult {
-            cluster.server(id).propose(command, CommandCompletion<CountingMachine>($0))
+            cluster.server(id).propose(command, CommandCompletion<CountingReplica>($0))
         }
         return if case .failure(let error) = result { error } else { nil }
     }
@@ -32,13 +33,13 @@ import Testing
 
     @Test("a snapshot gets space from the last segment, so deletions continue")
     func smallState() throws {
-        for disk in cluster.disks.values {
+        for disk in cluster.nodes.map(cluster.disk) {
             disk.setCapacity(try disk.list().reduce(0) { sum, name in sum + (try size(of: name, on: disk)) })
         }
         try writeUntilRefused()
         for count in 1...300 {
             try #require(try propose(255, on: leader) == nil, "deletion \(count)")
-            cluster.pass(.milliseconds(20))
+            try cluster.pass(.milliseconds(20))
         }
     }
 
@@ -50,8 +51,8 @@ import Testing
 
     @Test("if only the followers are full, writes and then deletions are refused in time")
     func followersFirst() throws {
-        let followers = cluster.ids.filter { $0 != leader }
-        for id in followers { cluster.disks[id]?.setCapacity(0) }
+        let followers = cluster.nodes.filter { $0 != leader }
+        for id in followers { cluster.disk(id).setCapacity(0) }
         var refusal: RaftError?
         for _ in 0..<200 where refusal == nil { refusal = try propose(CountingMachine.overwriting, on: leader) }
         #expect(refusal == .diskFull)
@@ -60,28 +61,28 @@ import Testing
         for _ in 0..<200 where refusal == nil { refusal = try propose(255, on: leader) }
         #expect(refusal == .diskFull)
 
-        cluster.network.isolate(leader)
-        cluster.pass(.seconds(3))
+        cluster.isolate(leader)
+        try cluster.pass(.seconds(3))
         for id in followers { _ = try cluster.awaitResult { cluster.server(id).read(ReadBarrier($0)) }.get() }
     }
 
     @Test("without a snapshot, deletions are refused in time, and reads and elections work")
     func noSnapshot() throws {
-        for disk in cluster.disks.values { disk.setCapacity(0) }
+        for disk in cluster.nodes.map(cluster.disk) { disk.setCapacity(0) }
         try writeUntilRefused()
         var refusal: RaftError?
         for _ in 0..<200 where refusal == nil { refusal = try propose(255, on: leader) }
         #expect(refusal == .diskFull)
-        cluster.pass(.seconds(3))
-        for id in cluster.ids { _ = try cluster.awaitResult { cluster.server(id).read(ReadBarrier($0)) }.get() }
+        try cluster.pass(.seconds(3))
+        for id in cluster.nodes { _ = try cluster.awaitResult { cluster.server(id).read(ReadBarrier($0)) }.get() }
 
-        cluster.network.isolate(leader)
-        cluster.pass(.seconds(3))
-        for id in cluster.ids where id != leader {
+        cluster.isolate(leader)
+        try cluster.pass(.seconds(3))
+        for id in cluster.nodes where id != leader {
             _ = try cluster.awaitResult { cluster.server(id).read(ReadBarrier($0)) }.get()
         }
-        for disk in cluster.disks.values { disk.setCapacity(nil) }
-        cluster.pass(.seconds(3))
-        for id in cluster.ids where id != leader { #expect(try propose(1, on: id) == nil) }
+        for disk in cluster.nodes.map(cluster.disk) { disk.setCapacity(nil) }
+        try cluster.pass(.seconds(3))
+        for id in cluster.nodes where id != leader { #expect(try propose(1, on: id) == nil) }
     }
 }

@@ -4,15 +4,16 @@ import Synchronization
 import Testing
 
 @testable import ConclaveRaft
+@testable import ConclaveSimulation
 
-extension SteppedCluster {
+extension CountingCluster {
     func write(on id: NodeID) throws -> Result<Int, RaftError> {
-        try awaitResult { server(id).propose([1], CommandCompletion<CountingMachine>($0)) }
+        try awaitResult { server(id).propose([1], CommandCompletion<CountingReplica>($0)) }
     }
 
     /// Lets these servers answer heartbeats, but receive no entries.
     func withholdEntries(from ids: [NodeID]) {
-        network.setFilter { message, _, to in
+        setFilter { message, _, to in
             guard ids.contains(to), case .raft(let raft) = message, case .appendEntries(let append) = raft.kind else {
                 return true
             }
@@ -22,14 +23,14 @@ extension SteppedCluster {
 }
 
 @Suite("Health") struct HealthTests {
-    private let cluster: SteppedCluster
+    private let cluster: CountingCluster
     private let leader: NodeID
     private let followers: [NodeID]
 
     init() throws {
-        cluster = try SteppedCluster(3) { _ in }
-        leader = cluster.elect()
-        followers = cluster.ids.filter { [leader] in $0 != leader }
+        cluster = try CountingCluster.scripted()
+        leader = try cluster.elect()
+        followers = cluster.nodes.filter { [leader] in $0 != leader }
     }
 
     private func problems(_ id: NodeID) throws -> [RaftHealth.Problem] {
@@ -40,23 +41,23 @@ extension SteppedCluster {
     func healthy() throws {
         _ = try cluster.write(on: leader).get()
         let last = cluster.status(leader).lastIndex
-        for id in cluster.ids { #expect(try problems(id).isEmpty) }
-        cluster.pass(.milliseconds(200))
+        for id in cluster.nodes { #expect(try problems(id).isEmpty) }
+        try cluster.pass(.milliseconds(200))
         #expect(cluster.status(leader).lastIndex == last)
     }
 
     @Test("a server at its memory limit is not healthy, but ready while it has a majority")
     func readiness() throws {
         let limit = MemoryLimit(totalBytes: MemoryLimit.minimumBytes)
-        let full = try SteppedCluster(3) { $0.memoryLimit = limit }
-        let id = full.elect()
+        let full = try CountingCluster.scripted { $0.memoryLimit = limit }
+        let id = try full.elect()
         let server = full.server(id)
         _ = try full.write(on: id).get()
         server.status.setApplied(server.status.appliedIndex, sizeBytes: limit.stateBytes)
         #expect(server.knownProblems == [.memoryFull])
         let isReady = try full.awaitResult(server.checkReadiness)
         #expect(isReady)
-        full.network.isolate(id)
+        full.isolate(id)
         let staysReady = try full.awaitResult(server.checkReadiness)
         #expect(!staysReady)
     }
@@ -73,8 +74,8 @@ extension SteppedCluster {
 
     @Test("a follower that hears the leader but cannot reach it is not healthy")
     func oneWay() throws {
-        cluster.network.cut(from: followers[0], to: leader)
-        cluster.pass(.seconds(1))
+        cluster.cut(from: followers[0], to: leader)
+        try cluster.pass(.seconds(1))
         #expect(cluster.server(followers[0]).knownProblems.isEmpty)
         #expect(try problems(followers[0]) == [.leaderUnreachable])
     }
@@ -82,14 +83,14 @@ extension SteppedCluster {
     @Test("a leader that answers reads but cannot commit is not healthy")
     func noCommits() throws {
         cluster.withholdEntries(from: followers)
-        cluster.server(leader).propose([1], CommandCompletion<CountingMachine> { _ in })
+        cluster.server(leader).propose([1], CommandCompletion<CountingReplica> { _ in })
         #expect(try problems(leader) == [.noMajority])
     }
 
     @Test("servers whose files were deleted are not healthy, and acknowledge no write")
     func deleted() throws {
-        for id in cluster.ids {
-            let disk = try #require(cluster.disks[id])
+        for id in cluster.nodes {
+            let disk = cluster.disk(id)
             for name in try disk.list() { try disk.remove(name) }
             #expect("\(try problems(id))".contains("was deleted"))
         }

@@ -5,6 +5,7 @@ import Synchronization
 import Testing
 
 @testable import ConclaveRaft
+@testable import ConclaveSimulation
 
 /// Like TCP, drops frames until its links are up. The test decides when that is.
 private final class LateLinks: Transport {
@@ -35,7 +36,9 @@ private final class LateLinks: Transport {
     func change(isUp: Bool) {
         state.withLock { $0.links += isUp ? 1 : -1 }
         let sink = state.withLock { $0.sink }
-        for peer in peers { if isUp { sink?.linkUp(peer, incarnation: 3) } else { sink?.linkDown(peer, .closed) } }
+        for peer in peers {
+            if isUp { sink?.linkUp(peer, incarnation: peer.rawValue) } else { sink?.linkDown(peer, .closed) }
+        }
     }
 
     func start<Message>(under context: borrowing Context<Message>, sink: any TransportSink) throws {
@@ -62,13 +65,13 @@ struct LeaderWaitTests {
     private let refused = Result<Int, RaftError>.failure(.noLeader)
     private let timedOut = Result<Int, RaftError>.failure(.timeout)
 
-    private func write(bytes: Int = 1, to server: RaftServer<CountingMachine>, _ results: Results) {
+    private func write(bytes: Int = 1, to server: RaftServer<CountingReplica>, _ results: Results) {
         let command = [UInt8](repeating: CountingMachine.overwriting, count: bytes)
-        server.propose(command, CommandCompletion<CountingMachine> { results.add($0.map { _ in 0 }) })
+        server.propose(command, CommandCompletion<CountingReplica> { results.add($0.map { _ in 0 }) })
     }
 
     /// Sends a write, a read and an operator's request. Each counts as `done` if a leader has answered it.
-    private func askAll(_ server: RaftServer<CountingMachine>) -> Results {
+    private func askAll(_ server: RaftServer<CountingReplica>) -> Results {
         let results = Results()
         write(to: server, results)
         server.read(QueryCompletion(7) { results.add($0) })
@@ -85,47 +88,47 @@ struct LeaderWaitTests {
 
     @Test("requests that arrive before a leader is known are held, and applied once")
     func afterStart() throws {
-        let cluster = try SteppedCluster(3) { $0.waitsForLeader = true }
-        let results = cluster.ids.map { askAll(cluster.server($0)) }
-        cluster.pass(.milliseconds(1200))
+        let cluster = try CountingCluster.scripted { $0.waitsForLeader = true }
+        let results = cluster.nodes.map { askAll(cluster.server($0)) }
+        try cluster.pass(.milliseconds(1200))
         for each in results { #expect(each.all == [done, done, done]) }
-        let count = cluster.read(CountingMachine.overwriting, on: cluster.ids[0])
-        cluster.pass(.milliseconds(5))
+        let count = cluster.read(CountingMachine.overwriting, on: cluster.nodes[0])
+        try cluster.pass(.milliseconds(5))
         #expect(count.value == .success(3))
     }
 
     @Test("a server that is cut off holds requests briefly, and then refuses them at once")
     func cutOff() throws {
-        let cluster = try SteppedCluster(3) { $0.waitsForLeader = true }
+        let cluster = try CountingCluster.scripted { $0.waitsForLeader = true }
         for _ in 0..<2 {
-            let id = cluster.elect()
-            cluster.network.isolate(id)
-            cluster.pass(.seconds(1))
+            let id = try cluster.elect()
+            cluster.isolate(id)
+            try cluster.pass(.seconds(1))
             let held = askAll(cluster.server(id))
-            cluster.pass(.seconds(1))
+            try cluster.pass(.seconds(1))
             #expect(held.all.isEmpty)
-            cluster.pass(.milliseconds(400))
+            try cluster.pass(.milliseconds(400))
             #expect(held.all == [refused, refused, refused])
             let later = askAll(cluster.server(id))
-            cluster.steps.settle()
+            try cluster.settle()
             #expect(later.all == [refused, refused, refused])
-            cluster.network.heal()
-            let count = cluster.read(CountingMachine.overwriting, on: cluster.elect())
-            cluster.pass(.milliseconds(200))
+            cluster.heal()
+            let count = try cluster.read(CountingMachine.overwriting, on: cluster.elect())
+            try cluster.pass(.milliseconds(200))
             #expect(count.value == .success(0))
         }
     }
 
     /// A cluster whose third server follows the leader, but has no link to it.
-    private func unlinked(_ links: LateLinks, waits: Bool = true) throws -> SteppedCluster {
-        let cluster = try SteppedCluster(3, wrapping: links.wrap) { $0.waitsForLeader = waits }
+    private func unlinked(_ links: LateLinks, waits: Bool = true) throws -> CountingCluster {
+        let cluster = try CountingCluster.scripted(options: { $0.waitsForLeader = waits }, wrapping: links.wrap)
         links.change(isUp: true)
-        if cluster.elect() == NodeID(3) {
+        if try cluster.elect() == NodeID(3) {
             cluster.server(NodeID(3)).administrate(.transferLeadership(to: NodeID(1)), AdminCompletion { _ in })
-            cluster.pass(.milliseconds(300))
+            try cluster.pass(.milliseconds(300))
         }
         links.change(isUp: false)
-        cluster.pass(.milliseconds(400))
+        try cluster.pass(.milliseconds(400))
         let status = cluster.status(NodeID(3))
         try #require(status.role == .follower && status.leader != nil)
         return cluster
@@ -136,19 +139,19 @@ struct LeaderWaitTests {
         let links = LateLinks()
         let cluster = try unlinked(links)
         let results = askAll(cluster.server(NodeID(3)))
-        cluster.pass(.milliseconds(150))
+        try cluster.pass(.milliseconds(150))
         #expect(results.all.isEmpty)
         links.change(isUp: true)
-        cluster.steps.settle()
+        try cluster.settle()
         #expect(results.all.count >= 2)
-        cluster.pass(.milliseconds(200))
+        try cluster.pass(.milliseconds(200))
         #expect(results.all == [done, done, done])
 
         // The link of a peer that was removed and added again ends after the new one is up.
         for isUp in [true, false] { links.change(isUp: isUp) }
-        cluster.pass(.milliseconds(400))
+        try cluster.pass(.milliseconds(400))
         let count = cluster.read(CountingMachine.overwriting, on: NodeID(3))
-        cluster.pass(.milliseconds(5))
+        try cluster.pass(.milliseconds(5))
         #expect(count.value == .success(1))
     }
 
@@ -158,12 +161,12 @@ struct LeaderWaitTests {
         let cluster = try unlinked(links, waits: waits)
         let results = askAll(cluster.server(NodeID(3)))
         cluster.server(NodeID(3)).reportProgress(ProgressCompletion { results.add($0.map { _ in 0 }) })
-        cluster.pass(.milliseconds(waits ? 1400 : 5))
+        try cluster.pass(.milliseconds(waits ? 1400 : 5))
         #expect(results.all == [refused, refused, refused, refused])
         links.change(isUp: true)
-        cluster.pass(.milliseconds(400))
+        try cluster.pass(.milliseconds(400))
         let count = cluster.read(CountingMachine.overwriting, on: NodeID(3))
-        cluster.pass(.milliseconds(5))
+        try cluster.pass(.milliseconds(5))
         #expect(count.value == .success(0))
     }
 
@@ -173,7 +176,7 @@ struct LeaderWaitTests {
         let results = Results()
         let forwards = Results()
         let cluster = try unlinked(links)
-        cluster.network.setFilter { message, _, _ in
+        cluster.setFilter { message, _, _ in
             guard case .proposal = message else { return true }
             forwards.add(.success(0))
             return false
@@ -181,24 +184,24 @@ struct LeaderWaitTests {
         write(to: cluster.server(NodeID(3)), results)
         for isUp in [true, false, true] {
             links.change(isUp: isUp)
-            cluster.pass(.milliseconds(200))
+            try cluster.pass(.milliseconds(200))
         }
-        cluster.pass(.seconds(5))
+        try cluster.pass(.seconds(5))
         #expect(forwards.all.count == 1)
         #expect(results.all == [timedOut])
     }
 
     @Test("a slow heartbeat does not delay the timeout")
     func slowHeartbeat() throws {
-        let cluster = try SteppedCluster(3) {
+        let cluster = try CountingCluster.scripted {
             $0.setTimes(heartbeat: .seconds(1), electionTimeout: .seconds(3))
             $0.requestTimeout = .milliseconds(1200)
         }
-        let leader = cluster.elect()
+        let leader = try cluster.elect()
         let results = Results()
-        cluster.network.setFilter { _, _, _ in false }
+        cluster.setFilter { _, _, _ in false }
         write(to: cluster.server(leader), results)
-        cluster.pass(.milliseconds(1450))
+        try cluster.pass(.milliseconds(1450))
         #expect(results.all == [timedOut])
     }
 
@@ -223,22 +226,22 @@ struct LeaderWaitTests {
 
     @Test("a long command that reaches the leader after the timeout succeeds")
     func slowLink() throws {
-        let cluster = try SteppedCluster(3) { $0.requestTimeout = .milliseconds(200) }
-        let leader = cluster.elect()
+        let cluster = try CountingCluster.scripted { $0.requestTimeout = .milliseconds(200) }
+        let leader = try cluster.elect()
         let results = Results()
-        let follower = try #require(cluster.ids.first { $0 != leader })
+        let follower = try #require(cluster.nodes.first { $0 != leader })
         let underWay = Mutex<WireMessage?>(nil)
-        cluster.network.setFilter { message, _, _ in
+        cluster.setFilter { message, _, _ in
             guard case .proposal = message else { return true }
             underWay.withLock { $0 = message }
             return false
         }
         write(bytes: 5 << 18, to: cluster.server(follower), results)
-        cluster.pass(.seconds(1))
-        cluster.network.setFilter { _, _, _ in true }
+        try cluster.pass(.seconds(1))
+        cluster.setFilter { _, _, _ in true }
         let message = underWay.withLock { $0 }
-        cluster.network.deliver(try #require(message), from: follower, to: leader)
-        cluster.pass(.milliseconds(200))
+        cluster.deliver(try #require(message), from: follower, to: leader)
+        try cluster.pass(.milliseconds(200))
         #expect(results.all == [done])
     }
 }

@@ -2,52 +2,53 @@ import RaftCore
 import Testing
 
 @testable import ConclaveRaft
+@testable import ConclaveSimulation
 
 /// Leases must stay safe if the process is paused between two reads of the clock.
 @Suite("Leases") struct LeaseTests {
-    private func cluster() throws -> SteppedCluster {
-        try SteppedCluster(3) { $0.timing.leaseDriftPercent = 10 }
+    private func cluster() throws -> CountingCluster {
+        try CountingCluster.scripted { $0.timing.leaseDriftPercent = 10 }
     }
 
     @Test("P24: a leader without connections answers reads only until its lease expires")
     func answers() throws {
         let cluster = try cluster()
-        let leader = cluster.elect()
-        cluster.pass(.milliseconds(300))
-        cluster.network.isolate(leader)
+        let leader = try cluster.elect()
+        try cluster.pass(.milliseconds(300))
+        cluster.isolate(leader)
         let early = cluster.read(1, on: leader)
-        cluster.steps.settle()
+        try cluster.settle()
         #expect(early.value == .success(0))
-        cluster.pass(.milliseconds(240))
+        try cluster.pass(.milliseconds(240))
         let late = cluster.read(1, on: leader)
-        cluster.pass(.milliseconds(50))
+        try cluster.pass(.milliseconds(50))
         #expect(late.value == nil && cluster.status(leader).role == .leader)
-        cluster.pass(.milliseconds(600))
+        try cluster.pass(.milliseconds(600))
         #expect(late.value == .failure(.noLeader))
     }
 
     @Test("P24: a leader that is paused before a read does not use an expired lease")
     func pausedLeader() throws {
         let cluster = try cluster()
-        let leader = cluster.elect()
-        cluster.pass(.milliseconds(300))
-        cluster.network.isolate(leader)
+        let leader = try cluster.elect()
+        try cluster.pass(.milliseconds(300))
+        cluster.isolate(leader)
         let read = cluster.read(1, on: leader)
         // The clock is read when the query arrives. The next time it is read is ten seconds later.
-        cluster.clock(leader).jump(by: .seconds(10), afterLooks: 1)
-        cluster.steps.settle()
+        cluster.pauseWithinBatch(leader, for: .seconds(10))
+        cluster.runReadyActors()
         #expect(read.value == nil)
-        cluster.pass(.milliseconds(10))
+        try cluster.pass(.milliseconds(10))
         #expect(read.value == .failure(.noLeader))
     }
 
     @Test("P24: after a pause, a follower's promise starts when it received the message")
     func pausedFollower() throws {
         let cluster = try cluster()
-        let leader = cluster.elect()
-        cluster.pass(.milliseconds(300))
-        let follower = cluster.ids.first { $0 != leader }!
-        let other = cluster.ids.last { $0 != leader }!
+        let leader = try cluster.elect()
+        try cluster.pass(.milliseconds(300))
+        let follower = cluster.nodes.first { $0 != leader }!
+        let other = cluster.nodes.last { $0 != leader }!
         // Both wait in the mailbox: the first opens the batch, then comes the pause, then the leader's message.
         let term = cluster.status(leader).term
         let last = LogPosition(index: cluster.status(leader).lastIndex, term: term)
@@ -61,24 +62,24 @@ import Testing
             )
             return .raft(RaftMessage(from: leader, to: follower, term: term, kind: .appendEntries(append)))
         }
-        cluster.network.deliver(heartbeat(), from: leader, to: follower)
-        cluster.network.deliver(heartbeat(), from: leader, to: follower)
-        cluster.clock(follower).jump(by: .milliseconds(200), afterLooks: 1)
-        cluster.steps.settle()
+        cluster.deliver(heartbeat(), from: leader, to: follower)
+        cluster.pauseWithinBatch(follower, for: .milliseconds(200))
+        cluster.deliver(heartbeat(), from: leader, to: follower)
+        try cluster.settle()
         // The promise lasts 300 ms after the pause. After 200 ms, a candidate asks for a vote.
-        cluster.clock(follower).advance(by: .milliseconds(200))
+        cluster.machine(of: follower).jumpClock(by: .milliseconds(200))
         let request = RaftMessage(
             from: other,
             to: follower,
             term: term.next,
             kind: .voteRequest(last: last, isTransfer: false)
         )
-        cluster.network.deliver(.raft(request), from: other, to: follower)
-        cluster.steps.settle()
+        cluster.deliver(.raft(request), from: other, to: follower)
+        try cluster.settle()
         #expect(cluster.status(follower).term == term)
-        cluster.clock(follower).advance(by: .milliseconds(120))
-        cluster.network.deliver(.raft(request), from: other, to: follower)
-        cluster.steps.settle()
+        cluster.machine(of: follower).jumpClock(by: .milliseconds(120))
+        cluster.deliver(.raft(request), from: other, to: follower)
+        try cluster.settle()
         #expect(cluster.status(follower).term == term.next)
     }
 }

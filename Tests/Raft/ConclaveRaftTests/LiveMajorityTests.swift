@@ -2,20 +2,21 @@ import RaftCore
 import Testing
 
 @testable import ConclaveRaft
+@testable import ConclaveSimulation
 
 @Suite("A change of the voters needs a live majority") struct LiveMajorityTests {
-    private let cluster: SteppedCluster
+    private let cluster: CountingCluster
     private let leader: NodeID
     private let healthy: NodeID
     private let down: NodeID
 
     init() throws {
-        cluster = try SteppedCluster(3) { _ in }
-        leader = cluster.elect()
-        let followers = cluster.ids.filter { [leader] in $0 != leader }
+        cluster = try CountingCluster.scripted()
+        leader = try cluster.elect()
+        let followers = cluster.nodes.filter { [leader] in $0 != leader }
         healthy = followers[0]
         down = followers[1]
-        cluster.pass(.milliseconds(200))
+        try cluster.pass(.milliseconds(200))
     }
 
     private func error(of steps: [ConfigurationStep], on id: NodeID) throws -> AdminError? {
@@ -27,8 +28,8 @@ import Testing
     @Test("with one of three servers down, only that one can be removed", arguments: [0, 1_000], [false, true])
     func oneDown(milliseconds: Int, isForwarded: Bool) throws {
         // Without a pause, the leader has heard from the server just now.
-        cluster.network.isolate(down)
-        cluster.pass(.milliseconds(milliseconds))
+        cluster.isolate(down)
+        try cluster.pass(.milliseconds(milliseconds))
         let changes: [[ConfigurationStep]] = [
             [.remove(healthy)], [.demote(healthy)], [.remove(leader)], [.remove(leader), .demote(healthy)],
         ]

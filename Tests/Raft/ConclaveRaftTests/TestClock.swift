@@ -1,33 +1,20 @@
 import Conclave
 import Synchronization
 
-/// A clock that the test advances. It can also jump between two reads, as when a process is paused.
+/// A clock that the test advances.
 final class TestClock: TimeSource {
     private struct State {
         var now: UInt64 = 1_000_000_000
         var alarm: (deadline: UInt64, handler: @Sendable () -> Void)?
-        /// The number of reads before the clock jumps.
-        var jump: (looks: Int, duration: Duration)?
     }
 
     private let state = Mutex(State())
 
-    var now: UInt64 {
-        state.withLock { state in
-            if let jump = state.jump {
-                state.jump = jump.looks > 0 ? (jump.looks - 1, jump.duration) : nil
-                if jump.looks == 0 { state.now += jump.duration.nanoseconds }
-            }
-            return state.now
-        }
-    }
+    var now: UInt64 { state.withLock { $0.now } }
 
     func setAlarm(at deadline: UInt64?, _ handler: @escaping @Sendable () -> Void) {
         state.withLock { $0.alarm = deadline.map { ($0, handler) } }
     }
-
-    /// Lets the clock jump after this number of reads.
-    func jump(by duration: Duration, afterLooks looks: Int) { state.withLock { $0.jump = (looks, duration) } }
 
     /// Waits until a timer is set, and advances to its deadline.
     func advanceToAlarm() async throws {

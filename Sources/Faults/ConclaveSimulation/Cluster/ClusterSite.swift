@@ -12,7 +12,10 @@ final class ClusterSite: Sendable {
     let simulation: Simulation
     let network: SimulatedNetwork
     let watch: RaftWatch
+    /// Whether all logs have the same layout, and so grow alike. Otherwise odd and even servers test different ones.
+    let hasEqualDisks: Bool
     let wrapDisk: @Sendable (any Disk) -> any Disk
+    let wrapTransport: @Sendable (NodeID, any Transport) -> any Transport
     private let random: Mutex<SimulationRandom>
     private let record = Mutex(FaultRecord())
 
@@ -21,10 +24,14 @@ final class ClusterSite: Sendable {
         _ simulation: Simulation,
         linkPatience: Duration = SimulatedNetwork.defaultLinkPatience,
         faultInjection: FaultInjection = FaultInjection(),
-        wrapDisk: @escaping @Sendable (any Disk) -> any Disk = { $0 }
+        hasEqualDisks: Bool = false,
+        wrapDisk: @escaping @Sendable (any Disk) -> any Disk = { $0 },
+        wrapTransport: @escaping @Sendable (NodeID, any Transport) -> any Transport = { $1 }
     ) {
         self.simulation = simulation
+        self.hasEqualDisks = hasEqualDisks
         self.wrapDisk = wrapDisk
+        self.wrapTransport = wrapTransport
         watch = RaftWatch(faultInjection: faultInjection) { [weak simulation] in simulation?.fail($0) }
         // A forwarded command must not arrive twice: it could be both applied and refused.
         network = SimulatedNetwork(simulation, linkPatience: linkPatience) { frame in

@@ -46,35 +46,55 @@ public final class SimulatedCluster<Machine: StateMachine>: Sendable {
         try self.init(simulation, nodes: count, machine: machine) { $0 = consensus }
     }
 
-    package init(
+    package convenience init(
         _ simulation: Simulation,
         nodes count: Int,
         machine: @escaping @Sendable (NodeID) -> Machine,
         configure: @escaping @Sendable (inout ConsensusOptions) -> Void
     ) throws {
+        try self.init(simulation, nodes: count, machine: machine, configureServer: { configure(&$0.options) })
+    }
+
+    /// - Parameter spares: servers that follow `nodes` in their ids, and wait to be added.
+    init(
+        _ simulation: Simulation,
+        nodes count: Int,
+        spares: Int = 0,
+        hasEqualDisks: Bool = false,
+        wrapTransport: @escaping @Sendable (NodeID, any Transport) -> any Transport = { $1 },
+        machine: @escaping @Sendable (NodeID) -> Machine,
+        configureServer: @escaping @Sendable (inout RaftServerConfiguration) -> Void
+    ) throws {
         precondition((1...9).contains(count), "a cluster has 1 to 9 nodes, not \(count)")
-        nodes = (1...count).map { NodeID(UInt64($0)) }
-        var options = ConsensusOptions()
-        configure(&options)
-        usesLeaseReads = options.timing.leaseDriftPercent != nil
-        site = ClusterSite(simulation, linkPatience: options.linkPatience)
+        let ids = (1...count + spares).map { NodeID(UInt64($0)) }
+        nodes = Array(ids.prefix(count))
+        let founders = Configuration(voters: nodes)
+        var sample = RaftServerConfiguration(id: ids[0], cluster: SimulatedServer<Replica>.cluster, founders: founders)
+        configureServer(&sample)
+        usesLeaseReads = sample.options.timing.leaseDriftPercent != nil
+        site = ClusterSite(
+            simulation,
+            linkPatience: sample.options.linkPatience,
+            hasEqualDisks: hasEqualDisks,
+            wrapTransport: wrapTransport
+        )
         let comparison = ReplicaComparison<Machine>(site)
         var servers: [NodeID: SimulatedServer<Replica>] = [:]
-        for id in nodes {
+        for id in ids {
             servers[id] = try SimulatedServer(
                 id,
                 incarnation: id.rawValue,
-                founders: Configuration(voters: nodes),
+                founders: nodes.contains(id) ? founders : .unknown,
                 at: site,
                 on: "node-\(id.rawValue)",
-                configure: { configure(&$0.options) },
+                configure: configureServer,
                 makeMachine: { comparison.watch(machine(id), of: id) }
             )
         }
         self.servers = servers
     }
 
-    private func member(_ id: NodeID) -> SimulatedServer<Replica> {
+    func member(_ id: NodeID) -> SimulatedServer<Replica> {
         guard let server = servers[id] else { preconditionFailure("\(id) is not a node of this cluster") }
         return server
     }

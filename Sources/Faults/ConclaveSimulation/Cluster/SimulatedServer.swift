@@ -14,6 +14,9 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
         var disk: MemoryDisk
         var machine: SimulatedMachine?
         var server: RaftServer<Machine>?
+        /// Replaces the next boot, and returns its server. See `restart(as:)`.
+        var otherBoot: (@Sendable (SimulatedMachine) throws -> any Sendable)?
+        var otherServer: (any Sendable)?
         /// The server stopped on its own since its last start, or failed to start.
         var hasFailed = false
         var starts = 0
@@ -60,9 +63,8 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
         self.onStart = onStart
         self.onEnd = onEnd
         self.onRefusal = onRefusal
-        state = Mutex(
-            State(incarnation: incarnation, disk: MemoryDisk(location: "disk of \(id)", medium: Self.medium(of: id)))
-        )
+        let disk = MemoryDisk(location: "disk of \(id)", medium: Self.medium(of: id, at: site))
+        state = Mutex(State(incarnation: incarnation, disk: disk))
         let machine = try site.simulation.machine(name, clockPartsPerMillion: clockPartsPerMillion) { [unowned self] in
             try boot($0)
         }
@@ -70,24 +72,35 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
     }
 
     private func boot(_ machine: SimulatedMachine) throws {
+        if let otherBoot = state.withLock({ $0.otherBoot.take() }) {
+            let server = try otherBoot(machine)
+            return state.withLock { $0.otherServer = server }
+        }
+        let server = try assemble(makeMachine(), on: machine)
+        state.withLock { $0.server = server }
+        try onStart(server, machine.system)
+    }
+
+    private func assemble<Replica: StateMachine>(
+        _ replica: @autoclosure () -> Replica,
+        on machine: SimulatedMachine
+    ) throws -> RaftServer<Replica> {
         let now = site.simulation.world.now
         state.withLock { $0.startedAt = now }
         let disk = disk
         disk.setFaults(diskFaults.rule)
-        let server = try RaftServer(
+        return try RaftServer(
             configuration(),
-            machine: makeMachine(),
+            machine: replica(),
             disk: site.wrapDisk(disk),
             network: { handshake in
                 let transport = site.network.transport(of: id, incarnation: handshake.incarnation, on: machine)
-                return WatchedTransport(of: id, transport, site.watch)
+                return WatchedTransport(of: id, site.wrapTransport(id, transport), site.watch)
             },
             clock: nil,
             random: { site.draw { $0.next() } },
             in: machine.system
         )
-        state.withLock { $0.server = server }
-        try onStart(server, machine.system)
     }
 
     private func configuration() -> RaftServerConfiguration {
@@ -98,7 +111,9 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
         )
         configuration.newIncarnation = incarnation
         configuration.logOptions = Self.logOptions
-        configuration.probe = site.watch.probe(of: id)
+        // So that a cluster tests both background and blocking syncs.
+        let syncsInBackground = !id.rawValue.isMultiple(of: 2) && !site.hasEqualDisks
+        configuration.probe = site.watch.probe(of: id, syncsInBackground: syncsInBackground)
         // A sole founder has no peer to confirm that the cluster is new. After a wipe it must not found another
         // cluster, because servers added later have the data. It waits instead, so that the checkers see what it does.
         configuration.isNewCluster = founders.voters == [id] && incarnation == firstIncarnation
@@ -113,7 +128,11 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
                 state.hasFailed = false
             }
         }
-        configuration.onFailure = { [weak self] in self?.failed(start: start, $0) }
+        let report = configuration.onFailure
+        configuration.onFailure = { [weak self] reason in
+            report(reason)
+            self?.failed(start: start, reason)
+        }
         let tell = configuration.onEvent
         configuration.onEvent = { [weak simulation = site.simulation, id] event in
             simulation?.world.noteDetail("\(id) \(event.traceText)")
@@ -123,11 +142,11 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
     }
 
     /// On every second server, a power cut destroys the sectors that it interrupts (rule P33).
-    private static func medium(of id: NodeID) -> DiskMedium {
-        DiskMedium(sectorBytes: id.rawValue.isMultiple(of: 2) ? MemoryDisk.sectorSizeBytes : 1)
+    private static func medium(of id: NodeID, at site: ClusterSite) -> DiskMedium {
+        DiskMedium(sectorBytes: id.rawValue.isMultiple(of: 2) && !site.hasEqualDisks ? MemoryDisk.sectorSizeBytes : 1)
     }
 
-    private static var cluster: ClusterID { ClusterID(high: 1, low: 2) }
+    static var cluster: ClusterID { ClusterID(high: 1, low: 2) }
 
     private static var logOptions: WriteAheadLog.Options {
         var options = WriteAheadLog.Options()
@@ -185,6 +204,14 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
         try machine.restart()
     }
 
+    /// Kills the server and starts it with another state machine, as an upgrade does. Until its next crash, `running`
+    /// is nil, `runningOther` has the server, and the launcher does not restart it.
+    func restart(as replica: some StateMachine) throws {
+        kill()
+        state.withLock { $0.otherBoot = { [unowned self] in try assemble(replica, on: $0) } }
+        try restart()
+    }
+
     // MARK: Crashes
 
     /// Ends the process. The disk keeps all writes. Does nothing if the server is down.
@@ -200,7 +227,7 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
         let neighbours = onEnd()
         defer { withExtendedLifetime(neighbours) {} }
         // Retain the server until the machine is down, so that none of its parts is deinitialized earlier.
-        let server = state.withLock { $0.server.take() }
+        let server: (any Sendable)? = state.withLock { $0.server.take() ?? $0.otherServer.take() }
         site.network.closeConnections(of: id)
         machine.crash()
         site.watch.ended(id)
@@ -216,7 +243,7 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
     func wipe() {
         let incarnation = site.draw { $0.next() }
         state.withLock {
-            $0.disk = MemoryDisk(location: "new disk of \(id)", medium: Self.medium(of: id))
+            $0.disk = MemoryDisk(location: "new disk of \(id)", medium: Self.medium(of: id, at: site))
             $0.incarnation = incarnation
         }
         site.network.forget(id)
@@ -236,6 +263,8 @@ extension SimulatedServer {
     var hasFailed: Bool { state.withLock { $0.hasFailed } }
 
     var running: RaftServer<Machine>? { isUp ? state.withLock { $0.server } : nil }
+    /// The `RaftServer` that `restart(as:)` has started.
+    var runningOther: (any Sendable)? { state.withLock { $0.otherServer } }
 
     /// Whether the server would recover entries or a snapshot from its disk. Nil if it would refuse to start.
     var hasEntries: Bool? { recovery(of: disk).map { $0.start.index > .zero || !$0.entries.isEmpty } }

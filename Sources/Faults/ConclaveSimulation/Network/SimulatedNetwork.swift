@@ -12,6 +12,8 @@ internal import Synchronization
 /// repaired, its connection stays silent for as long as the link was cut, because TCP doubles the time between
 /// retransmissions. If the silence lasts too long, the sender closes the connection.
 package final class SimulatedNetwork: Sendable {
+    typealias Filter = @Sendable (_ frame: [UInt8], _ from: NodeID, _ to: NodeID) -> Bool
+
     private struct Link {
         var from: NodeID
         var to: NodeID
@@ -65,6 +67,7 @@ package final class SimulatedNetwork: Sendable {
         var lastConnection = 0
         var faultCount = 0
         var refusalCount = 0
+        var filter: Filter?
 
         subscript(link: Link) -> LinkState {
             get { links[link.from]?[link.to] ?? LinkState() }
@@ -122,6 +125,15 @@ package final class SimulatedNetwork: Sendable {
     package var faultCount: Int { state.withLock { $0.faultCount } }
 
     package var refusalCount: Int { state.withLock { $0.refusalCount } }
+
+    /// Calls `filter` for each frame that arrives. If it returns false, the frame is lost, and no server notices.
+    func setFilter(_ filter: @escaping Filter) { state.withLock { $0.filter = filter } }
+
+    /// Hands a frame to a server at once, as if `from` had sent it. A cut link or the filter discards it.
+    func forge(_ frame: [UInt8], from: NodeID, to: NodeID) {
+        let link = Link(from: from, to: to)
+        if let sink = state.withLock({ $0.listener(of: link) }) { hand(frame, link, to: sink) }
+    }
 
     /// Discards all traffic in this direction, including frames in transit.
     package func cut(from: NodeID, to: NodeID) {
@@ -387,6 +399,7 @@ package final class SimulatedNetwork: Sendable {
     }
 
     private func hand(_ frame: [UInt8], _ link: Link, to sink: any TransportSink) {
+        if let filter = state.withLock({ $0.filter }), !filter(frame, link.from, link.to) { return }
         do {
             try frame.withUnsafeBytes { try sink.received($0, from: link.from) }
         } catch {

@@ -73,7 +73,9 @@ final class RaftWatch: Sendable {
         self.onViolation = onViolation
     }
 
-    func probe(of id: NodeID) -> some ServerProbe { WatchedServer(id, self) }
+    func probe(of id: NodeID, syncsInBackground: Bool = false) -> some ServerProbe {
+        WatchedServer(id, self, syncsInBackground: syncsInBackground)
+    }
 
     var isOver: Bool { checkers.withLock { $0.complaint != nil } }
 
@@ -294,9 +296,11 @@ private final class WatchedServer: ServerProbe {
     private let watch: RaftWatch
     private let faultInjection: FaultInjection
     private let before = Mutex<RaftCore?>(nil)
+    let syncsInBackground: Bool
 
-    init(_ id: NodeID, _ watch: RaftWatch) {
+    init(_ id: NodeID, _ watch: RaftWatch, syncsInBackground: Bool) {
         self.id = id
+        self.syncsInBackground = syncsInBackground
         self.watch = watch
         faultInjection = watch.faultInjection
     }
@@ -336,9 +340,6 @@ private final class WatchedServer: ServerProbe {
     }
 
     func didWrite() { watch.didWrite(id) }
-
-    /// True for odd ids, so that a cluster tests both background and blocking syncs.
-    var syncsInBackground: Bool { id.rawValue % 2 == 1 }
 }
 
 /// Records the votes and acknowledgements that a server sends.
@@ -352,6 +353,8 @@ final class WatchedTransport: Transport {
         self.transport = transport
         self.watch = watch
     }
+
+    var connectsOnSend: Bool { transport.connectsOnSend }
 
     func start<Message>(under context: borrowing Context<Message>, sink: any TransportSink) throws {
         try transport.start(under: context, sink: WatchedSink(id: id, sink: sink, watch: watch))

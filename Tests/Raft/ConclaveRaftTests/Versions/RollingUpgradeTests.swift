@@ -2,6 +2,7 @@ import RaftCore
 import Testing
 
 @testable import ConclaveRaft
+@testable import ConclaveSimulation
 
 private struct OldShop: CodableStateMachine {
     enum Command: Codable { case add(amount: Int) }
@@ -45,41 +46,44 @@ private let add = #"{"add":{"amount":5}}"#
 private let bonus = #"{"add":{"amount":5,"bonus":100}}"#
 private let double = #"{"double":{}}"#
 
-private func gap(_ member: UInt64, needed: UInt32 = 1, found: UInt32?) -> SteppedCluster.Answer {
+private func gap(_ member: UInt64, needed: UInt32 = 1, found: UInt32?) -> CountingCluster.Answer {
     .failure(.notAdmitted(VersionGap(member: NodeID(member), needed: needed, found: found)))
 }
 
 @Suite("Rolling upgrades of a state machine") struct RollingUpgradeTests {
-    private let cluster = SteppedCluster(founders: 3) { $0.logTail = LogTail(entries: 0, bytes: 0) }
+    private let cluster: CountingCluster
+    private let log = ServerLog()
 
-    private func logHas(_ text: String) -> Bool { cluster.log.contains { $0.contains(text) } }
+    init() throws { cluster = try .scriptedAndDown(log: log) }
+
+    private func logHas(_ text: String) -> Bool { log.lines.contains { $0.contains(text) } }
 
     @Test("a new command is admitted only after the last member's upgrade", arguments: [bonus, double])
     func gate(_ command: String) throws {
         try cluster.start(.n1, .n2, as: NewShop<Stated>())
         try cluster.start(.n3, as: OldShop())
-        for leader in cluster.ids {
-            cluster.lead(leader)
+        for leader in cluster.nodes {
+            try cluster.lead(leader)
             #expect(try cluster.submit(command, to: .n1) == gap(3, found: 0))
             #expect(try cluster.submit(command, to: .n2) == gap(3, found: 0))
             #expect(try cluster.submit(add, to: .n1) == .success(5 * Int(leader.rawValue)))
         }
         try cluster.start(.n3, as: NewShop<Stated>())
-        cluster.lead(.n1)
+        try cluster.lead(.n1)
         #expect(try cluster.submit(command, to: .n2) == .success(command == bonus ? 120 : 30))
-        #expect(cluster.log.isEmpty)
+        #expect(log.lines.isEmpty)
     }
 
     @Test("a member that is down or was downgraded blocks the first use of a version")
     func downgraded() throws {
         try cluster.start(.n1, .n2, .n3, as: NewShop<Stated>())
-        cluster.lead(.n1)
-        cluster.stop(.n3)
+        try cluster.lead(.n1)
+        try cluster.stop(.n3)
         #expect(try cluster.submit(bonus, to: .n1) == gap(3, found: nil))
         try cluster.start(.n3, as: OldShop())
-        cluster.pass(.milliseconds(200))
+        try cluster.pass(.milliseconds(200))
         #expect(try cluster.submit(bonus, to: .n1) == gap(3, found: 0))
-        cluster.administrate(.remove(NodeID(3)), on: .n1)
+        try cluster.administrate(.remove(NodeID(3)), on: .n1)
         #expect(try cluster.submit(bonus, to: .n1) == .success(105))
     }
 
@@ -87,41 +91,41 @@ private func gap(_ member: UInt64, needed: UInt32 = 1, found: UInt32?) -> Steppe
     func learner() throws {
         try cluster.start(.n1, .n2, .n3, as: NewShop<Stated>())
         try cluster.start(.n4, as: OldShop())
-        cluster.lead(.n1)
-        cluster.administrate(.add(MemberRecord(NodeID(4))), on: .n1)
+        try cluster.lead(.n1)
+        try cluster.administrate(.add(MemberRecord(NodeID(4))), on: .n1)
         #expect(try cluster.submit(bonus, to: .n2) == gap(4, found: 0))
     }
 
     @Test("a version in use stays admitted after restarts with a member down", arguments: [false, true])
     func inUse(hasSnapshots: Bool) throws {
         try cluster.start(.n1, .n2, .n3, as: NewShop<Stated>())
-        cluster.lead(.n1)
+        try cluster.lead(.n1)
         #expect(try cluster.submit(bonus, to: .n1) == .success(105))
-        cluster.pass(.milliseconds(200))
-        if hasSnapshots { for id in [NodeID.n1, .n2] { cluster.takeSnapshot(on: id) } }
-        cluster.stop(.n3)
+        try cluster.pass(.milliseconds(200))
+        if hasSnapshots { for id in [NodeID.n1, .n2] { try cluster.takeSnapshot(on: id) } }
+        try cluster.stop(.n3)
         try cluster.start(.n1, .n2, as: NewShop<Stated>())
-        cluster.lead(.n2)
+        try cluster.lead(.n2)
         #expect(try cluster.submit(double, to: .n1) == .success(210))
     }
 
     @Test("an older build stops at a newer log or snapshot, and keeps the data", arguments: [false, true])
     func newerData(hasSnapshot: Bool) throws {
         try cluster.start(.n1, .n2, .n3, as: NewShop<Stated>())
-        cluster.lead(.n3)
+        try cluster.lead(.n3)
         #expect(try cluster.submit(add, to: .n3) == .success(5))
         #expect(try cluster.submit(double, to: .n3) == .success(10))
         if hasSnapshot {
-            cluster.takeSnapshot(on: .n3)
+            try cluster.takeSnapshot(on: .n3)
             #expect(throws: NewerData(needed: 1, own: 0)) { try cluster.start(.n3, as: OldShop()) }
         } else {
-            cluster.lead(.n1)
+            try cluster.lead(.n1)
             try cluster.start(.n3, as: OldShop())
-            cluster.pass(.milliseconds(400))
+            try cluster.pass(.milliseconds(400))
             #expect(logHas("needs version 1"))
         }
         try cluster.start(.n3, as: NewShop<Stated>())
-        cluster.lead(.n3)
+        try cluster.lead(.n3)
         #expect(try cluster.awaitRead(on: .n3) == .success(10))
     }
 
@@ -129,31 +133,31 @@ private func gap(_ member: UInt64, needed: UInt32 = 1, found: UInt32?) -> Steppe
     func olderMajority(_ command: String) throws {
         try cluster.start(.n1, as: NewShop<Unstated>())
         try cluster.start(.n2, .n3, as: OldShop())
-        cluster.lead(.n1)
+        try cluster.lead(.n1)
         let answer = try cluster.submit(command, to: .n1)
         let leader = try #require(cluster.status(.n1).leader)
         #expect(answer == gap(leader.rawValue, needed: 0, found: 0))
         #expect(logHas("cannot read in full"))
-        for id in cluster.ids { #expect(try cluster.submit(add, to: id) == .success(5 * Int(id.rawValue))) }
+        for id in cluster.nodes { #expect(try cluster.submit(add, to: id) == .success(5 * Int(id.rawValue))) }
     }
 
     @Test("without versions, an older minority applies nothing until its upgrade", arguments: [false, true])
     func olderMinority(getsSnapshot: Bool) throws {
         try cluster.start(.n1, .n2, as: NewShop<Unstated>())
         try cluster.start(.n3, as: OldShop())
-        cluster.lead(.n1)
-        if getsSnapshot { cluster.stop(.n3) }
+        try cluster.lead(.n1)
+        if getsSnapshot { try cluster.stop(.n3) }
         #expect(try cluster.submit(bonus, to: .n1) == .success(105))
         if getsSnapshot {
-            cluster.takeSnapshot(on: .n1)
+            try cluster.takeSnapshot(on: .n1)
             try cluster.start(.n3, as: OldShop())
         }
-        cluster.pass(.seconds(2))
+        try cluster.pass(.seconds(2))
         #expect(logHas(getsSnapshot ? "lastBonus" : "cannot read in full"))
         #expect(try cluster.awaitRead(on: .n3) == .failure(.noLeader))
         #expect(cluster.status(.n1).role == .leader)
         try cluster.start(.n3, as: NewShop<Unstated>())
-        cluster.pass(.seconds(2))
+        try cluster.pass(.seconds(2))
         #expect(try cluster.awaitRead(on: .n3) == .success(105))
     }
 

@@ -3,6 +3,7 @@ import Synchronization
 import Testing
 
 @testable import ConclaveRaft
+@testable import ConclaveSimulation
 
 /// Answers each command with the leader's time in seconds.
 private struct Stopwatch: StateMachine, CommandStamper {
@@ -43,9 +44,12 @@ private final class Wall: Sendable {
 }
 
 @Suite("Wrong clocks") struct WrongClockTests {
-    private let cluster = SteppedCluster(founders: 3) { $0.logTail = LogTail(entries: 0, bytes: 0) }
+    private let cluster: CountingCluster
+    private let log = ServerLog()
     private let wall = Wall()
     private let command = "12345678"
+
+    init() throws { cluster = try .scriptedAndDown(log: log) }
 
     private func startOthers() throws { for id in [NodeID.n2, .n3] { try cluster.start(id, as: Wall().machine) } }
 
@@ -54,29 +58,29 @@ private final class Wall: Sendable {
         let machine = wall.machine
         try cluster.start(.n1, as: machine)
         try startOthers()
-        cluster.lead(.n1)
+        try cluster.lead(.n1)
         wall.shift(by: shift)
         #expect(try cluster.submit(command, to: .n1) == .success(Wall.right))
-        cluster.pass(.seconds(3))
+        try cluster.pass(.seconds(3))
         #expect(try cluster.submit(command, to: .n2) == .success(Wall.right))
         let text = "the clock is \(abs(shift)).0 s \(shift > 0 ? "ahead of" : "behind")"
-        #expect(cluster.log.map { $0.hasPrefix("n1: \(text)") } == [true])
+        #expect(log.lines.map { $0.hasPrefix("n1: \(text)") } == [true])
         #expect(machine.agreed.problem != nil)
         wall.shift(by: 0)
-        cluster.pass(.seconds(2))
+        try cluster.pass(.seconds(2))
         #expect(machine.agreed.problem == nil)
     }
 
     @Test("a leader stamps nothing before it has compared its clock")
     func start() throws {
-        cluster.network.setFilter { message, _, _ in if case .clock = message { false } else { true } }
+        cluster.setFilter { message, _, _ in if case .clock = message { false } else { true } }
         wall.shift(by: 86_400)
         try cluster.start(.n1, as: wall.machine)
         try startOthers()
-        cluster.lead(.n1)
+        try cluster.lead(.n1)
         #expect(try cluster.submit(command, to: .n1) == .failure(.overloaded))
         #expect(try cluster.submit(command, to: .n2).isSuccess == false)
-        cluster.network.setFilter { _, _, _ in true }
+        cluster.setFilter { _, _, _ in true }
         #expect(try cluster.submit(command, to: .n1) == .success(Wall.right))
     }
 
@@ -86,11 +90,11 @@ private final class Wall: Sendable {
         try cluster.start(.n1, as: wall.machine)
         // All three are needed to found the cluster. The restart makes the two forget the third clock.
         try startOthers()
-        cluster.lead(.n2)
-        cluster.stop(.n3)
+        try cluster.lead(.n2)
+        try cluster.stop(.n3)
         try cluster.start(.n1, as: wall.machine)
         try cluster.start(.n2, as: Wall().machine)
-        cluster.lead(NodeID(leader))
+        try cluster.lead(NodeID(leader))
         #expect(try cluster.submit(command, to: .n1) == .success(Wall.right))
     }
 
