@@ -6,16 +6,20 @@ struct PoolStall {
     static var pauseNanoseconds: UInt64 { 10_000_000_000 }
 
     private var lastProgress: UInt64 = 0
-    private var lastReport: UInt64?
+    /// A stall is reported only once, however long it lasts.
+    private var lastReport: UInt64 = 0
+    private var reports = WarningLimit()
 
     /// A job has started, has returned, or was just interrupted and should return soon.
     mutating func noteProgress(at now: UInt64) { lastProgress = max(lastProgress, now) }
 
-    mutating func noteReport(at time: UInt64) { lastReport = time }
+    mutating func noteReport(at time: UInt64) {
+        if reports.allows(at: time, every: Self.pauseNanoseconds) { lastReport = time }
+    }
 
     /// Whether the stall is long enough to be reported, and neither it nor another has been reported lately.
     func isReportable(at now: UInt64) -> Bool {
-        if let lastReport, lastReport > lastProgress || now < lastReport + Self.pauseNanoseconds { return false }
+        if lastReport > lastProgress || reports.isQuiet(at: now) { return false }
         return now - min(now, lastProgress) >= Self.minimumNanoseconds
     }
 
