@@ -10,13 +10,15 @@ final class PipedAsk: AskPromise, @unchecked Sendable {
     @usableFromInline typealias Writer = (AskOutcome, _ destination: UnsafeMutableRawPointer?) -> Void
 
     private let asker: ActorCell
-    /// Nil if the asking incarnation was already over. The ask then has no effect on the actor.
-    private let incarnation: UInt32?
+    /// The asking incarnation was already over, so the ask has no effect on the actor.
+    private let isAbandoned: Bool
     /// The asker receives no message before the answer, which therefore travels as system mail.
     private let holdsMailbox: Bool
     @exclusivity(unchecked) private var write: Writer?
     /// Whether the asker still wants the result.
     @exclusivity(unchecked) private var isListed = false
+    /// The ask holds the mailbox, and the asker has taken its answer from the system mail.
+    @exclusivity(unchecked) private var hasArrived = false
     @exclusivity(unchecked) private var newer: Unmanaged<PipedAsk>?
     @exclusivity(unchecked) private var older: Unmanaged<PipedAsk>?
     /// The asker's, for the handler of the reply.
@@ -28,7 +30,7 @@ final class PipedAsk: AskPromise, @unchecked Sendable {
         asker = incarnation.pointee.cell
         holdsMailbox = holds
         self.write = write
-        self.incarnation = incarnation.call { $0.life.incarnation }
+        isAbandoned = incarnation.call { _ in true } == nil
         baggage = asker.packBaggage()
         super.init(asking: asked)
         allowWaiting()
@@ -59,8 +61,8 @@ final class PipedAsk: AskPromise, @unchecked Sendable {
     override func conclude(isAwaited: Bool) {
         withdrawRequest()
         let answer = Answer(self)
-        guard let incarnation else { return }  // the answer is destroyed
-        if holdsMailbox { asker.header.post(.answer(answer, incarnation: incarnation)) } else { asker.deliver(answer) }
+        if isAbandoned { return }  // the answer is destroyed
+        if holdsMailbox { asker.header.post(.answer(answer)) } else { asker.deliver(answer) }
     }
 
     func isAsked(by cell: ActorCell) -> Bool { asker === cell }
@@ -69,9 +71,8 @@ final class PipedAsk: AskPromise, @unchecked Sendable {
     ///
     /// - Parameter isChosen: the actor has called `cancel`. Otherwise a request that waits for room is a dead letter.
     func withdraw(isChosen: Bool) {
-        let wasListed = unlist()
+        unlist()
         guard cancel() else { return }
-        if holdsMailbox, wasListed { asker.require().holds -= 1 }
         cancelTimer()
         if withdrawRequest(), !isChosen { asked.publishDeadLetter(sender: nil, .mailboxFull(.suspendSender)) }
         // Avoids recursive release, as in `deinit`.
@@ -79,6 +80,7 @@ final class PipedAsk: AskPromise, @unchecked Sendable {
     }
 
     /// Returns false if the ask was not in the asker's list.
+    @discardableResult
     private func unlist() -> Bool {
         guard isListed else { return false }
         let relations = asker.require()
@@ -96,7 +98,11 @@ final class PipedAsk: AskPromise, @unchecked Sendable {
         private var first: Unmanaged<PipedAsk>?
         /// How many of the asks hold the mailbox.
         private(set) var holdingCount = 0
+        /// How many of those have their answer, which waits to be received.
+        fileprivate var arrivedCount = 0
 
+        /// Whether an ask that holds the mailbox has no answer yet.
+        var blocksMailbox: Bool { arrivedCount < holdingCount }
         var isEmpty: Bool { first == nil }
         var newest: PipedAsk? { first?.takeUnretainedValue() }
 
@@ -116,12 +122,13 @@ final class PipedAsk: AskPromise, @unchecked Sendable {
                 first = ask.older
             }
             if ask.holdsMailbox { holdingCount -= 1 }
+            if ask.hasArrived { arrivedCount -= 1 }
             Unmanaged.passUnretained(ask).release()
         }
     }
 
     /// Owns the timer, and the outcome until the asker receives it.
-    private final class Answer: Signal {
+    final class Answer: Signal {
         private let ask: PipedAsk
 
         init(_ ask: PipedAsk) { self.ask = ask }
@@ -129,6 +136,14 @@ final class PipedAsk: AskPromise, @unchecked Sendable {
         deinit {
             ask.cancelTimer()
             if let outcome = ask.outcome.take() { ask.write?(outcome, nil) }
+        }
+
+        /// For an ask that holds the mailbox. Returns false if the asker no longer wants the result.
+        func noteArrival() -> Bool {
+            guard ask.isListed else { return false }
+            ask.hasArrived = true
+            ask.asker.require().asks.arrivedCount += 1
+            return true
         }
 
         override var baggage: Baggage? { ask.baggage }

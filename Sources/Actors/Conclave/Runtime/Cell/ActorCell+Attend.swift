@@ -165,7 +165,7 @@ extension ActorCell {
         case .locate(let report): report((lane == nil ? header.pointee.head : lane?.oldest)?.address ?? 0)
         case .endBatch: break  // the batch is over already
         case .job(let job): job.run(for: self)
-        case .answer(let answer, let asking): receive(answer, askedBy: asking)
+        case .answer(let answer): receive(answer)
         }
     }
 

@@ -41,8 +41,7 @@ final class CellRelations {
     @exclusivity(unchecked) var unstashed = NodeChain()
     /// This incarnation's asks whose results it has not received.
     @exclusivity(unchecked) var asks = PipedAsk.List()
-    /// The open asks that hold the mailbox, and the answers that wait for the last of them.
-    @exclusivity(unchecked) var holds = 0
+    /// The answers that wait for the last ask that holds the mailbox.
     @exclusivity(unchecked) var heldAnswers = NodeChain()
     /// Set if the actor was told to stop during a hold: how many answers it must still receive first.
     @exclusivity(unchecked) var answersBeforeStop: Int?
@@ -88,7 +87,6 @@ final class CellRelations {
         while let watch = monitoring.popFirst() { watch.cancel() }
         while let ask = asks.newest { ask.withdraw(isChosen: false) }
         exitTrap = nil
-        holds = 0
         answersBeforeStop = nil
     }
 

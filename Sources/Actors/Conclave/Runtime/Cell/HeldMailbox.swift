@@ -1,31 +1,24 @@
 // A hold lasts from an ask with `holdingMailbox` until the actor receives the result. It counts as a running handler.
 
 extension ActorCell {
-    /// Whether an ask that holds the mailbox has no result yet.
-    var isHoldingMailbox: Bool { relations?.holds ?? 0 > 0 }
-
-    /// Like `isHoldingMailbox`, and also true while such a result waits to be received.
+    /// Whether the actor has not yet received the result of an ask that holds the mailbox.
     var isInHold: Bool { relations?.asks.holdingCount ?? 0 > 0 }
 
     /// Whether messages wait for a handler that awaits, or for an ask that holds the mailbox.
-    var isWaitingInHandler: Bool { incarnation.pointee.isAwaiting || isHoldingMailbox }
+    var isWaitingInHandler: Bool { incarnation.pointee.isAwaiting || relations?.asks.blocksMailbox == true }
 
     /// Whether a stop must wait for the hold.
     var finishesHold: Bool { isInHold && life.phase == .running && onStop == .finishHandler }
 
     func beginHold() {
-        require().holds += 1
         incarnation.pointee.awaitCount &+= 1
         incarnation.pointee.needsAttention = true
         incarnation.pauseIdleTimer()
     }
 
     /// Takes the answer to an ask that holds the mailbox. A late one is not received.
-    func receive(_ answer: Signal, askedBy asking: UInt32) {
-        guard asking == life.incarnation, isHoldingMailbox else { return }
-        let relations = require()
-        relations.holds -= 1
-        relations.heldAnswers.append(answer.makeNode(ThreadState.current))
+    func receive(_ answer: PipedAsk.Answer) {
+        if answer.noteArrival() { require().heldAnswers.append(answer.makeNode(ThreadState.current)) }
     }
 
     /// Puts the answers of a hold that is over in front of the mailbox.

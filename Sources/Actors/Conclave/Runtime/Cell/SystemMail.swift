@@ -41,7 +41,7 @@ enum SystemMail {
     /// The next job of the task that runs an asynchronous handler.
     case job(HandlerJob)
     /// The answer to an ask that holds the mailbox.
-    case answer(Signal, incarnation: UInt32)
+    case answer(PipedAsk.Answer)
 
     /// The time by which this mail requires the incarnation to end, if any.
     var endTime: UInt64? {
