@@ -89,8 +89,8 @@ public struct ActorSnapshot: Sendable {
         public let links: [String]
         /// Messages received, without timers, replies and DOWNs. A restart may reset it.
         package let messageCount: Int
-        /// The number of the asynchronous handler, hook or hold that is not over. A restart may reset it.
-        package let awaitedHandler: Int?
+        /// For how long a handler or hook has awaited, or an ask has held the mailbox. Nil if none does.
+        package let waitTime: Duration?
     }
 
     /// The highest depth reported for an unbounded mailbox.

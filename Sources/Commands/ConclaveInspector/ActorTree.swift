@@ -35,8 +35,7 @@ struct ActorTree: Scan {
         let path: String
         let type: Any.Type
         let state: ActorSnapshot.State
-        /// See `ActorSnapshot.Details`.
-        let awaitedHandler: Int?
+        let isAwaiting: Bool
         let mailbox: Int?
         let capacity: Int?
         var restarts = 0
@@ -49,7 +48,6 @@ struct ActorTree: Scan {
         var longestMailbox = 0
         var children: [Int] = []
 
-        var isAwaiting: Bool { awaitedHandler != nil }
         var isMailboxCapped: Bool { capacity == nil && mailbox == ActorSnapshot.countLimit }
         /// An asynchronous handler may wait for ever on purpose, if it delays no message.
         var isStuck: Bool { busyFor ?? .zero >= ActorTree.stuckAfter && (!isAwaiting || mailbox != 0) }
@@ -95,12 +93,12 @@ struct ActorTree: Scan {
             path: actor.path,
             type: actor.behaviorType,
             state: actor.state,
-            awaitedHandler: actor.details?.awaitedHandler,
+            isAwaiting: actor.details?.waitTime != nil,
             mailbox: actor.mailboxDepth,
             capacity: actor.mailboxCapacity,
             restarts: actor.details?.restartCount ?? old?.restarts ?? 0,
             counted: old?.counted,
-            busyFor: actor.current?.age
+            busyFor: actor.details?.waitTime ?? actor.current?.age
         )
         guard let count = actor.details?.messageCount else { return node }
         node.counted = (count, time)
@@ -112,9 +110,6 @@ struct ActorTree: Scan {
         let messages = count >= before.messages ? count - before.messages : count
         let elapsed = before.at.duration(to: time)
         node.rate = Double(messages) / (elapsed / .seconds(1))
-        if let old, node.isAwaiting, node.awaitedHandler == old.awaitedHandler, node.restarts == old.restarts {
-            node.busyFor = actor.current?.age ?? (old.busyFor ?? .zero) + elapsed
-        }
         return node
     }
 

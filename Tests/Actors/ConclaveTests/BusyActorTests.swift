@@ -189,6 +189,32 @@ import Testing
         await world.shutdown()
     }
 
+    private struct SlowHooks: AsyncBehavior {
+        func started(_ context: borrowing Context<Int>) async throws { try await context.sleep(for: .seconds(3)) }
+
+        func receive(_ message: consuming Int, _ context: borrowing Context<Int>) async {}
+
+        func stopping(_ reason: ExitReason, _ context: borrowing Context<Int>) async throws {
+            try await context.sleep(for: .seconds(3))
+        }
+    }
+
+    @Test("a snapshot shows for how long a hook has awaited", arguments: [ActorSnapshot.State.starting, .ending])
+    func snapshotOfHook(_ state: ActorSnapshot.State) async throws {
+        let actor = try world.system.spawn("busy") { SlowHooks() }
+        if state == .ending {
+            run(until: 4)
+            actor.stop()
+        }
+        run(until: state == .ending ? 6 : 2)
+        world.scheduler.release()
+        let busy = try #require(await world.system.snapshot()["/busy"])
+        #expect(busy.state == state)
+        #expect(busy.details?.waitTime == .seconds(2))
+        actor.kill()
+        await world.shutdown()
+    }
+
     @Test("a long wait is logged once, if it delays mail", .proves("observe-10"), arguments: Way.waiting)
     func log(_ way: Way) async throws {
         let lines = Journal<String>()

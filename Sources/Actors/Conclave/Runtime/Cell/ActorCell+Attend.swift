@@ -68,6 +68,7 @@ extension ActorCell {
             case .ending:
                 let isAlone = isLastChildGone  // also stops children while a handler awaits
                 if incarnation.pointee.isAwaiting {
+                    watchWait()
                     // A stop waits for the handler, which it has cancelled. A kill does not.
                     guard case .killed = life.endReason else { return parkForSystemMail() ? .isDone : .goesOn }
                     abandonTask()

@@ -14,6 +14,7 @@ extension ActorCell {
         case .suspended: state = .suspended
         case .terminated: return inquiry.answer(.ended)
         }
+        let waitTime = isWaitingInHandler ? relations?.waitWatch?.age ?? 0 : nil
         let details = ActorSnapshot.Details(
             restartCount: relations?.restartCount ?? 0,
             stashDepth: relations?.stash.count ?? 0,
@@ -22,9 +23,9 @@ extension ActorCell {
             monitoring: relations?.monitoring.all.map(\.target.path) ?? [],
             links: relations?.links.all.compactMap { $0.first(where: \.isActive)?.other(than: self).path } ?? [],
             messageCount: incarnation.pointee.messageCount,
-            awaitedHandler: isWaitingInHandler ? incarnation.pointee.awaitCount : nil
+            waitTime: waitTime.map { .nanoseconds(Int64(clamping: $0)) }
         )
-        let current = state == .handling ? currentMessage(age: relations?.waitWatch?.age ?? 0) : nil
+        let current = state == .handling ? currentMessage(age: waitTime ?? 0) : nil
         inquiry.answer(.alive(describe(state, current: current, details: details)))
     }
 

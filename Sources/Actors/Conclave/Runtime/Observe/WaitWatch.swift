@@ -1,4 +1,4 @@
-/// Measures how long a handler awaits or an ask holds the mailbox, and warns if messages wait for it.
+/// Measures how long a handler or hook awaits or an ask holds the mailbox, and warns if messages wait for it.
 ///
 /// The watchdog does the same for a handler that keeps its thread.
 final class WaitWatch: TimerEntry, @unchecked Sendable {
@@ -26,6 +26,8 @@ final class WaitWatch: TimerEntry, @unchecked Sendable {
         guard number != current else { return }
         number = current
         start = cell.now
+        // An actor that is ending receives no more messages.
+        guard cell.life.phase == .running else { return }
         // An earlier timer will do, because its check starts another.
         if timerShard != nil, due <= start + Self.patience { return }
         end()
