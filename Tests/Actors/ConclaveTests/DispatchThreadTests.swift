@@ -42,13 +42,19 @@ import Testing
         await #expect(processExitsWith: .success) {
             // More than Dispatch's two pools hold.
             let rounds = (0..<520).map { _ in Counter() }
+            let gate = DispatchSemaphore(value: 0)
             for count in rounds {
                 keepBusy(try ActorSystem("tenant", workers: 1, watchdog: nil).spawn { Puppet() }) {
                     count.up()
-                    usleep(20_000)
+                    gate.wait()
                 }
             }
-            try await waitUntil { await MainActor.run { rounds.allSatisfy { $0.value >= 10 } } }
+            try await waitUntil {
+                await MainActor.run {
+                    gate.signal()
+                    return rounds.allSatisfy { $0.value >= 10 }
+                }
+            }
             #expect(DispatchThreads.inUse <= ThreadShares.limit)
         }
     }

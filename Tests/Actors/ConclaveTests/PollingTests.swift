@@ -221,7 +221,6 @@ private func currentThread() -> UInt { UInt(bitPattern: pthread_self().hashValue
         actor.act { context in
             let first = DispatchSemaphore(value: 0)
             let second = DispatchSemaphore(value: 0)
-            let third = DispatchSemaphore(value: 0)
             try context.blocking {
                 events.add { first.signal() }
                 first.wait()
@@ -229,11 +228,10 @@ private func currentThread() -> UInt { UInt(bitPattern: pthread_self().hashValue
             while system.awakeCount > 1 {}  // the worker that has taken over waits for events again
             events.add { second.signal() }
             second.wait()
-            events.add {
-                third.signal()
-                journal.note("third")
-            }
-            if third.wait(timeout: .now() + 0.1) == .timedOut { journal.note("end") }
+            events.add { journal.note("third") }
+            // The other worker gives its thread back, unless it waits for events again.
+            while system.threadCount > 1, journal.count == 0 { sched_yield() }
+            journal.note("end")
         }
         #expect(await journal.first(2) == ["end", "third"])
         await system.shutdown()
