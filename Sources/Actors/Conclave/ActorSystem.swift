@@ -23,7 +23,8 @@ public final class ActorSystem: @unchecked Sendable {
     let carriedValues: [CarriedValue]
     /// At most one open inquiry for each actor. Repeated snapshots therefore add no mail to a busy actor.
     let inquiries = Guarded<[ObjectIdentifier: Inquiry]>([:])
-    @usableFromInline let openAsks = OpenAsks()
+    let openAsks = OpenAsks()
+    @usableFromInline let taskWatches = TaskWatches()
     /// See `describeInSnapshots`.
     let snapshotAddition = Guarded<@Sendable () -> (any Sendable & CustomStringConvertible)?>({ nil })
     private let rootLock = SpinLock()

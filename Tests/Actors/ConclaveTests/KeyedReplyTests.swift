@@ -97,6 +97,43 @@ import Testing
         }
     }
 
+    private struct SlowStart: AsyncBehavior {
+        let journal: Journal<String>
+
+        func started(_ context: borrowing Context<Int>) async throws { try await context.sleep(for: .seconds(1)) }
+
+        func receive(_ message: consuming Int, _ context: borrowing Context<Int>) async throws { throw Planned() }
+
+        func stopping(_ reason: ExitReason, _ context: borrowing Context<Int>) {
+            if reason.isNormal { journal.note("-0") }
+        }
+    }
+
+    // The hook may take the Reply from shared memory, and no message follows it.
+    @Test("an ask that begins while a restart awaits keeps that key running", .proves("key-3"))
+    func duringRestart() async throws {
+        let keyed = try world.system.spawn { [journal] in
+            KeyedActors(idleTime: .seconds(10)) { (_: Int) in SlowStart(journal: journal) }
+        }
+        keyed.send(0, to: 0)
+        world.settle()
+        world.advance(by: .seconds(1))
+        let reply = try looseReply()
+        await expectKept(0)
+        withExtendedLifetime(reply) {}
+    }
+
+    @Test("an ask that begins just before a restart keeps that key running", .proves("key-3"))
+    func beforeRestart() async throws {
+        let actors = Journal<ActorRef<Puppet.Message>>()
+        try spawn().send(.act { actors.note($0.myself) }, to: 0)
+        world.settle()
+        let reply = try looseReply()
+        actors.entries[0].kill()
+        await expectKept(0)
+        withExtendedLifetime(reply) {}
+    }
+
     enum Way: CaseIterable { case send, actor, task, taskAndActor, child }
 
     @Test("a Reply that one key passes to another keeps that key running", .proves("key-3"), arguments: Way.allCases)

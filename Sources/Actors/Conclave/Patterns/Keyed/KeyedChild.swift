@@ -5,7 +5,7 @@ internal import Synchronization
 /// An actor closes its bounded mailbox before it calls `actorEnded`, and makes dead letters after that. So each message
 /// is received, or taken out of the mailbox by `actorEnded`, or refused by the closed mailbox.
 @usableFromInline
-class KeyedChild: MailboxKeeper, @unchecked Sendable {
+class KeyedChild: ReplyHolder, @unchecked Sendable {
     // SAFETY: the actor writes `unreceived` and `hasMissedDeadline` when it ends. The parent reads them after the news
     // of that end, or after all its children are gone. The parent sets `baggage` before the actor starts.
     // Only the parent uses the other variables. No access runs other code, so none needs an exclusivity check.
@@ -38,7 +38,10 @@ class KeyedChild: MailboxKeeper, @unchecked Sendable {
 
     override func takeBaggage() -> Baggage? { baggage.take() }
 
-    override func startReturned(in cell: ActorCell) { tell(.started, from: cell) }
+    override func startReturned(in cell: ActorCell) {
+        super.startReturned(in: cell)
+        tell(.started, from: cell)
+    }
 
     override func actorEnded(_ cell: ActorCell) {
         unreceived += cell.bounded.takeMessages().map { KeyedParcel(node: $0, mustNotBeDropped: true) }
@@ -90,7 +93,7 @@ class KeyedChild: MailboxKeeper, @unchecked Sendable {
                 tell(.caughtUp, from: cell)
             } else if cell.relations?.isBusy == true || !cell.bounded.isQuiet || isAsked {
                 tell(.declined, from: cell)
-            } else if cell.system.openAsks.oldestLoose <= lastTick.load(ordering: .relaxed) {
+            } else if mayHoldLooseReply {
                 tell(.mayHoldReply, from: cell)
             } else {
                 cell.orderEnd(isFinal: true)

@@ -1,5 +1,3 @@
-internal import Synchronization
-
 /// How far a keyed actor's start has come.
 ///
 ///     waitsForPlace ──► waitsForStart ──► starting ──► running        each stage ──► ended
@@ -140,7 +138,7 @@ struct KeyedSchedule {
         case .mayHoldReply:
             stopping -= 1
             child.inquiry = .spared
-            spared.insert(child, deadline: child.lastTick.load(ordering: .relaxed))  // relaxed: see `lastTick`
+            spared.insert(child, deadline: child.lastTick)
         case .ended:
             if child.stage == .waitsForPlace {
                 unplaced -= 1

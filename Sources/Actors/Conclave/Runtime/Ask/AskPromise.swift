@@ -218,6 +218,57 @@ class AskPromise: TimerEntry, @unchecked Sendable {
     final var isConcluded: Bool { phase.load(ordering: .acquiring) == Phase.concluded }
 }
 
+extension ActorRef {
+    /// A function of its own, because a debug build keeps `message` until its scope ends. The node must have the last
+    /// copy of the token: that copy decides with which error an unanswered ask fails.
+    @inlinable
+    func makeRequest<Value>(
+        _ promise: AskPromise,
+        awaitedBy wait: HandlerWait? = nil,
+        _ request: (Reply<Value>) -> sending Message
+    ) -> NodePointer {
+        guard wait != nil || promise.keyed != nil else { return makeNode(request(Reply(promise))) }
+        var message: Transferred<Message>?
+        if wait == nil, promise.keyed?.isAddressed == false {
+            message = Transferred(request(Reply(promise)))
+        } else if promise.watchRequest({ message = Transferred(request(Reply(promise))) }) {
+            wait?.noteTokenOut()
+        }
+        let thread = ThreadState.current
+        let outer = thread.pointee.replies.cause
+        thread.pointee.replies.cause = promise.keyed ?? outer
+        defer { thread.pointee.replies.cause = outer }
+        return makeNode(message.take().unsafelyUnwrapped.value, awaitedBy: wait)
+    }
+}
+
+extension AskPromise {
+    private final class RequestWitness: SendWitness, @unchecked Sendable {
+        // SAFETY: constant or atomic.
+        private let ask: AskPromise
+        /// Relaxed: it only matters on the thread that sets it.
+        let hasSeenSend = Atomic(false)
+
+        init(_ ask: AskPromise) { self.ask = ask }
+
+        override func noteSend() {
+            hasSeenSend.store(true, ordering: .relaxed)
+            if let keyed = ask.keyed { ask.asked.system.openAsks.loosen(keyed) }
+        }
+    }
+
+    /// Runs the closure that makes the request. Returns true if it may have passed the token on.
+    @usableFromInline
+    final func watchRequest(_ body: () -> Void) -> Bool {
+        let system = keyed?.isAddressed == true ? asked.owningSystem : nil
+        system?._withUnsafeGuaranteedRef { $0.taskWatches.add(1) }
+        defer { system?._withUnsafeGuaranteedRef { $0.taskWatches.add(-1) } }
+        var witness = RequestWitness(self)
+        SendWitness.watch(with: &witness, body)
+        return witness.hasSeenSend.load(ordering: .relaxed)
+    }
+}
+
 /// The node's payload is the value.
 @usableFromInline typealias AskOutcome = Result<NodePointer, any Error>
 

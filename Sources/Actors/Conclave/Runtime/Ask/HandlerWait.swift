@@ -137,28 +137,6 @@ extension ActorRef {
         let node = makeRequest(promise, awaitedBy: wait, request)
         if let wait { wait.send(node) } else { promise.send(node) }
     }
-
-    /// A function of its own, because a debug build keeps `message` until its scope ends. The node must have the last
-    /// copy of the token: that copy decides with which error an unanswered ask fails.
-    @inlinable
-    func makeRequest<Value>(
-        _ promise: AskPromise,
-        awaitedBy wait: HandlerWait? = nil,
-        _ request: (Reply<Value>) -> sending Message
-    ) -> NodePointer {
-        guard wait != nil || promise.keyed != nil else { return makeNode(request(Reply(promise))) }
-        var message: Transferred<Message>?
-        if wait == nil, promise.keyed?.isAddressed == false {
-            message = Transferred(request(Reply(promise)))
-        } else if SendWitness.watch(request: promise, { message = Transferred(request(Reply(promise))) }) {
-            wait?.noteTokenOut()
-        }
-        let thread = ThreadState.current
-        let outer = thread.pointee.replies.cause
-        thread.pointee.replies.cause = promise.keyed ?? outer
-        defer { thread.pointee.replies.cause = outer }
-        return makeNode(message.take().unsafelyUnwrapped.value, awaitedBy: wait)
-    }
 }
 
 extension UnsafeMutablePointer where Pointee == NodeHeader {

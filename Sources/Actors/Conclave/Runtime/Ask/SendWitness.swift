@@ -2,83 +2,64 @@ public import Synchronization
 
 /// Notices if some code may pass a reply token on: it sends, replies, spawns, or starts background work or a task.
 ///
-/// Threads, detached tasks and shared memory escape it.
+/// Threads, detached tasks and shared memory escape it. A subclass decides what follows.
 @usableFromInline
-final class SendWitness: Sendable {
+class SendWitness: @unchecked Sendable {
+    // SAFETY: no state.
+
     /// A new task inherits this value, and so retains the witness.
     private static let inherited = TaskLocal<SendWitness?>(wrappedValue: nil)
 
-    /// Set if the code is a keyed actor's.
-    let key: MailboxKeeper?
-    /// Set if the code makes the request of this ask.
-    private let ask: AskPromise?
-    /// Relaxed: it only matters on the thread that sets it.
-    private let hasSeenSend = Atomic(false)
+    /// The witness of the code that started the calling task.
+    @usableFromInline static var ofTask: SendWitness? { inherited.get() }
 
-    private init(key: MailboxKeeper?, ask: AskPromise? = nil) {
-        self.key = key
-        self.ask = ask
-    }
+    /// The watched code may pass a token on now. Called on any thread.
+    @usableFromInline func noteSend() {}
 
-    @usableFromInline
-    func noteSend() {
-        hasSeenSend.store(true, ordering: .relaxed)
-        key?.loosenAsks()
-        if let ask, let keyed = ask.keyed { ask.asked.system.openAsks.loosen(keyed) }
-    }
+    /// A handler in the watched code has returned or thrown.
+    func noteHandlerEnd() {}
 
-    /// Watches a batch of a keyed actor.
-    static func watch(_ key: MailboxKeeper, _ body: () -> Void) {
-        let generation = key.beginWatch()
-        _ = watch(key: key, ask: nil, body)
-        key.endWatch(generation)
-    }
-
-    /// Watches the task of an asynchronous handler. Its jobs run in batches, but it may also run on other executors.
-    static func watchTask(_ key: MailboxKeeper, _ body: () async -> Void) async {
-        let generation = key.beginWatch()
-        var witness = SendWitness(key: key)
-        await inherited.withValue(witness, operation: body)
-        if !isKnownUniquelyReferenced(&witness) { witness.noteSend() }
-        key.endWatch(generation)
-    }
-
-    /// Watches the closure that makes a request. Returns true if it may have passed the token on.
-    @usableFromInline
-    static func watch(request ask: AskPromise, _ body: () -> Void) -> Bool {
-        let system = ask.keyed?.isAddressed == true ? ask.asked.owningSystem : nil
-        system?._withUnsafeGuaranteedRef { $0.openAsks.countTaskWatch(1) }
-        defer { system?._withUnsafeGuaranteedRef { $0.openAsks.countTaskWatch(-1) } }
-        return watch(key: nil, ask: ask, body)
-    }
-
-    private static func watch(key: MailboxKeeper?, ask: AskPromise?, _ body: () -> Void) -> Bool {
-        var witness = SendWitness(key: key, ask: ask)
+    /// Watches code on the calling thread.
+    ///
+    /// - Parameter witness: its only reference. Any other one afterwards is that of a task which `body` has started.
+    static func watch<Witness: SendWitness>(with witness: inout Witness, _ body: () -> Void) {
         let thread = ThreadState.current
         let outer = thread.pointee.replies.witness
         thread.pointee.replies.witness = .passUnretained(witness)
         inherited.withValue(witness, operation: body)
         thread.pointee.replies.witness = outer
         if !isKnownUniquelyReferenced(&witness) { witness.noteSend() }
-        return witness.hasSeenSend.load(ordering: .relaxed)
     }
 
-    /// The witness of the code that started the calling task.
-    @usableFromInline static var ofTask: SendWitness? { inherited.get() }
+    /// Like `watch`, for the code of the calling task.
+    static func watchTask(with witness: inout SendWitness, _ body: () async -> Void) async {
+        await inherited.withValue(witness, operation: body)
+        if !isKnownUniquelyReferenced(&witness) { witness.noteSend() }
+    }
 }
 
-extension OpenAsks {
-    /// Whether a task must look for an inherited witness before it sends, which costs more than the send.
-    ///
-    /// When watched code ends, it notices the tasks that still exist. A task that has ended before leaves no trace, so
-    /// it must report its own sends. That matters only while code runs that may have the token of an addressed ask.
-    ///
-    /// Acquiring: if the watch is over, the caller sees the asks that it has loosened.
-    @inlinable @inline(__always)
-    var watchesTasks: Bool { counters.pointee.taskWatches.load(ordering: .acquiring) != 0 }
+/// Whether the tasks that send to a system must look for an inherited witness, which costs more than the send.
+///
+/// When watched code ends, it notices the tasks that still exist. A task that has ended before leaves no trace, so it
+/// must report its own sends. Watched code counts here while such a report matters.
+@usableFromInline
+struct TaskWatches: ~Copyable, @unchecked Sendable {
+    // SAFETY: `count` points to the atomic in `memory`.
+    private let memory: Shards<Atomic<Int>>
+    @usableFromInline let count: UnsafeMutablePointer<Atomic<Int>>
 
-    /// Releasing: see `watchesTasks`.
-    func countTaskWatch(_ difference: Int) { counters.pointee.taskWatches.add(difference, ordering: .releasing) }
+    init() {
+        let memory = Shards(count: 1) { Atomic(0) }
+        count = memory[0]
+        self.memory = memory
+    }
+
+    /// Acquiring: if the watch is over, the caller sees what its witness has done.
+    @inlinable @inline(__always)
+    var isActive: Bool { count.pointee.load(ordering: .acquiring) != 0 }
+
+    /// Releasing: see `isActive`.
+    func add(_ difference: Int) { count.pointee.add(difference, ordering: .releasing) }
 }
 
 /// What follows the sends of the code on one thread.
@@ -107,7 +88,7 @@ extension UnsafeMutablePointer where Pointee == ThreadState {
 
     @inlinable @inline(__always)
     func isWatchedTask(in system: Unmanaged<ActorSystem>) -> Bool {
-        pointee.current == nil && system._withUnsafeGuaranteedRef { $0.openAsks.watchesTasks }
+        pointee.current == nil && system._withUnsafeGuaranteedRef { $0.taskWatches.isActive }
     }
 
     /// Called after a handler has returned or thrown.
@@ -117,6 +98,6 @@ extension UnsafeMutablePointer where Pointee == ThreadState {
     @usableFromInline @inline(never)
     func endWatchedHandler() {
         pointee.replies.cause = nil
-        pointee.replies.witness?._withUnsafeGuaranteedRef { $0.key?.noteHandlerEnd() }
+        pointee.replies.witness?._withUnsafeGuaranteedRef { $0.noteHandlerEnd() }
     }
 }

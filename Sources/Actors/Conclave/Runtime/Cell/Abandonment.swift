@@ -26,7 +26,7 @@ extension ActorCell {
 
     /// The actor was killed while its handler awaits. Releases the scheduling right.
     func abandonTask() {
-        lane?.keeper?.noteLostCode()
+        lane?.keeper?.codeWasLost()
         abandonCode(isSuspended: true)?.cancel()
         publishAbandonment(isAbandoned: true)
         header.schedule(ThreadState.current)
@@ -46,7 +46,7 @@ extension ActorCell {
         incarnation.pointee.isAwaiting = false
         incarnation.pointee.needsAttention = true  // the code may have dropped reply tokens
         relations?.handler = nil
-        lane?.keeper?.noteLostCode()
+        lane?.keeper?.codeWasLost()
         if header.pointee.runsOnOwnThread { makeOwnQueue() }  // the lost thread blocks the old one
         switch life.phase {
         case .starting:

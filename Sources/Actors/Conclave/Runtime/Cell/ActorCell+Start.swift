@@ -124,7 +124,6 @@ extension ActorCell {
     func startIsOver() {
         relations?.startLimit?.end()
         incarnation.resumeIdleTimer()
-        lane?.keeper?.noteHandlerEnd()
         isStarting.store(false, ordering: .relaxed)
         let watchesSenders = owningSystem._withUnsafeGuaranteedRef { $0.onOutsider != nil }
         let needsEnvelopes = header.pointee.isInstrumented || header.pointee.keyedRole != .none

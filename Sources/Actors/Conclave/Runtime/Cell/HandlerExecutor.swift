@@ -105,11 +105,11 @@ extension ActorCell {
         incarnation.pointee.awaitCount &+= 1
         let relations = require()
         relations.handlerExecutor = executor
-        let key = lane?.keeper
+        let keeper = lane?.keeper
         // The task retains the actor, because the parent may release the actor first. The task is detached, so that it
         // inherits nothing from a task that has lent this thread.
         relations.handler = Task.detached(executorPreference: executor) {
-            if let key { await SendWitness.watchTask(key, body) } else { await body() }
+            if let keeper { await keeper.runTask(of: self, body) } else { await body() }
             withExtendedLifetime((self, executor)) {}
         }
     }

@@ -187,18 +187,18 @@ extension Context {
 extension RunnableCell {
     /// Runs one batch. Returns true if the caller keeps the scheduling right and must reschedule the actor.
     @inline(__always)
-    package func runBatch() -> Bool { header.pointee.keyedRole == .key ? runWatched() : runUnwatched() }
+    package func runBatch() -> Bool { header.pointee.keyedRole == .key ? runThroughKeeper() : runDirectly() }
 
     @inline(never)
-    private func runWatched() -> Bool {
-        guard let key = header.pointee.cell.lane?.keeper else { return runUnwatched() }
+    private func runThroughKeeper() -> Bool {
+        guard let keeper = header.pointee.cell.lane?.keeper else { return runDirectly() }
         var goesOn = false
-        SendWitness.watch(key) { goesOn = runUnwatched() }
+        keeper.runBatch { goesOn = runDirectly() }
         return goesOn
     }
 
     @inline(__always)
-    private func runUnwatched() -> Bool {
+    private func runDirectly() -> Bool {
         let thread = ThreadState.current
         let before = thread.replaceCurrent(with: incarnation)
         defer { thread.pointee.current = before }

@@ -2,14 +2,13 @@
 
 internal import Synchronization
 
-/// Lets a parent decide when a child starts, and tells it of the start and the end.
+/// Lets a parent decide when a child starts, run code around the child's, and learn of its start and its end.
 ///
 /// The child's bounded mailbox retains its keeper. A name and a monitor would cost several times as much memory. The
 /// keeper is a `TimerEntry`, so that the parent can sort its children in a `TimerHeap`.
 @usableFromInline
 class MailboxKeeper: TimerEntry, @unchecked Sendable {
-    // SAFETY: `lock` guards the private variables. The actor writes `hasFinishedMail`, and its parent reads it after
-    // the actor's end.
+    // SAFETY: the actor writes `hasFinishedMail`, and its parent reads it after the actor's end.
 
     /// Relaxed: the system mail that follows the store makes it visible.
     final let mayStart = Atomic<Bool>(false)
@@ -18,79 +17,22 @@ class MailboxKeeper: TimerEntry, @unchecked Sendable {
 
     /// The parent has a limit of actors, so other keys may wait for this one's place.
     final let isUnderLimit: Bool
-    /// Changes when the actor's code is lost, whose watches then no longer count.
-    @exclusivity(unchecked) private final var generation: UInt8 = 0
-    /// How many calls of `SendWitness` watch the actor's code now.
-    @exclusivity(unchecked) private final var watches: UInt16 = 0
 
-    /// When its last handler ended, on the clock of `OpenAsks`. Relaxed: the parent reads it after a message from the
-    /// actor.
-    final let lastTick = Atomic<UInt64>(0)
-    private final let lock = SpinLock()
-    @exclusivity(unchecked) private final var asks = AddressedAsks()
-    /// Retained, because a task that the actor has started may outlive it.
-    private final let system: ActorSystem
-
-    init(in system: ActorSystem, isUnderLimit: Bool) {
-        self.system = system
-        self.isUnderLimit = isUnderLimit
-    }
+    init(isUnderLimit: Bool) { self.isUnderLimit = isUnderLimit }
 
     /// The keeper of the actor whose code runs on this thread.
     static var current: MailboxKeeper? { ThreadState.current.pointee.current?.pointee.cell.lane?.keeper }
 
-    // MARK: Reply tokens
+    // MARK: The actor's code
 
-    /// Whether an ask is open whose token only this actor can have.
-    final var isAsked: Bool {
-        update {
-            asks.trim()
-            return !asks.isEmpty
-        }
-    }
+    /// Runs a batch of the actor.
+    func runBatch(_ body: () -> Void) { body() }
 
-    @usableFromInline final func add(_ ask: KeyedAsk) { update { asks.add(ask) } }
+    /// Runs the task of an asynchronous handler or hook. Its jobs run in batches, but it may also use other executors.
+    func runTask(of cell: ActorCell, _ body: () async -> Void) async { await body() }
 
-    /// Takes over the asks of an actor whose messages go to this one.
-    final func addAsks(of ended: MailboxKeeper) { for ask in ended.lock.withLock({ ended.asks.all }) { add(ask) } }
-
-    final func loosenAsks() { update { asks.loosen(in: system.openAsks) } }
-
-    final func noteHandlerEnd() {
-        lastTick.store(system.openAsks.tick(), ordering: .relaxed)
-        // Frees an answered ask while it is in this processor's cache.
-        update { asks.trim() }
-    }
-
-    /// Returns the argument for `endWatch`.
-    final func beginWatch() -> UInt8 {
-        update {
-            watches += 1
-            return generation
-        }
-    }
-
-    final func endWatch(_ begun: UInt8) { update { if begun == generation, watches > 0 { watches -= 1 } } }
-
-    /// The actor's code has trapped or was abandoned. It may never return, so the tasks that it started stay unknown.
-    final func noteLostCode() {
-        update {
-            asks.loosen(in: system.openAsks)
-            generation &+= 1
-            watches = 0
-        }
-    }
-
-    /// Runs `change` under the lock. The actor counts for `OpenAsks.watchesTasks` while it runs and is asked.
-    private final func update<Result: Sendable>(_ change: () -> Result) -> Result {
-        lock.withLock {
-            let before = watches > 0 && !asks.isEmpty
-            let result = change()
-            let after = watches > 0 && !asks.isEmpty
-            if after != before { system.openAsks.countTaskWatch(after ? 1 : -1) }
-            return result
-        }
-    }
+    /// The actor's code has trapped or was abandoned, so a batch or a task may never return.
+    func codeWasLost() {}
 
     // MARK: Start and end
 
@@ -105,6 +47,12 @@ class MailboxKeeper: TimerEntry, @unchecked Sendable {
 
     /// The actor has ended and has notified its watches. Its mailbox is closed, and has not been drained yet.
     func actorEnded(_ cell: ActorCell) {}
+}
+
+/// An actor's part in a `KeyedActors`.
+@usableFromInline
+enum KeyedRole: UInt8 {
+    case none, parent, key
 }
 
 /// A behaviour whose children have keepers.

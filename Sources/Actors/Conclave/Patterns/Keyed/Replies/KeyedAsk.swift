@@ -84,12 +84,6 @@ struct AddressedAsks {
     }
 }
 
-/// An actor's part in a `KeyedActors`.
-@usableFromInline
-enum KeyedRole: UInt8 {
-    case none, parent, key
-}
-
 extension ActorCell {
     fileprivate var origin: KeyedAsk.Origin? {
         let isStopping = life.phase == .ending

@@ -1,26 +1,10 @@
-// Tells which keyed actors may hold a reply token, without a look at their state.
-//
-// A logical clock ticks at the end of each handler of a key, and each ask reads it as it begins. A key can hold only
-// the token of an ask that began before its last tick, so it continues until those asks have ended. An ask that is
-// addressed to a key counts for that key alone, until the key could have passed the token on: see `SendWitness`.
-
-public import Synchronization
+internal import Synchronization
 
 /// The asks of one system whose tokens may be anywhere. They are followed from the start of its first `KeyedActors`.
 ///
 /// An ask that involves no key only joins the line of its thread. It allocates nothing and writes no shared counter.
-@usableFromInline
 struct OpenAsks: ~Copyable, @unchecked Sendable {
-    // SAFETY: `counters` points into `counterMemory`, and has only atomics. The rest is atomic or locked.
-
-    /// Only asks and handlers of keys write to these.
-    @usableFromInline
-    struct Counters: ~Copyable, Sendable {
-        /// See `watchesTasks`.
-        @usableFromInline let taskWatches = Atomic<Int>(0)
-        /// Relaxed: a key that has an ask's token ticks after that ask has read the clock.
-        let clock = Atomic<UInt64>(0)
-    }
+    // SAFETY: atomic or locked.
 
     /// Not private: other files inline the destruction of `OpenAsks`, and the compiler then crashes.
     struct Line {
@@ -42,24 +26,18 @@ struct OpenAsks: ~Copyable, @unchecked Sendable {
 
     /// Relaxed: a timer is added under the same lock as `follow` takes. So either that finds it, or its ask sees this.
     private let isFollowing = Atomic(false)
-    private let counterMemory: Shards<Counters>
-    @usableFromInline let counters: UnsafeMutablePointer<Counters>
+    /// A logical clock, which only keys advance. Relaxed: a key that has an ask's token ticks after that ask read it.
+    private let clock = Shards(count: 1) { Atomic<UInt64>(0) }
     /// One for each shard of timers. The last one has the asks that began before `follow`.
     private let lines = Shards(count: ThreadState.shardCount + 1) { Guarded(Line()) }
     /// The loose `KeyedAsk`s. They need a heap, because they do not become loose in the order in which they began.
     private let keyed = Guarded(TimerHeap())
 
-    init() {
-        let memory = Shards(count: 1) { Counters() }
-        counters = memory[0]
-        counterMemory = memory
-    }
-
     var areFollowed: Bool { isFollowing.load(ordering: .relaxed) }
-    var now: UInt64 { counters.pointee.clock.load(ordering: .relaxed) }
+    var now: UInt64 { clock[0].pointee.load(ordering: .relaxed) }
 
     /// Returns a time. All asks so far began at it or before, and all further ones begin after it.
-    func tick() -> UInt64 { counters.pointee.clock.wrappingAdd(1, ordering: .relaxed).oldValue }
+    func tick() -> UInt64 { clock[0].pointee.wrappingAdd(1, ordering: .relaxed).oldValue }
 
     /// When the oldest open ask began whose token may be anywhere, or `.max`.
     var oldestLoose: UInt64 {
