@@ -91,6 +91,26 @@ import Testing
         await world.shutdown()
     }
 
+    @Test("an ask that is cancelled after its answer does not end the next hold", .proves("ask-13"))
+    func cancelledAfterAnswer() async throws {
+        let actor = try asker()
+        let ask = try asking()
+        actor.act { [journal] context in
+            // An ask of the actor itself fails at once, so its answer is on its way.
+            let answered = context.ask(context.myself, holdingMailbox: true, { .keep($0) }, { _ in .note("cancelled") })
+            context.cancel(answered)
+            try ask(context)
+            journal.note("asked")
+        }
+        actor.send(.note("waiting"))
+        world.settle()
+        #expect(journal.entries == ["asked"])
+        replies.entries[0](1)
+        world.settle()
+        #expect(journal.entries == ["asked", "1", "waiting"])
+        await world.shutdown()
+    }
+
     @Test("a restart ends the hold, and the late answer does not end the next one", .proves("ask-13"))
     func restart() async throws {
         let actor = try asker(.permanent)
