@@ -36,7 +36,6 @@ public final class ActorCluster: Sendable {
     let offered = Guarded<Set<ClusterName>>([])
     private let removals = RunningCalls()
     let kinds = Mutex<[ClusterName: (type: Any.Type, front: ActorHandle, isHosted: Bool)]>([:])
-    let jobKinds = Mutex<[RunningJobKind]>([])
 
     /// Starts the cluster's actors on a running Raft server.
     ///
@@ -147,7 +146,8 @@ public final class ActorCluster: Sendable {
     /// cannot be passed on in time become dead letters. A shutdown ends the routers first, so call this before it if
     /// singletons send to each other.
     ///
-    /// The server first waits for the messages for durable actors that it has accepted:
+    /// Running jobs get their ``JobOptions/stopGrace`` first. Then the server waits for the messages for durable actors
+    /// that it has accepted:
     ///
     /// - This call, or a shutdown without a time limit, gives up when no message has finished for 30 s.
     /// - A shutdown with a time limit reserves its last two leases (4 s by default) for the rest of the stop, but at

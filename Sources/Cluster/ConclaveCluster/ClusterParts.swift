@@ -45,8 +45,9 @@ final class ClusterParts: Sendable {
     let counters = Guarded<(turns: [String: WorkCounter], attempts: [String: WorkCounter])>(([:], [:]))
     /// Counts the jobs that this process has started. Relaxed: the numbers need only be unique.
     let lastJob = Atomic<UInt64>(0)
-    /// Whether a job runs that has lost two servers: see `JobStatus`. Relaxed: it guards no data.
-    let runsJobAlone = Atomic(false)
+    let jobKinds = Mutex<[RunningJobKind]>([])
+    /// Published when a shutdown reaches the first kind of job.
+    let jobStops = Topic<Void>()
 
     init(
         _ options: ActorClusterOptions,
@@ -123,10 +124,12 @@ final class ClusterParts: Sendable {
             ? ClusterError(.timeout, "the cluster did not answer in time. Try again") : ClusterError.noMajority
     }
 
-    func log(_ level: LogLine.Level, _ text: String, _ fields: [String: String] = [:]) {
+    /// - Parameter printed: whether a warning reaches standard error in a program without a log. An error always does.
+    func log(_ level: LogLine.Level, _ text: String, _ fields: [String: String] = [:], printed: Bool = false) {
         var fields = fields
         fields["node"] = "\(id)"
-        system.logLines.publish(LogLine(level, "\(id): \(text)", event: "cluster", fields))
+        let line = LogLine(level, "\(id): \(text)", event: "cluster", fields)
+        if printed || level == .error { system.publishAndPrint(line) } else { system.logLines.publish(line) }
     }
 }
 

@@ -152,7 +152,8 @@ struct InspectedProgram: Sendable {
         case .intervene(let intervention, let key, let kind):
             let cluster = try cluster
             return try await change {
-                guard try await cluster.intervene(intervention, inJob: key, of: kind, timeout: Self.patience) else {
+                let directory = cluster.durableActors
+                guard try await directory.intervene(intervention, inJob: key, of: kind, timeout: Self.patience) else {
                     throw HTTPRefusal.notFound("This job does not exist. It may have ended.")
                 }
             }

@@ -14,7 +14,7 @@ extension PlantedBug {
         case .revivesExpiredKeys, .expiresByOwnClock, .tearsTransactions, .losesWatches, .skipsMessages: .store
         case .twiceAfterReconnect, .lostMonitor, .earlyEviction, .ignoredGap: .actors
         case .noEpochCheck, .earlyReply, .uncheckedRead, .sendOutsideCommit, .lateCall, .ownClock, .timerFirst,
-            .sharedRoom, .earlyJob, .secondOutcome, .staleWatch:
+            .sharedRoom, .earlyJob, .secondOutcome, .staleWatch, .unfairJobs, .stickyRetry, .lostCheckpoint:
             .durable
         default: .raft
         }
@@ -64,7 +64,10 @@ extension PlantedBug {
         case .timerFirst: "A due timer overtakes earlier sends."
         case .sharedRoom: "One key can take all of a router's room."
         case .earlyJob: "A job's work begins before its turn is committed."
-        case .secondOutcome: "The turn that sends a job's outcome does not delete the job."
+        case .secondOutcome: "A job stays in the table after its outcome has left."
+        case .unfairJobs: "A starter keeps its turn until it has no job left."
+        case .stickyRetry: "A retry does not avoid the server on which the job has failed."
+        case .lostCheckpoint: "The checkpoints of a running attempt are not committed."
         case .staleWatch: "A slow reader keeps the oldest state that it has not taken, not the latest."
         }
     }

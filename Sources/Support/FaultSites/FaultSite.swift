@@ -6,7 +6,7 @@
 
 /// A place in production code where a simulation may cause a fault. Each case of a conforming enum names one fault:
 ///
-///     if PlantedBug.earlyJob.fires { cluster.startBeforeCommit(job, id) }
+///     if PlantedBug.earlyJob.fires { cluster.startBeforeCommit(job) }
 package protocol FaultSite: Sendable {}
 
 extension FaultSite {

@@ -44,8 +44,8 @@ extension ActorCluster {
         }
         guard !wasHosted else { return front }
         let fields = KindFields(version: UInt64(Actor.version), digests: Set(declaredFields(of: Actor.self)))
-        let turns = kind.isKindOfJob ? nil : WorkCounter()
-        if let turns { parts.counters.withLock { $0.turns[Actor.kind] = turns } }
+        let turns = WorkCounter()
+        parts.counters.withLock { $0.turns[Actor.kind] = turns }
         let hosting = HostedKind(fields: fields, turns: turns) {
             TurnLoop<Actor>($0, stored: $1, fieldsOfVersion: $2, in: self)
         }

@@ -21,9 +21,6 @@ package struct DurableOptions: Sendable {
     /// Of a caller's message, and of its answers.
     var messageLimitBytes = DurableLimit.messageBytes
 
-    /// The turns that store a job are the library's own.
-    func instrument(forTurnsOf kind: ClusterName) -> (any DurableInstrument)? { kind.isKindOfJob ? nil : instrument }
-
     func fitting(_ remote: RemoteOptions) -> DurableOptions {
         var options = self
         options.messageLimitBytes = min(messageLimitBytes, remote.messageLimitBytes - Packet.overheadBytes)
@@ -31,7 +28,7 @@ package struct DurableOptions: Sendable {
     }
 }
 
-/// The actors that one server needs for durable actors. They are idle until the first `host`.
+/// The actors that one server needs for durable actors. They are idle until the first `host` or `run`.
 struct DurableActors: Sendable {
     let owner: ActorRef<DurableOwner.Message>
     let router: ActorRef<DurableRouter.Message>

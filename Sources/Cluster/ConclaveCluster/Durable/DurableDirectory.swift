@@ -11,19 +11,23 @@ import Synchronization
 public struct DurableDirectory: Sendable {
     /// The actors of one kind.
     public struct Kind: Hashable, Sendable {
-        /// `DurableBehavior.kind`.
+        /// `DurableBehavior.kind`; for jobs, `conclave.job/` and their kind.
         public let name: String
-        /// The number of keys with stored state.
+        /// The number of keys with stored state, or of jobs whose outcome has not left.
         public let actorCount: Int
         /// Sends that are committed, and are neither handled nor set aside.
         public let waitingMessages: Int
         /// How many of the kind's 256 shards each server owns. Empty if no active server hosts the kind.
+        ///
+        /// The servers that run a kind of job count with equal parts.
         public let shards: [NodeID: Int]
     }
 
     /// One actor.
     public struct Actor: Hashable, Sendable {
         /// The server that runs it. Nil if no active server hosts the kind.
+        ///
+        /// For a job that does not run at the moment, it is any server that runs its kind.
         public let owner: NodeID?
         /// The stored state as JSON. Nil if the key has none.
         public let stateJSON: String?
@@ -58,13 +62,12 @@ public struct DurableDirectory: Sendable {
     public func kinds(timeout: Duration = .seconds(10)) async throws -> [Kind] {
         let (table, ownership) = try await read(timeout) { ($0, parts.replicaView.content.ownership) }
         let contents = Dictionary(grouping: table.shards, by: \.key.kind)
-        return Set(contents.keys).union(table.map.kinds.keys).sorted().map { name in
+        return Set(contents.keys).union(table.map.kinds.keys).union(table.jobs.kinds.keys).sorted().map { name in
             let shards = contents[name]?.map(\.value) ?? []
-            let owners =
-                table.map.kinds[name]?.shards.compactMap { ownership.membership(epoch: $0.owner)?.server } ?? []
+            let owners = table.owners(of: name, ownership)
             return Kind(
                 name: name.text,
-                actorCount: shards.reduce(0) { $0 + $1.states.count },
+                actorCount: shards.reduce(table.jobs.kinds[name]?.count ?? 0) { $0 + $1.states.count },
                 waitingMessages: shards.flatMap(\.inboxes.values).reduce(0) { $0 + $1.mail.count },
                 shards: Dictionary(owners.map { ($0, 1) }, uniquingKeysWith: +)
             )
@@ -97,7 +100,7 @@ public struct DurableDirectory: Sendable {
         var shards = try await read(timeout) { $0.keyedParts(of: kind) }
         while let shard = shards.popLast() {
             try Task.checkCancellation()
-            for key in [Array(shard.states.keys), shard.inboxes.keys.filter { shard.states[$0] == nil }].joined()
+            for key in shard.keys
             where after.map({ $0 < key }) != false && page.admits(key) && key.bytes.starts(with: prefix) {
                 page.add(key)
             }
@@ -108,13 +111,16 @@ public struct DurableDirectory: Sendable {
     /// The owner, the state and the inbox of one key.
     public func actor(_ key: String, of kind: String, timeout: Duration = .seconds(10)) async throws -> Actor {
         let actor = try ActorKey(kind: kind, key: key)
-        let (owner, state, inbox) = try await read(timeout) { table in
-            let owner = parts.replicaView.content.ownership.membership(epoch: table.map[actor.shard].owner)
-            return (owner?.server, table.state(of: actor), table.inbox(of: actor) ?? Inbox())
+        let (owner, state, inbox, job, runners) = try await read(timeout) { table in
+            let ownership = parts.replicaView.content.ownership
+            return (
+                table.server(of: actor, ownership), table.state(of: actor), table.inbox(of: actor) ?? Inbox(),
+                table.jobs[actor], table.runners(of: actor.kind, ownership)
+            )
         }
         return Actor(
-            owner: owner,
-            stateJSON: state.map { Self.json($0.bytes) },
+            owner: owner ?? runners.first?.server,
+            stateJSON: job?.json(among: runners) ?? state.map { Self.json($0.bytes) },
             waitingMessages: inbox.mail.count,
             timers: inbox.timers.compactMap { $0.timer?.text }
         )
@@ -164,6 +170,35 @@ public struct DurableDirectory: Sendable {
         try await submit(.discard(ActorKey(kind: message.kind, key: message.key), item: message.id), timeout)
     }
 
+    /// Lets a job run now if it is paused, or waits after a failed attempt. A paused job gets all its attempts again.
+    ///
+    /// - Parameters:
+    ///   - key: the job's ``JobID/key``.
+    ///   - kind: ``DurableJob/kind``.
+    ///   - timeout: how long to wait for a majority.
+    /// - Returns: false if the job's outcome has left already, or if the job has never existed.
+    /// - Throws: also `ClusterError` with `incompatible` while servers of release 0.3.0 are members.
+    @discardableResult
+    public func retryJob(_ key: String, of kind: String, timeout: Duration = .seconds(10)) async throws -> Bool {
+        try await intervene(.retry, inJob: key, of: kind, timeout: timeout)
+    }
+
+    /// Cancels a job, as ``Turn/cancel(_:)`` does. Otherwise like ``retryJob(_:of:timeout:)``.
+    @discardableResult
+    public func cancelJob(_ key: String, of kind: String, timeout: Duration = .seconds(10)) async throws -> Bool {
+        try await intervene(.cancel, inJob: key, of: kind, timeout: timeout)
+    }
+
+    package func intervene(_ intervention: JobIntervention, inJob key: String, of kind: String, timeout: Duration)
+        async throws -> Bool
+    {
+        let command = DurableCommand.intervene(intervention, inJob: try ActorKey(job: key, of: kind))
+        guard try await read(timeout, { $0.map.hasJobRecords }) else {
+            throw ClusterError(.incompatible, "not all servers are upgraded. Until then, ask one of release 0.3.0")
+        }
+        return try await submit(command, timeout) == .done
+    }
+
     static func json(_ bytes: [UInt8]) -> String {
         (try? WireFormat.json(bytes) { $0.jsonQuoted }) ?? "null"
     }
@@ -183,8 +218,9 @@ public struct DurableDirectory: Sendable {
         return value
     }
 
-    private func submit(_ command: DurableCommand, _ timeout: Duration) async throws {
-        do { _ = try await client.submit(command.encoded, timeout: timeout) } catch {
+    @discardableResult
+    private func submit(_ command: DurableCommand, _ timeout: Duration) async throws -> ClusterAnswer {
+        do { return try await client.submit(command.encoded, timeout: timeout) } catch {
             throw parts.callError(timedOut: true)
         }
     }
@@ -194,11 +230,21 @@ private final class Found<Value: Sendable>: Sendable {
     let value = Mutex<Value?>(nil)
 }
 
+/// One shard without its request ids, which the applier would otherwise have to copy too.
+private struct KeyedParts {
+    let states: [ClusterName: StoredState]
+    let inboxes: [ClusterName: Inbox]
+    let jobs: [ClusterName: JobRecord]
+
+    var keys: [ClusterName] { Array(states.keys) + inboxes.keys.filter { states[$0] == nil } + jobs.keys }
+}
+
 extension DurableTable {
-    /// Without the request ids, which the applier would otherwise have to copy too.
-    fileprivate func keyedParts(of kind: ClusterName) -> [(
-        states: [ClusterName: StoredState], inboxes: [ClusterName: Inbox]
-    )] {
-        (0..<ShardID.count).compactMap { shards[ShardID(kind: kind, index: $0)].map { ($0.states, $0.inboxes) } }
+    fileprivate func keyedParts(of kind: ClusterName) -> [KeyedParts] {
+        (0..<ShardID.count).map { index in
+            let id = ShardID(kind: kind, index: index)
+            let content = shards[id] ?? Content()
+            return KeyedParts(states: content.states, inboxes: content.inboxes, jobs: jobs.records[id] ?? [:])
+        }
     }
 }

@@ -44,12 +44,23 @@ public struct DurableWork: Sendable {
     ///
     /// Nil for the turns of durable sends, timers and outcomes.
     public let trace: String?
+    /// The kind of the actor that has started the job. Nil for a turn.
+    public private(set) var starterKind: String?
+    /// The key of that actor. Nil for a turn.
+    public private(set) var starterKey: String?
 
     /// Makes a value, for a test that calls an instrument itself.
     public init(kind: String, key: String, trace: String?) {
         self.kind = kind
         self.key = key
         self.trace = trace
+    }
+
+    init(_ job: StartedJob) {
+        let trace = job.stored.trace.isEmpty ? nil : String(decoding: job.stored.trace, as: UTF8.self)
+        self.init(kind: KindName(job.id.kind).name, key: job.id.key.text, trace: trace)
+        starterKind = job.starter.kind.text
+        starterKey = job.starter.key.text
     }
 }
 

@@ -5,11 +5,10 @@ import Synchronization
 
 extension ActorCluster {
     /// For `PlantedBug.earlyJob`.
-    func startBeforeCommit<Job: DurableJob>(_ job: Job, _ id: JobID) {
-        for case let work as JobWork<Job> in jobKinds.withLock({ $0.compactMap(\.work) }) {
-            Task(executorPreference: system.taskExecutor) {
-                try? await work.run(job, JobAttempt(key: id.key, number: 1))
-            }
+    func startBeforeCommit(_ job: StoredJob) {
+        guard let code = parts.jobKinds.withLock({ $0.first { $0.name == job.id.kind }?.code }) else { return }
+        Task(executorPreference: system.taskExecutor) {
+            try? await code.decode(job.bytes).run(JobAttempt(key: job.id.key.text, number: 1))
         }
     }
 }

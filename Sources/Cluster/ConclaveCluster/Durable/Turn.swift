@@ -27,6 +27,7 @@ public struct Turn<Actor: DurableBehavior>: ~Copyable {
     private(set) var notices: [Notice] = []
     private(set) var lines: [TurnLine] = []
     private(set) var isDeleted = false
+    private(set) var cancelsJobs = false
     private var sizeBytes = 0
 
     init(key: String, at time: Microseconds, in cluster: ActorCluster) {
@@ -102,7 +103,15 @@ public struct Turn<Actor: DurableBehavior>: ~Copyable {
     public mutating func cancelTimer(_ name: String) throws { try add(.cancelTimer(timerName(name))) }
 
     /// Removes this actor's state and timers at the end of the turn. The next message finds the value of `init()`.
-    public mutating func delete() { isDeleted = true }
+    ///
+    /// It also cancels the jobs that earlier turns have started. Their outcomes still arrive.
+    public mutating func delete() { delete(keepingJobs: false) }
+
+    /// Like ``delete()``, but can let this actor's jobs continue. No later deletion cancels them.
+    public mutating func delete(keepingJobs: Bool) {
+        isDeleted = true
+        cancelsJobs = !keepingJobs
+    }
 
     /// Writes a line to the owner's log once the turn is committed, with this actor's kind and key.
     ///

@@ -1,13 +1,12 @@
 package import Conclave
 import ConclaveBytes
-import ConclaveCoding
 import RaftCore
 
 /// All kinds, and all that needs an operator, at one point of the log.
 package struct DurableInspection: Sendable {
     package static let shownMessageBytes = 16 << 10
     /// A job counts as failing once this many attempts have failed or have lost their server.
-    private static let failingAfter = 3
+    private static let failingAfter: UInt64 = 3
     /// A page of messages ends early once it shows this much.
     private static let pageBytes = 256 << 10
 
@@ -16,16 +15,8 @@ package struct DurableInspection: Sendable {
         let owner: NodeID?
         let keyCount: Int
         let inboxes: [ClusterName: Inbox]
-        /// Empty for other kinds. The applier would have to copy their states while the scan holds them.
-        let jobs: [ClusterName: StoredState]
-    }
-
-    /// The part of a `JobActor`'s state that does not depend on the job's type.
-    private struct StoredJob: Decodable, Sendable {
-        struct Order: Decodable { let starterKind: String, starterKey: String }
-
-        let order: Order
-        let status: JobStatus
+        /// The states of jobs that are not converted yet. The applier would have to copy those of other kinds.
+        let oldJobs: [ClusterName: StoredState]
     }
 
     /// Sorted by their stored names.
@@ -37,36 +28,74 @@ package struct DurableInspection: Sendable {
     /// Ascending by id.
     private var setAside: [(actor: ActorKey, item: InboxItem)] = []
     /// Ascending by key. A job's key is unique among all kinds.
-    private var failingJobs: [(actor: ActorKey, job: StoredJob)] = []
+    private var failingJobs: [(record: JobRecord, state: JobFailureReport.State)] = []
 
     /// Throws what `DurableDirectory` throws.
     package init(of cluster: ActorCluster, timeout: Duration) async throws {
         self.cluster = cluster
         readAt = cluster.system.clock.now
-        let (table, ownership) = try await cluster.durableActors.read(timeout) { [parts = cluster.parts] table in
-            let contents = table.shards.map { id, content in
-                (id, content.states.count, content.inboxes, id.kind.isKindOfJob ? content.states : [:])
+        let (shards, jobs, servers) = try await cluster.durableActors.read(timeout) { [parts = cluster.parts] table in
+            let ownership = parts.replicaView.content.ownership
+            let shards = table.shards.map { id, content in
+                Shard(
+                    id: id,
+                    owner: ownership.membership(epoch: table.map[id].owner)?.server,
+                    keyCount: content.states.count,
+                    inboxes: content.inboxes,
+                    oldJobs: id.kind.isKindOfJob ? content.states : [:]
+                )
             }
-            return ((map: table.map, contents: contents), parts.replicaView.content.ownership)
+            let servers = Set(table.map.kinds.keys).union(table.jobs.kinds.keys).map {
+                ($0, (owners: table.owners(of: $0, ownership), runners: table.runners(of: $0, ownership)))
+            }
+            return (shards, table.jobs.records, Dictionary(uniqueKeysWithValues: servers))
         }
         var reports: [ClusterName: KindReport] = [:]
-        for (name, kind) in table.map.kinds {
-            let owners = kind.shards.compactMap { ownership.membership(epoch: $0.owner)?.server }
+        for (name, (owners, _)) in servers {
             let counts = Dictionary(owners.map { ($0.rawValue, 1) }, uniquingKeysWith: +).sorted { $0.key < $1.key }
             reports[name, default: KindReport(name)].shares = counts.map { .init(server: $0.key, shards: $0.value) }
         }
-        for (id, keyCount, inboxes, jobs) in table.contents {
-            let owner = ownership.membership(epoch: table.map[id].owner)?.server
-            let shard = Shard(id: id, owner: owner, keyCount: keyCount, inboxes: inboxes, jobs: jobs)
-            scan(shard, into: &reports[id.kind, default: KindReport(id.kind)])
+        for shard in shards { scan(shard, into: &reports[shard.id.kind, default: KindReport(shard.id.kind)]) }
+        for (id, records) in jobs {
+            scan(records, among: servers[id.kind]?.runners ?? [], into: &reports[id.kind, default: KindReport(id.kind)])
         }
         kinds = reports.sorted { $0.key < $1.key }.map(\.value)
         setAside.sort { $0.item.id < $1.item.id }
-        failingJobs.sort { $0.actor.key < $1.actor.key }
+        failingJobs.sort { $0.record.job.id.key < $1.record.job.id.key }
+    }
+
+    private mutating func scan(
+        _ jobs: [ClusterName: JobRecord],
+        among runners: [ServerProcess],
+        into report: inout KindReport
+    ) {
+        size += jobs.count
+        report.keys += jobs.count
+        for record in jobs.values {
+            if record.isFinished { report.waiting += 1 }
+            if let server = record.claim?.holder.server.rawValue,
+                let index = report.shares.firstIndex(where: { $0.server == server })
+            {
+                report.shares[index].keys += 1
+            }
+            noteIfFailing(record, among: runners, in: &report)
+        }
+    }
+
+    private mutating func noteIfFailing(
+        _ record: JobRecord,
+        among runners: [ServerProcess],
+        in report: inout KindReport
+    ) {
+        let state = record.phase(among: runners)
+        let keepsFailing = state != .finished && record.failures + UInt64(record.losses.count) >= Self.failingAfter
+        guard keepsFailing || state == .paused || state == .unreadable else { return }
+        report.failingJobs += 1
+        failingJobs.append((record, state))
     }
 
     private mutating func scan(_ shard: Shard, into report: inout KindReport) {
-        size += shard.inboxes.count + shard.jobs.count
+        size += shard.inboxes.count + shard.oldJobs.count
         report.keys += shard.keyCount
         if let index = report.shares.firstIndex(where: { $0.server == shard.owner?.rawValue }) {
             report.shares[index].keys += shard.keyCount
@@ -78,11 +107,9 @@ package struct DurableInspection: Sendable {
             size += inbox.setAside.count
             for item in inbox.setAside { setAside.append((ActorKey(kind: shard.id.kind, key: key), item)) }
         }
-        for (key, state) in shard.jobs {
-            let job = try? state.bytes.withUnsafeBytes { try WireFormat.decode(StoredJob.self, from: $0, context: nil) }
-            guard let job, job.status.failures + job.status.lost.count >= Self.failingAfter else { continue }
-            report.failingJobs += 1
-            failingJobs.append((ActorKey(kind: shard.id.kind, key: key), job))
+        for (key, state) in shard.oldJobs {
+            let record = OldJob.record(ActorKey(kind: shard.id.kind, key: key), state, nil, number: 0, at: 0)
+            if let record { noteIfFailing(record, among: [], in: &report) }
         }
     }
 
@@ -106,22 +133,27 @@ package struct DurableInspection: Sendable {
     }
 
     package func failingJobs(after key: String, limit: Int) -> ReportPage<JobFailureReport> {
-        let rest = failingJobs.drop { !key.utf8.lexicographicallyPrecedes($0.actor.key.bytes) }
-        let ownership = cluster.parts.replicaView.content.ownership
+        let rest = failingJobs.drop { !key.utf8.lexicographicallyPrecedes($0.record.job.id.key.bytes) }
         let now = cluster.parts.replicaView.timeOfDay
-        let rows = rest.prefix(limit).map { actor, job in
-            let due = job.status.claimsAt(ownership)
+        let rows = rest.prefix(limit).map { record, state in
+            let job = record.job
+            let due: Microseconds? =
+                if case .delayed(let time) = record.state { time } else { state == .waiting ? now : nil }
+            var error = String(decoding: record.lastError, as: UTF8.self)
+            if error.isEmpty { error = "the server of an attempt has failed" }
+            if state == .paused, record.end != nil { error = "the job " + JobRecord.messageFailureText }
             return JobFailureReport(
-                kind: KindName(actor.kind).name,
-                key: actor.key.text,
-                starterKind: job.order.starterKind,
-                starterKey: job.order.starterKey,
-                attempts: job.status.attempts,
-                failures: job.status.failures,
-                error: job.status.lastError ?? "the server of an attempt has failed",
-                runsOn: due == nil ? job.status.claim?.server : nil,
+                kind: KindName(job.id.kind).name,
+                key: job.id.key.text,
+                starterKind: job.starter.kind.text,
+                starterKey: job.starter.key.text,
+                attempts: Int(record.attempts),
+                failures: Int(record.failures),
+                error: error,
+                runsOn: record.claim?.holder.server.rawValue,
                 dueInSeconds: due.map { Self.seconds(from: now, to: $0) },
-                isCancelled: job.status.isCancelled
+                isCancelled: record.isCancelled,
+                state: state
             )
         }
         return ReportPage(
@@ -144,14 +176,20 @@ package struct DurableInspection: Sendable {
     ) async throws -> KeyReport {
         let actor = try ActorKey(kind: kind.stored(), key: key)
         let found = try await cluster.durableActors.read(timeout) { [parts = cluster.parts] table in
-            let owner = parts.replicaView.content.ownership.membership(epoch: table.map[actor.shard].owner)
-            return (owner: owner?.server, state: table.state(of: actor), inbox: table.inbox(of: actor) ?? Inbox())
+            let ownership = parts.replicaView.content.ownership
+            return (
+                owner: table.server(of: actor, ownership), state: table.state(of: actor),
+                inbox: table.inbox(of: actor) ?? Inbox(), job: table.jobs[actor],
+                runners: table.runners(of: actor.kind, ownership)
+            )
         }
         let rest = [found.inbox.setAside.sorted { $0.id < $1.id }[...], found.inbox.timers[...], found.inbox.mail]
             .joined().filter { item in cursor.map { $0 < InboxCursor(item) } != false }
         var reader = ValueReader(readable)
         var state: (json: String, isTyped: Bool)?
         if let stored = found.state { state = await reader.state(stored, of: actor.kind) }
+        if let job = found.job { state = await reader.job(job, among: found.runners) }
+        let revised = found.job?.json(among: found.runners).utf8.map { $0 } ?? found.state?.bytes
         let rows = await reports(rest.prefix(limit).map { (actor: actor, item: $0) }[...], in: cluster, &reader)
         let next = rows.count < rest.count ? rest.prefix(rows.count).last.map { InboxCursor($0).text } : nil
         return KeyReport(
@@ -161,9 +199,9 @@ package struct DurableInspection: Sendable {
             owner: found.owner?.rawValue,
             stateJSON: state?.json,
             isTyped: state?.isTyped ?? false,
-            revision: found.state.map {
+            revision: revised.map {
                 var digest = FNV1a()
-                digest.add($0.bytes)
+                digest.add($0)
                 return String(digest.value, radix: 16)
             },
             inbox: ReportPage(rows: rows, total: found.inbox.count, next: next)

@@ -70,8 +70,10 @@ package struct KeyReport: Codable, Equatable, Sendable {
     package let inbox: ReportPage<MessageReport>
 }
 
-/// A job that keeps failing.
+/// A job that keeps failing, is paused, or that no server can read.
 package struct JobFailureReport: Codable, Equatable, Sendable {
+    package enum State: String, Codable, Sendable { case waiting, delayed, running, paused, unreadable, finished }
+
     package let kind: String
     package let key: String
     package let starterKind: String
@@ -83,4 +85,6 @@ package struct JobFailureReport: Codable, Equatable, Sendable {
     package let runsOn: UInt64?
     package let dueInSeconds: Double?
     package let isCancelled: Bool
+    /// Nil in the reports of release 0.3.0.
+    package let state: State?
 }

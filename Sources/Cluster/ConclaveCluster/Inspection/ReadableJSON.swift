@@ -18,7 +18,7 @@ import Synchronization
 package struct ReadableJSON: Behavior {
     package struct Value: Hashable, Sendable {
         let kind: ClusterName
-        /// Nil for a message.
+        /// Nil for a message or a job.
         let stateVersion: UInt64?
         let bytes: [UInt8]
     }
@@ -33,17 +33,11 @@ package struct ReadableJSON: Behavior {
     private final class Output: Sendable { let json = Mutex<String?>(nil) }
 
     private struct Worker: Behavior {
-        let type: any DurableBehavior.Type
-        let value: Value
+        let read: @Sendable () -> String?
         let output: Output
 
         func receive(_ message: consuming Void, _ context: borrowing Context<Void>) {
-            let json: String?
-            if let version = value.stateVersion {
-                json = type.readableState(StoredState(version: version, bytes: value.bytes))
-            } else {
-                json = type.readableMessage(value.bytes)
-            }
+            let json = read()
             output.json.withLock { $0 = json }
             context.stop()
         }
@@ -85,14 +79,14 @@ package struct ReadableJSON: Behavior {
     }
 
     private mutating func begin(_ value: Value, _ context: borrowing Context<Message>) -> Bool {
-        guard failed.count < Self.failureLimit, !failed.contains(value),
-            let type = cluster.kinds.withLock({ $0[value.kind]?.type as? any DurableBehavior.Type })
-        else { return false }
+        guard failed.count < Self.failureLimit, !failed.contains(value), let read = reader(of: value) else {
+            return false
+        }
         #if os(Linux)
             if guardedSystem == nil { guardedSystem = try? context.startGuardedSystem(cluster.parts) }
         #endif
         let output = Output()
-        let behavior = Worker(type: type, value: value, output: output)
+        let behavior = Worker(read: read, output: output)
         guard let worker = try? guardedSystem?.spawn(options: SpawnOptions(restart: .temporary), { behavior }) else {
             return false
         }
@@ -100,6 +94,18 @@ package struct ReadableJSON: Behavior {
         current = (worker, output, context.after(Self.patience, send: .overdue(worker)))
         worker.send(())
         return true
+    }
+
+    /// Nil if this server has no type for the value.
+    private func reader(of value: Value) -> (@Sendable () -> String?)? {
+        if let type = cluster.parts.jobKinds.withLock({ $0.first { $0.name == value.kind }?.input }) {
+            return { readable(type, from: value.bytes) }
+        }
+        guard let type = cluster.kinds.withLock({ $0[value.kind]?.type as? any DurableBehavior.Type }) else {
+            return nil
+        }
+        guard let version = value.stateVersion else { return { type.readableMessage(value.bytes) } }
+        return { type.readableState(StoredState(version: version, bytes: value.bytes)) }
     }
 
     private mutating func finish(_ worker: ActorRef<Void>, hasFailed: Bool, _ context: borrowing Context<Message>) {
@@ -122,6 +128,12 @@ struct ValueReader {
     mutating func state(_ stored: StoredState, of kind: ClusterName) async -> (json: String, isTyped: Bool) {
         let json = await typed(.init(kind: kind, stateVersion: stored.version, bytes: stored.bytes))
         return (json ?? DurableDirectory.json(stored.bytes), json != nil)
+    }
+
+    mutating func job(_ record: JobRecord, among runners: [ServerProcess]) async -> (json: String, isTyped: Bool) {
+        let job = record.job.stored
+        let json = await typed(.init(kind: job.id.kind, stateVersion: nil, bytes: job.bytes))
+        return (record.json(job: json, among: runners), json != nil)
     }
 
     mutating func message(_ item: InboxItem, to kind: ClusterName) async -> String {
@@ -155,10 +167,11 @@ extension DurableBehavior {
         return hasOtherFields ? nil : value.flatMap { readable($0) }
     }
 
-    fileprivate static func readableMessage(_ bytes: [UInt8]) -> String? {
-        (try? WireFormat.decodeWhole(Message.self, from: bytes, context: nil, encodingContext: nil))
-            .flatMap { readable($0) }
-    }
+    fileprivate static func readableMessage(_ bytes: [UInt8]) -> String? { readable(Message.self, from: bytes) }
+}
+
+private func readable(_ type: (some Codable).Type, from bytes: [UInt8]) -> String? {
+    (try? WireFormat.decodeWhole(type, from: bytes, context: nil, encodingContext: nil)).flatMap { readable($0) }
 }
 
 private func readable(_ value: some Encodable) -> String? {

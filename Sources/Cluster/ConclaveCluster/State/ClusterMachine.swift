@@ -10,7 +10,7 @@ package struct ClusterMachine: StateMachine, CommandStamper {
     private(set) var durable = DurableTable()
     /// Belongs to one start of one server.
     package let replicaView: ReplicaView
-    /// Whether all commands of this batch concern names or commits. Nil if it has none, as after an election.
+    /// Whether all commands of this batch concern names, commits or reports of jobs. Nil if it has none, as after an election.
     private var isOnlyNames: Bool?
     private var hasReleases = false
 
@@ -33,7 +33,10 @@ package struct ClusterMachine: StateMachine, CommandStamper {
     package mutating func apply(_ command: ArraySlice<UInt8>, wantsResponse: Bool) throws -> ClusterAnswer {
         if DurableCommand.isOne(command) {
             let (command, time) = try DurableCommand.decode(command)
-            isOnlyNames = if case .host = command { false } else { isOnlyNames ?? true }
+            switch command {
+            case .host, .reviewJobs, .intervene: isOnlyNames = false
+            case .commit, .retry, .discard, .jobs: isOnlyNames = isOnlyNames ?? true
+            }
             return try durable.apply(command, at: time, state.ownership)
         }
         let command = try ClusterCommand(decoding: command)
@@ -45,21 +48,23 @@ package struct ClusterMachine: StateMachine, CommandStamper {
         let answer = state.apply(command)
         switch command {
         case .suspend, .evict, .retire, .leave: durable.follow(state.ownership)
+        case .join: durable.jobs.follow(state.ownership)
         default: break
         }
         return answer
     }
 
     package mutating func batchEnded() {
-        replicaView.publish(state, durable.map, isOnlyNames: isOnlyNames.take() ?? false, hasReleases: hasReleases)
+        let isOnlyNames = isOnlyNames.take() ?? false
+        replicaView.publish(state, durable, isOnlyNames: isOnlyNames, hasReleases: hasReleases)
         hasReleases = false
+        if !isOnlyNames { durable.jobs.changes.kinds.formUnion(replicaView.jobs.kinds) }
+        if !durable.jobs.changes.kinds.isEmpty {
+            replicaView.jobs.publish(exchange(&durable.jobs.changes, with: .init()), in: durable, state.ownership)
+        }
         if !durable.wakes.isEmpty { replicaView.wakes.publish(exchange(&durable.wakes, with: [])) }
         if !durable.changed.isEmpty {
             replicaView.watches.publish(durable.changed, in: durable)
-            let jobs = durable.changed.filter(\.kind.isKindOfJob).map {
-                JobChange(job: $0, state: durable.state(of: $0))
-            }
-            if !jobs.isEmpty { replicaView.jobChanges.publish(jobs) }
             durable.changed.removeAll(keepingCapacity: true)
         }
     }
@@ -82,18 +87,19 @@ package struct ClusterMachine: StateMachine, CommandStamper {
         var splitter = SnapshotSplitter(durable.settings)
         try read { try splitter.take($0) }
         (state, durable) = try splitter.finish()
-        replicaView.publish(state, durable.map, isOnlyNames: false, isRestored: true)
+        replicaView.publish(state, durable, isOnlyNames: false, isRestored: true)
+        replicaView.jobs.publishAll(in: durable, state.ownership)
         replicaView.watches.publishAll(in: durable)
     }
 
-    package var memoryBytes: Int { state.nameBytes + durable.sizeBytes }
+    package var memoryBytes: Int { state.nameBytes + durable.sizeBytes + durable.jobs.sizeBytes }
 
     package static func canApply(_ command: ArraySlice<UInt8>) -> Bool {
         if DurableCommand.isOne(command) { return DurableCommand.isReadable(command) }
         return (try? ClusterCommand(decoding: command)) != nil
     }
 
-    package static var machineVersion: Int { 1 }
+    package static var machineVersion: Int { 2 }
 
     package static func requiredVersion(of command: ArraySlice<UInt8>) -> Int { Int(command.first ?? 0) }
 

@@ -6,6 +6,8 @@ package final class ReplicaView: Sendable {
     struct Content {
         var ownership = Ownership()
         var shards = ShardMap()
+        /// See `DurableTable.reviewsJobsAt`.
+        var reviewsJobsAt: Microseconds? = 0
         /// How many snapshots the replica has restored.
         var restores = 0
         var nameCount = 0
@@ -19,8 +21,7 @@ package final class ReplicaView: Sendable {
     let changes = Topic<Void>()
     /// Published after `changes`, for the inboxes that a batch has changed.
     let wakes = Topic<[DurableTable.Wake]>()
-    /// Published after `changes`, for the jobs that a batch has changed.
-    let jobChanges = Topic<[JobChange]>()
+    let jobs = JobFeed()
     let watches = StateWatches()
     let clock: AgreedClock
     private let latest = Guarded(Content())
@@ -38,7 +39,7 @@ package final class ReplicaView: Sendable {
     /// Never keeps all names: the next command would have to copy them.
     func publish(
         _ state: ClusterState,
-        _ shards: ShardMap,
+        _ durable: DurableTable,
         isOnlyNames: Bool,
         hasReleases: Bool = true,
         isRestored: Bool = false
@@ -46,9 +47,11 @@ package final class ReplicaView: Sendable {
         let wanted = min(state.names.count, Self.listedNameLimit)
         let isListCurrent = isOnlyNames && !hasReleases && latest.withLock { $0.someNames.count == wanted }
         let someNames = isListCurrent ? nil : Array(state.names.prefix(wanted))
+        let reviewsJobsAt = isOnlyNames ? nil : durable.reviewsJobsAt(state.ownership)
         latest.withLock {
             $0.ownership = state.ownership
-            $0.shards = shards
+            $0.shards = durable.map
+            if !isOnlyNames { $0.reviewsJobsAt = reviewsJobsAt }
             $0.nameCount = state.names.count
             if let someNames { $0.someNames = someNames }
             if isRestored { $0.restores += 1 }

@@ -126,7 +126,8 @@ enum InspectText {
     static func jobs(_ page: ReportPage<JobFailureReport>) -> String {
         guard !page.rows.isEmpty else { return "no job is failing\n" + age(page) }
         let rows = page.rows.map { job in
-            let next = job.runsOn.map { "runs on server \($0)" } ?? job.dueInSeconds.map(due) ?? ""
+            let next =
+                job.runsOn.map { "runs on server \($0)" } ?? job.dueInSeconds.map(due) ?? job.state?.rawValue ?? ""
             let starter = "\(job.starterKind) \(job.starterKey)"
             return [job.kind, job.key, starter, "\(job.attempts)", job.isCancelled ? "cancelled" : next, job.error]
         }

@@ -57,8 +57,10 @@ export class Attention {
       this.messageButtons(message));
   }
 
-  #job({ kind, key, starterKind, starterKey, attempts, error, runsOn, dueInSeconds, isCancelled }) {
-    const next = isCancelled ? "cancelled" : runsOn ? `runs on server ${runsOn}` : `next one ${due(dueInSeconds)}`;
+  #job({ kind, key, starterKind, starterKey, attempts, error, runsOn, dueInSeconds, isCancelled, state }) {
+    const waits = { paused: "paused until you run it", unreadable: "no server can read it" }[state];
+    const next = isCancelled ? "cancelled"
+      : waits ?? (runsOn ? `runs on server ${runsOn}` : `next one ${due(dueInSeconds)}`);
     return element("li", { class: "job" },
       element("div", {},
         element("p", { class: "row" },

@@ -75,4 +75,12 @@ extension ActorSystem {
         }
         publish(event())
     }
+
+    /// Publishes a line. If the program has set no log, it also prints a warning or an error.
+    package func publishAndPrint(_ line: LogLine) {
+        if case .standardError = failureOutput, line.level >= .warning, !logLines.hasSubscribers {
+            FailureLog.shared.print { [name] in "conclave: \(name): \(line.text)" }
+        }
+        logLines.publish(line)
+    }
 }

@@ -8,6 +8,7 @@ internal import Dispatch
 #endif
 
 /// Where a system reports actor failures, restart limits, and messages that children lose when their parent stops.
+/// Unless the program calls `ActorSystem.onLog`, it also gets the failures of durable actors and jobs.
 ///
 /// Each failure is one line. Actors never wait for the output. The process prints at most ten lines per second, and
 /// then the number of lines left out. A failed start is not printed if `spawn` throws its error. A shutdown prints

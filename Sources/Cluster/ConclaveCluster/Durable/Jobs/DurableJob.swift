@@ -1,5 +1,3 @@
-import ConclaveFaultSites
-
 /// Asynchronous work for the outside world that a durable actor starts, such as charging a card.
 ///
 ///     struct Charge: DurableJob {
@@ -9,7 +7,8 @@ import ConclaveFaultSites
 ///     }
 ///
 /// The value holds only the job's arguments. ``Turn/start(_:)`` stores it, and
-/// ``ActorCluster/run(_:limit:timeout:attempts:backoff:_:)`` supplies the work. See <doc:OutsideWorld>.
+/// ``ActorCluster/run(_:limit:timeout:attempts:backoff:_:)`` supplies the work. ``JobKind`` is a shorter form.
+/// See <doc:Jobs>.
 public protocol DurableJob: Codable, Sendable {
     /// What the work returns.
     associatedtype Value: Sendable
@@ -19,8 +18,53 @@ public protocol DurableJob: Codable, Sendable {
     /// The name under which these jobs are stored: 1 to 242 bytes. Never change it.
     static var kind: String { get }
 
-    /// Makes the message that the job's starter gets. It may be called more than once.
+    /// Whether ``Turn/start(_:)`` also stores the message for `cancelled`; true by default.
+    ///
+    /// With that message, a cancellation needs no server that runs the job and can read it. Return false if
+    /// ``message(for:)`` must not be called for an outcome that has not happened.
+    static var preparesCancellation: Bool { get }
+
+    /// Makes the message that the job's starter gets. It may be called more than once, and must have no effects.
     func message(for outcome: JobOutcome<Value>) -> Message
+}
+
+extension DurableJob {
+    /// True.
+    public static var preparesCancellation: Bool { true }
+}
+
+/// A kind of job that needs no type of its own.
+///
+///     let charge = JobKind("charge", input: Int.self, outcome: Order.Message.charged)
+///
+///     try turn.start(charge, with: cents)
+///     try cluster.run(charge) { cents, attempt in try await payments.charge(cents, idempotencyKey: attempt.key) }
+///
+/// Only the input is stored. If it may need more fields later, make it a struct. A ``DurableJob`` is stored like an
+/// input of its own type, so a kind can change from one form to the other.
+public struct JobKind<Input: Codable & Sendable, Value: Sendable, Message: Codable & Sendable>: Sendable {
+    /// The name under which these jobs are stored.
+    public let name: String
+    let preparesCancellation: Bool
+    let message: @Sendable (Input, JobOutcome<Value>) -> Message
+
+    /// Describes a kind of job.
+    ///
+    /// - Parameters:
+    ///   - name: 1 to 242 bytes. Never change it.
+    ///   - input: the type of a job's arguments.
+    ///   - outcome: makes the message that a job's starter gets, as ``DurableJob/message(for:)`` does.
+    public init(_ name: String, input: Input.Type, outcome: @escaping @Sendable (JobOutcome<Value>) -> Message) {
+        self.name = name
+        preparesCancellation = true
+        message = { outcome($1) }
+    }
+
+    init(_ type: Input.Type) where Input: DurableJob, Input.Value == Value, Input.Message == Message {
+        name = Input.kind
+        preparesCancellation = Input.preparesCancellation
+        message = { $0.message(for: $1) }
+    }
 }
 
 /// How a job has ended. Only `done` proves what has happened outside: in the other cases, an attempt may have had its
@@ -32,7 +76,7 @@ public enum JobOutcome<Value: Sendable>: Sendable {
     case failed(JobFailure)
     /// The job was cancelled, and no attempt has reported a value.
     case cancelled
-    /// The work has trapped, or three processes have ended while they ran it.
+    /// The work has trapped, or has ended its process at least three times.
     case crashed
 }
 
@@ -47,20 +91,6 @@ public struct JobID: Codable, Hashable, Sendable {
     let kind: String
 }
 
-/// One run of a job's work.
-public struct JobAttempt: Sendable {
-    /// The job's idempotency key. Pass it to the outside service, so that a repeated attempt has no second effect.
-    public let key: String
-    /// Counts the job's attempts from 1. An attempt that loses its server before it begins counts too.
-    public let number: Int
-
-    /// Makes an attempt, for a test that calls the work itself.
-    public init(key: String, number: Int) {
-        self.key = key
-        self.number = number
-    }
-}
-
 /// An error that ends a job without another attempt.
 public struct JobFailure: Error, Codable, Hashable, Sendable, CustomStringConvertible {
     /// What has failed. In an outcome, it is shortened to 1,000 bytes.
@@ -70,38 +100,18 @@ public struct JobFailure: Error, Codable, Hashable, Sendable, CustomStringConver
     public init(_ description: String) { self.description = description }
 }
 
-extension Turn {
-    /// Starts a job once this turn is committed. Exactly one outcome comes back to this actor as a message.
-    ///
-    /// The job waits until a server calls `ActorCluster.run` for its type. Jobs have no order. If this actor deletes
-    /// itself, its jobs continue, and their outcomes reach the value of `init()`.
-    ///
-    /// - Throws: `ClusterError`, with `limit` if the job exceeds 240 KiB.
-    @discardableResult
-    public mutating func start<Job: DurableJob>(_ job: Job) throws -> JobID where Job.Message == Actor.Message {
-        let parts = cluster.parts
-        let id = JobID(key: parts.nextJobKey(), kind: Job.kind)
-        let trace = parts.durable.instrument?.boundedTrace
-        let order = JobOrder(job: job, starterKind: Actor.kind, starterKey: key, trace: trace)
-        let bytes = try encodeStored(JobActor<Job>.Message.start(order), as: "a job", limit: parts.jobLimitBytes)
-        try add(.send(id.actor, bytes))
-        if PlantedBug.earlyJob.fires { cluster.startBeforeCommit(job, id) }
-        return id
-    }
+/// An error that names the delay before the job's next attempt, as HTTP's `Retry-After` does.
+///
+/// The attempt counts as failed, so this error does not extend ``JobOptions/attempts``.
+public struct JobRetry: Error, Hashable, Sendable, CustomStringConvertible {
+    /// What has failed.
+    public let description: String
+    /// Replaces the backoff for this attempt.
+    public let delay: Duration
 
-    /// Asks a job to end, once this turn is committed. Does nothing if the job already has its outcome.
-    ///
-    /// A running attempt is cancelled. If it still returns a value, the outcome is `done`, and otherwise `cancelled`.
-    public mutating func cancel(_ job: JobID) throws {
-        try add(.send(job.actor, encodeDurable(UntypedJobMessage.cancel)))
+    /// Makes an error with this text. A delay below 10 ms counts as 10 ms, and one above 30 days as 30 days.
+    public init(_ description: String, after delay: Duration) {
+        self.description = description
+        self.delay = min(max(delay, .milliseconds(10)), .seconds(30 * 86_400))
     }
 }
-
-extension JobID {
-    fileprivate var actor: ActorKey {
-        get throws { try ActorKey(kind: ClusterName(ofJob: kind), key: ClusterName(key, as: "a job's key")) }
-    }
-}
-
-/// Has the encoding of the same case of `JobActor.Message`, whatever the job's type.
-private enum UntypedJobMessage: Encodable { case cancel }

@@ -1,62 +1,99 @@
 import Conclave
+import ConclaveCoding
 
-/// One attempt on this server. Its runner and its worker share it.
-final class RunningAttempt: Sendable {
-    let job: ActorKey
-    /// The job's failures before this attempt.
-    let failures: Int
-    private let ended = Guarded<Result<[UInt8], any Error>?>(nil)
-
-    init(of job: ActorKey, failures: Int) {
-        self.job = job
-        self.failures = failures
+/// The user's code for one kind of job, without its types.
+struct JobCode: Sendable {
+    /// A decoded job. Both functions return the message for its starter.
+    struct Job {
+        let run: (JobAttempt) async throws -> [UInt8]
+        let end: (JobRecord.End, _ reason: [UInt8]) throws -> [UInt8]
     }
 
-    /// The encoded message for the starter, or the work's error. Nil unless the work has returned.
-    var result: Result<[UInt8], any Error>? { ended.withLock { $0 } }
+    /// Throws if this build lacks a field of the job, or would ignore one.
+    let decode: @Sendable ([UInt8]) throws -> Job
 
-    /// The report of a value or a trap, which counts even after a cancellation. Nil for any other end.
-    func finalReport(after reason: ExitReason) -> JobReport? {
+    init<Input, Value, Message>(
+        _ kind: JobKind<Input, Value, Message>,
+        _ work: @escaping @Sendable (Input, JobAttempt) async throws -> Value,
+        limitBytes: Int
+    ) {
+        decode = { bytes in
+            let input = try WireFormat.decodeWhole(Input.self, from: bytes, context: nil, encodingContext: nil)
+            return Job { attempt in
+                let message = kind.message(input, .done(try await work(input, attempt)))
+                do { return try encodeStored(message, as: "the message for a job's value", limit: limitBytes) } catch {
+                    throw JobFailure("the work is done, but \(error)")
+                }
+            } end: { end, reason in
+                let outcome: JobOutcome<Value> =
+                    switch end {
+                    case .failed: .failed(JobFailure(String(decoding: reason, as: UTF8.self)))
+                    case .cancelled: .cancelled
+                    case .crashed: .crashed
+                    }
+                return try encodeStored(kind.message(input, outcome), as: "the message for a job's outcome")
+            }
+        }
+    }
+}
+
+/// One claim on this server. Its runner and its worker share it.
+final class RunningClaim: Sendable {
+    enum Result {
+        case message([UInt8])
+        case thrown(any Error)
+        case unreadable(any Error)
+    }
+
+    /// As it was at the claim.
+    let record: JobRecord
+    let token: UInt64
+    let checkpoints: Checkpoints
+    private let ended = Guarded<Result?>(nil)
+
+    init(_ record: JobRecord, token: UInt64, clock: ActorClock) {
+        self.record = record
+        self.token = token
+        checkpoints = Checkpoints(record.checkpoint, clock: clock)
+    }
+
+    var key: ClusterName { record.job.id.key }
+
+    /// Nil unless the worker has finished.
+    var result: Result? { ended.withLock { $0 } }
+
+    /// The result of a value or a trap, which counts even after a cancellation. Nil for any other end.
+    func finalResult(after reason: ExitReason) -> JobReport.Result? {
         switch (result, reason) {
-        case (.success(let message)?, _): .done(message)
-        case (nil, .failed(is ActorTrap)): .trapped
+        case (.message(let message)?, _): .outcome(message)
+        case (nil, .failed(is ActorTrap)): .crashed
         default: nil
         }
     }
 
-    fileprivate func end(_ result: Result<[UInt8], any Error>) { ended.withLock { $0 = result } }
+    fileprivate func end(_ result: Result) { ended.withLock { $0 = result } }
 }
 
-/// Runs one attempt, and stops. An actor, so that trap isolation applies to the work, and a stop cancels it.
-struct JobWorker<Job: DurableJob>: AsyncBehavior {
+/// Runs the user's code for one claim, and stops. An actor, so that trap isolation applies, and a stop cancels it.
+struct JobWorker: AsyncBehavior {
     struct Begin: RoutineMessage, Sendable {}
 
-    let order: JobOrder<Job>
-    let attempt: JobAttempt
-    let work: JobWork<Job>
-    let running: RunningAttempt
-    let parts: ClusterParts
+    let claim: RunningClaim
+    let code: JobCode
+    let instrument: (any DurableInstrument)?
 
     func receive(_ message: consuming Begin, _ context: borrowing Context<Begin>) async {
-        do {
-            if let instrument = parts.durable.instrument {
-                let observed = DurableWork(kind: Job.kind, key: attempt.key, trace: order.trace)
-                running.end(.success(try await instrument.observeAttempt(observed, run)))
-            } else {
-                running.end(.success(try await run()))
-            }
-        } catch {
-            running.end(.failure(error))
-        }
-        context.stop()
+        defer { context.stop() }
+        let job: JobCode.Job
+        do { job = try code.decode(claim.record.job.stored.bytes) } catch { return claim.end(.unreadable(error)) }
+        do { claim.end(.message(try await run(job))) } catch { claim.end(.thrown(error)) }
     }
 
-    private func run() async throws -> [UInt8] {
-        let message = order.job.message(for: .done(try await work.run(order.job, attempt)))
-        do {
-            return try encodeStored(message, as: "the message for a job's value", limit: parts.jobLimitBytes)
-        } catch {
-            throw JobFailure("the work is done, but \(error)")
-        }
+    private func run(_ job: JobCode.Job) async throws -> [UInt8] {
+        let record = claim.record
+        if let end = record.end { return try job.end(end, record.lastError) }
+        let attempt = JobAttempt(key: claim.key.text, number: Int(clamping: record.attempts), claim.checkpoints)
+        guard let instrument else { return try await job.run(attempt) }
+        return try await instrument.observeAttempt(DurableWork(record.job)) { try await job.run(attempt) }
     }
 }

@@ -22,8 +22,7 @@ class Activation: @unchecked Sendable {
 /// What a server needs to run the actors of one kind.
 struct HostedKind: Sendable {
     let fields: KindFields
-    /// Nil for the actors that store jobs.
-    let turns: WorkCounter?
+    let turns: WorkCounter
     let activate: @Sendable (ActorKey, StoredState?, _ fieldsOfVersion: Set<UInt64>) -> Activation
 }
 

@@ -24,7 +24,7 @@ extension DurableOwner {
             }
             if !ready.isEmpty { pendingCommits.check(ready, myself) }
         }
-        let isUpgraded = owned.content.shards.isUpgraded
+        let version = owned.content.shards.version
         while !toCommit.isEmpty, pendingCommits.canCommit {
             var commits = FieldWriter()
             var slots = [Gates.Slot]()
@@ -33,8 +33,9 @@ extension DurableOwner {
             while commits.bytes.count < Gate.commitBytes, let slot = toCommit.popFirst() {
                 var steps = gates[slot].beginCommit()
                 if PlantedBug.sendOutsideCommit.fires { steps = deferringSends(steps, of: slot) }
-                if !isUpgraded { steps = steps.compactMap(\.beforeUpgrade) }
                 let id = gates.id(of: slot)
+                if version < 2 { steps = steps.compactMap { $0.withOldJobs(of: id.actor) } }
+                if version < 1 { steps = steps.compactMap(\.beforeUpgrade) }
                 commits.put(Commit(actor: id.actor, epoch: id.epoch, steps: steps))
                 slots.append(slot)
             }
@@ -42,7 +43,7 @@ extension DurableOwner {
                 commits.bytes,
                 of: slots,
                 memberEpoch: owned.membership?.epoch ?? 0,
-                isUpgraded: isUpgraded,
+                version: version,
                 myself
             )
         }
@@ -71,13 +72,9 @@ extension DurableOwner {
             // An actor that always has mail must give its gate to those that wait for one.
             if mayHaveMail { if ready.isEmpty { gates[slot].hasMail = true } else { ready.add(actor) } }
             if hasMoved(slot) { return finishCommit(slot, .stale) }
-        // A runner's report must not wait for one starter, while the jobs of others wait for its slot.
-        case .inboxFull,
-            .noRoom where gates.id(of: slot).actor.kind.isKindOfJob && gates[slot].held.first?.call != nil:
+        case .inboxFull:
             let text = "an inbox holds at most \(parts.durable.inboxLimit) messages and timers, and the turn needs more"
-            // Before the upgrade, no turn can wait for room. A job's outcome must still not be set aside.
-            let failure: HeldTurn.Failure = gates.id(of: slot).actor.kind.isKindOfJob ? .obstacle : .ordinary
-            refuse(slot, ClusterError(.limit, text + ". Nothing has changed. Try again later"), failure)
+            refuse(slot, ClusterError(.limit, text + ". Nothing has changed. Try again later"), .ordinary)
         case .cycleFull:
             let text = "the turn sends into a cycle of full inboxes, which has used up its extra room"
             refuse(slot, ClusterError(.limit, text + ". Nothing has changed. Send fewer messages"), .ordinary)
@@ -182,12 +179,13 @@ extension DurableOwner {
 
 extension ClusterParts {
     func log(_ level: LogLine.Level, about actor: ActorKey, _ text: String) {
-        log(level, "the durable actor \(actor) \(text)", ["kind": actor.kind.text, "key": actor.key.text])
+        let fields = ["kind": actor.kind.text, "key": actor.key.text]
+        log(level, "the durable actor \(actor) \(text)", fields, printed: true)
     }
 
     fileprivate func log(_ line: TurnLine, of actor: ActorKey) {
         let fields = ["node": "\(id)", "kind": actor.kind.text, "key": actor.key.text]
-        system.logLines.publish(LogLine(line.level, "\(actor): \(String(forLog: line.text))", event: "turn", fields))
+        system.publishAndPrint(LogLine(line.level, "\(actor): \(String(forLog: line.text))", event: "turn", fields))
     }
 }
 

@@ -11,6 +11,9 @@ struct DurableOwner: Behavior {
         /// This server's router, before its first call.
         case router(ActorRef<DurableRouter.Message>)
         case host(ClusterName, HostedKind)
+        /// This server runs jobs, perhaps without hosting a kind.
+        case runsJobs
+        case jobs(JobUpkeep.Event)
         case offered(ClusterName, memberEpoch: UInt64, Result<ClusterAnswer, RaftError>)
         case calls([RoutedCall])
         case wakes([DurableTable.Wake])
@@ -40,6 +43,8 @@ struct DurableOwner: Behavior {
     private var pendingFlush = PendingFlush()
     var kinds: [ClusterName: HostedKind] = [:]
     var owned: OwnedShards
+    private var jobs: JobUpkeep
+    private var isFollowing = false
     var pendingCommits: PendingCommits
     var runners: TurnRunners
     var gates = Gates()
@@ -63,6 +68,7 @@ struct DurableOwner: Behavior {
         self.parts = parts
         self.noticeSender = noticeSender
         owned = OwnedShards(parts)
+        jobs = JobUpkeep(parts)
         pendingCommits = PendingCommits(parts)
         runners = TurnRunners(parts)
         outboxes = Outboxes(parts)
@@ -74,15 +80,11 @@ struct DurableOwner: Behavior {
         switch consume message {
         case .router(let router): outboxes.router = router
         case .host(let kind, let hosted):
-            let myself = context.myself
-            if kinds.isEmpty {
-                parts.replicaView.changes.subscribe(myself) { .check }
-                parts.replicaView.wakes.subscribe(myself) { .wakes($0) }
-                context.every(.nanoseconds(parts.times.tick)) { .tick }
-            }
             kinds[kind] = hosted
             owned.add(kind, hosted.fields)
-            follow(myself)
+            beginFollowing(context)
+        case .runsJobs: beginFollowing(context)
+        case .jobs(let event): jobs.take(event)
         case .offered(let kind, let memberEpoch, let result): owned.offered(kind, memberEpoch: memberEpoch, result)
         case .calls(let calls): for (call, epoch) in calls { admit(call, epoch) }
         case .wakes(let wakes):
@@ -148,6 +150,17 @@ struct DurableOwner: Behavior {
         outboxes.send()
     }
 
+    /// A server without durable actors and jobs does not pay for them.
+    private mutating func beginFollowing(_ context: borrowing Context<Message>) {
+        let myself = context.myself
+        if !exchange(&isFollowing, with: true) {
+            parts.replicaView.changes.subscribe(myself) { .check }
+            parts.replicaView.wakes.subscribe(myself) { .wakes($0) }
+            context.every(.nanoseconds(parts.times.tick)) { .tick }
+        }
+        follow(myself)
+    }
+
     mutating func tick(_ myself: ActorRef<Message>) {
         follow(myself)
         pendingCommits.tick(myself)
@@ -168,6 +181,8 @@ struct DurableOwner: Behavior {
     // MARK: Calls
 
     mutating func follow(_ myself: ActorRef<Message>) {
+        // First, so that a new cluster has records of jobs before its first turn.
+        jobs.follow(parts.replicaView.content, myself)
         if owned.follow(myself) { for slot in gates.busy where hasMoved(slot) { finishCommit(slot, .stale) } }
         for (call, epoch) in exchange(&early, with: []) { place(call, epoch) }
     }

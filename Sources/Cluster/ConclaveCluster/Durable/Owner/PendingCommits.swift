@@ -35,13 +35,13 @@ struct PendingCommits {
         _ commits: [UInt8],
         of gates: [Gates.Slot],
         memberEpoch: UInt64,
-        isUpgraded: Bool,
+        version: UInt8,
         _ owner: Owner
     ) {
         guard let lane = lanes.firstIndex(where: { $0 == nil }) else { preconditionFailure("no lane is free") }
         lastNumber += 1
         var batch = CommitBatch(memberEpoch: memberEpoch, lane: lane, sequence: lastNumber, commits: commits[...])
-        batch.isUpgraded = isUpgraded
+        batch.version = version
         lanes[lane] = Batch(batch: batch, gates: gates)
         propose(lane, owner)
     }

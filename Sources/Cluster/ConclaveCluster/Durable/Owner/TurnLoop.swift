@@ -25,7 +25,7 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
         self.key = key
         keyText = key.key.text
         self.fieldsOfVersion = fieldsOfVersion
-        instrument = cluster.parts.durable.instrument(forTurnsOf: key.kind)
+        instrument = cluster.parts.durable.instrument
         super.init(stored: stored)
     }
 
@@ -89,8 +89,7 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
             }
             return turn
         } catch let error as ClusterError where isUnreadable {
-            // If a job's start were set aside, the cancellation behind it would be lost.
-            return HeldTurn(input, failed: .failed(error), key.kind.isKindOfJob ? .obstacle : .unreadable)
+            return HeldTurn(input, failed: .failed(advised(error, about: input)), .unreadable)
         } catch let error as ClusterError {
             return HeldTurn(input, failed: .failed(error), error.reason == .incompatible ? .obstacle : .ordinary)
         } catch {
@@ -111,6 +110,7 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
 
         let outcome = CallOutcome.done(try replies.takeAnswers(cluster.parts))
         let saved = turn.isDeleted ? nil : try state.save()
+        if turn.cancelsJobs { held.steps.append(.cancelOwnJobs) }
         if !turn.steps.isEmpty { held.steps += turn.steps }
         if let saved { held.steps.append(.save(saved)) }
         if turn.isDeleted { held.steps.append(.delete) }
@@ -125,11 +125,19 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
         if !turn.isDeleted { opened = state }
     }
 
+    /// Adds what to do about a message that this build cannot read. The cause comes last, because reasons are shortened.
+    private func advised(_ error: ClusterError, about input: TurnInput) -> ClusterError {
+        guard case .item(let item) = input else { return ClusterError(.incompatible, "\(error). Upgrade that server") }
+        let origin = item.job.map { "the outcome of a job of the kind \($0)" } ?? "a stored message"
+        let advice = "Deploy a build that reads this form of it, then retry the message if it is set aside"
+        return ClusterError(.incompatible, "\(origin) comes from a build with other types. \(advice). Cause: \(error)")
+    }
+
     private func decode(_ bytes: [UInt8], _ replies: TurnReplies, _ isUnreadable: inout Bool) throws -> Actor.Message {
         do {
             return try decodeDurable(Actor.Message.self, from: bytes, replies: replies)
         } catch {
-            let text = "the build on \(cluster.id) cannot read a message for \(key): \(error). Upgrade that server"
+            let text = "the build on \(cluster.id) cannot read a message for \(key): \(error)"
             isUnreadable = true
             throw ClusterError(.incompatible, text)
         }

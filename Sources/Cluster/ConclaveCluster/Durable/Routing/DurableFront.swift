@@ -75,7 +75,7 @@ struct DurableFront<Actor: DurableBehavior>: Behavior {
             expiresAt: expiresAt,
             from: parts.own,
             number: room.nextNumber(),
-            trace: parts.durable.instrument(forTurnsOf: kind)?.boundedTrace
+            trace: parts.durable.instrument?.boundedTrace
         )
         return PendingCall(call: call, replies: collector.replies, type: Actor.Message.self, share: share)
     }

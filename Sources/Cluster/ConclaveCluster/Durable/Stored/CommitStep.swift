@@ -20,6 +20,10 @@ enum CommitStep: Equatable, Sendable {
     case attempt(UInt64)
     /// The last step of a commit that has only one item's turn. If a receiver is full, the whole inbox waits for it.
     case mayWait
+    case startJob(StoredJob)
+    case cancelJob(ActorKey)
+    /// Cancels the actor's jobs. It comes before the steps of the turn that deletes the actor.
+    case cancelOwnJobs
 }
 
 extension CommitStep {
@@ -32,7 +36,7 @@ extension CommitStep {
 
     var changesOwnInbox: Bool {
         switch self {
-        case .save, .send, .remember, .mayWait: false
+        case .save, .send, .remember, .mayWait, .startJob, .cancelJob, .cancelOwnJobs: false
         default: true
         }
     }
@@ -74,7 +78,10 @@ extension CommitStep {
         case .remember(let id, let answer, _, _): 32 + id.count + answer.count
         case .cancelTimer(let name), .moveTimer(let name, _): 32 + name.count
         case .setAside(_, let reason): 32 + reason.count
-        case .delete, .consume, .postpone, .attempt, .mayWait: 32
+        case .startJob(let job):
+            64 + job.id.kind.count + job.bytes.count + job.trace.count + job.cancellation.count
+        case .cancelJob(let id): 48 + id.kind.count + id.key.count
+        case .delete, .consume, .postpone, .attempt, .mayWait, .cancelOwnJobs: 32
         }
     }
 }

@@ -47,8 +47,8 @@ struct CommitBatch: Equatable, Sendable {
     let sequence: UInt64
     /// Set after Raft has refused the batch for lack of space. Only commits that add no data are then applied.
     var mustNotGrow = false
-    /// Whether the batch needs `machineVersion` 1.
-    var isUpgraded = false
+    /// The `machineVersion` that the batch needs.
+    var version: UInt8 = 0
     /// Encoded, so that a replica needs no memory for them as a list.
     let commits: ArraySlice<UInt8>
 
@@ -86,20 +86,33 @@ enum DurableCommand: Equatable, Sendable {
     /// Puts a message that was set aside back into the inbox.
     case retry(ActorKey, item: UInt64)
     case discard(ActorKey, item: UInt64)
+
+    // The following commands need `machineVersion` 2.
+
+    /// The first one upgrades the table. Each converts old jobs, and ends the claims of failed processes.
+    case reviewJobs
+    case jobs(JobBatch)
+    case intervene(JobIntervention, inJob: ActorKey)
 }
 
 extension DurableCommand {
-    private enum Code: UInt8 { case host = 32, commit, commitWithoutGrowth, retry, discard }
+    private enum Code: UInt8 {
+        case host = 32, commit, commitWithoutGrowth, retry, discard
+        case reviewJobs, jobs, jobsWithGrowth, retryJob, cancelJob
+
+        var lowestVersion: UInt8 { rawValue < Self.reviewJobs.rawValue ? 0 : 2 }
+    }
 
     private static let stampRange = 2..<10
 
     private static func code(of bytes: some Collection<UInt8>) -> Code? {
-        bytes.first ?? .max <= 1 ? bytes.dropFirst().first.flatMap(Code.init) : nil
+        guard let version = bytes.first, let code = bytes.dropFirst().first.flatMap(Code.init) else { return nil }
+        return (code.lowestVersion...2).contains(version) ? code : nil
     }
 
     static func isOne(_ bytes: some Collection<UInt8>) -> Bool { code(of: bytes) != nil }
 
-    static func mayGrow(_ bytes: [UInt8]) -> Bool { code(of: bytes) == .commit }
+    static func mayGrow(_ bytes: [UInt8]) -> Bool { [.commit, .jobsWithGrowth].contains(code(of: bytes)) }
 
     /// Writes the leader's time into a durable command. Leaves other commands as they are.
     static func stamp(_ bytes: UnsafeMutableRawBufferPointer, _ now: () -> Microseconds) {
@@ -109,25 +122,32 @@ extension DurableCommand {
 
     var encoded: [UInt8] {
         var writer = FieldWriter()
-        func begin(_ code: Code, isUpgraded: Bool = false) {
-            writer.put(byte: isUpgraded ? 1 : 0)
+        func begin(_ code: Code, version: UInt8 = 0) {
+            writer.put(byte: max(version, code.lowestVersion))
             writer.put(byte: code.rawValue)
             writer.put(0)
         }
         switch self {
         case .host(let kind, let memberEpoch, let fields):
-            begin(.host, isUpgraded: fields != nil)
+            begin(.host, version: fields == nil ? 0 : 1)
             writer.put(kind)
             writer.put(short: memberEpoch)
             if let fields { writer.put(fields) }
         case .commit(let batch):
             writer.reserve(bytes: 48 + batch.commits.count)
-            begin(batch.mustNotGrow ? .commitWithoutGrowth : .commit, isUpgraded: batch.isUpgraded)
+            begin(batch.mustNotGrow ? .commitWithoutGrowth : .commit, version: batch.version)
             writer.put(batch)
         case .retry(let actor, let item), .discard(let actor, let item):
             if case .retry = self { begin(.retry) } else { begin(.discard) }
             writer.put(actor)
             writer.put(short: item)
+        case .reviewJobs: begin(.reviewJobs)
+        case .jobs(let batch):
+            begin(batch.mayGrow ? .jobsWithGrowth : .jobs)
+            writer.put(batch)
+        case .intervene(let intervention, let job):
+            begin(intervention == .retry ? .retryJob : .cancelJob)
+            writer.put(job)
         }
         return writer.bytes
     }
@@ -142,13 +162,16 @@ extension DurableCommand {
         guard let code = code(of: bytes) else { throw UnreadableClusterData() }
         var from = FieldReader(bytes.dropFirst(2))
         let time = try from.number()
-        let isUpgraded = bytes.first == 1
+        let version = bytes[bytes.startIndex]
         let command: Self =
             switch code {
-            case .host: try .host(from.name(), memberEpoch: from.short(), isUpgraded ? from.fields() : nil)
-            case .commit, .commitWithoutGrowth: try .commit(from.batch(mustNotGrow: code != .commit, isUpgraded))
+            case .host: try .host(from.name(), memberEpoch: from.short(), version > 0 ? from.fields() : nil)
+            case .commit, .commitWithoutGrowth: try .commit(from.batch(mustNotGrow: code != .commit, version))
             case .retry: try .retry(from.actor(), item: from.short())
             case .discard: try .discard(from.actor(), item: from.short())
+            case .reviewJobs: .reviewJobs
+            case .jobs, .jobsWithGrowth: try .jobs(from.jobBatch())
+            case .retryJob, .cancelJob: try .intervene(code == .retryJob ? .retry : .cancel, inJob: from.jobID())
             }
         try from.require(from.isAtEnd && time <= DurableLimit.number)
         return (command, time)
@@ -248,6 +271,13 @@ extension FieldWriter {
             put(byte: 13)
             put(name)
             put(short: due)
+        case .startJob(let job):
+            put(byte: 14)
+            put(job)
+        case .cancelJob(let id):
+            put(byte: 15)
+            put(id)
+        case .cancelOwnJobs: put(byte: 16)
         }
     }
 }
@@ -278,14 +308,13 @@ extension FieldReader {
         return fields
     }
 
-    fileprivate mutating func batch(mustNotGrow: Bool, _ isUpgraded: Bool) throws(UnreadableClusterData) -> CommitBatch
-    {
+    fileprivate mutating func batch(mustNotGrow: Bool, _ version: UInt8) throws(UnreadableClusterData) -> CommitBatch {
         let memberEpoch = try short()
         let lane = try count(atMost: DurableLimit.lanes - 1)
         let sequence = try short()
         var batch = CommitBatch(memberEpoch: memberEpoch, lane: lane, sequence: sequence, commits: rest())
         batch.mustNotGrow = mustNotGrow
-        batch.isUpgraded = isUpgraded
+        batch.version = version
         return batch
     }
 
@@ -310,6 +339,9 @@ extension FieldReader {
             )
         case 12: .mayWait
         case 13: try .moveTimer(name(), due: short())
+        case 14: try .startJob(job())
+        case 15: try .cancelJob(jobID())
+        case 16: .cancelOwnJobs
         default: throw UnreadableClusterData()
         }
     }

@@ -1,17 +1,17 @@
 import RaftCore
 
-// A snapshot of format 2 or 3 has the durable actors in chunks, and then a snapshot of format 1. An upgraded table has
-// format 3. See Internals/Formats.md.
+// A snapshot of format 2 to 4 has the durable actors in chunks, and then a snapshot of format 1. Each upgrade of the
+// table raises the format. See Internals/Formats.md.
 
 extension DurableTable {
-    fileprivate static let firstFormat: UInt8 = 2
-    fileprivate static let upgradedFormat: UInt8 = 3
+    /// By `ShardMap.version`.
+    fileprivate static let formats: [UInt8] = [2, 3, 4]
     /// A chunk ends with the record that reaches this size.
     private static let chunkBytes = 1 << 16
 
-    /// Writes nothing if no kind was ever hosted. Equal tables give equal bytes.
+    /// Writes nothing if the table was never used. Equal tables give equal bytes.
     func write(_ emit: ([UInt8]) throws -> Void) rethrows {
-        guard !map.kinds.isEmpty else { return }
+        guard !map.kinds.isEmpty || map.hasJobRecords else { return }
         var writer = FieldWriter()
         func endChunk() throws {
             try emit(withUnsafeBytes(of: UInt32(writer.bytes.count).littleEndian, Array.init))
@@ -23,7 +23,7 @@ extension DurableTable {
             writer.put(id.kind)
             if let key { writer.put(key) }
         }
-        try emit([map.isUpgraded ? Self.upgradedFormat : Self.firstFormat])
+        try emit([Self.formats[Int(map.version)]])
         writePlacement(to: &writer)
         for (name, kind) in map.kinds.sorted(by: { $0.key < $1.key }) {
             for (version, digests) in kind.fields.sorted(by: { $0.key < $1.key }) {
@@ -39,7 +39,7 @@ extension DurableTable {
             for (key, inbox) in content.inboxes.sorted(by: { $0.key < $1.key }) {
                 for item in inbox.mail + inbox.timers + inbox.setAside {
                     try begin(5, id, key)
-                    writer.put(item, isUpgraded: map.isUpgraded)
+                    writer.put(item, version: map.version)
                 }
                 guard inbox.delayedThrough > 0 || inbox.waitsFor != nil else { continue }
                 try begin(7, id, key)
@@ -60,6 +60,16 @@ extension DurableTable {
             try begin(8, id, nil)
             writer.put(count: id.index)
             writer.put(short: content.forgottenThrough)
+        }
+        if map.hasJobRecords {
+            try jobs.write { record in
+                if writer.bytes.count >= Self.chunkBytes { try endChunk() }
+                record(&writer)
+            }
+        }
+        for id in oldJobShards {
+            try begin(14, id, nil)
+            writer.put(count: id.index)
         }
         try endChunk()
         // An empty chunk ends the table.
@@ -115,7 +125,7 @@ extension DurableTable {
             setState(try from.state(), of: actor)
         case 5:
             let actor = try from.actor()
-            let item = try from.item(isUpgraded: map.isUpgraded)
+            let item = try from.item(version: map.version)
             changeInbox(of: actor) { $0.add(item) }
         case 6:
             let actor = try from.actor()
@@ -139,6 +149,9 @@ extension DurableTable {
             let name = try from.name()
             let fields = try from.fields()
             map.kinds[name]?.record(fields)
+        case 14 where map.hasJobRecords:
+            oldJobShards.append(try ShardID(kind: from.jobKind(), index: from.count(atMost: ShardID.count - 1)))
+        case let code where map.hasJobRecords: try jobs.readRecord(code, &from)
         default: throw UnreadableClusterData()
         }
     }
@@ -161,8 +174,13 @@ struct SnapshotSplitter {
         var start = 0
         defer { bytes.removeFirst(start) }
         if phase == .start, let format = bytes.first {
-            table.map.isUpgraded = format == DurableTable.upgradedFormat
-            (phase, start) = format == DurableTable.firstFormat || table.map.isUpgraded ? (.table, 1) : (.rest, 0)
+            phase = .rest
+            if let version = DurableTable.formats.firstIndex(of: format) {
+                table.map.isUpgraded = version >= 1
+                table.map.hasJobRecords = version >= 2
+                phase = .table
+                start = 1
+            }
         }
         while phase == .table, bytes.count - start >= 4 {
             let count = bytes[start..<start + 4].reversed().reduce(0) { $0 << 8 | Int($1) }
@@ -182,25 +200,26 @@ struct SnapshotSplitter {
 }
 
 extension FieldWriter {
-    fileprivate mutating func put(_ item: InboxItem, isUpgraded: Bool) {
+    fileprivate mutating func put(_ item: InboxItem, version: UInt8) {
         put(short: item.id)
         put(blob: item.message)
         put(optional: item.timer)
         for number in [item.due, item.interval, item.failures, item.attempts, item.since] { put(short: number) }
         put(blob: item.reason)
-        guard isUpgraded else { return }
+        guard version >= 1 else { return }
         put(short: item.time)
         put(item.failedOwners)
+        if version >= 2 { put(optional: item.job) }
     }
 
     fileprivate mutating func put(_ processes: [ServerProcess]) {
         put(count: processes.count)
-        for one in processes { put(one.server.rawValue, one.process) }
+        for one in processes { put(one) }
     }
 }
 
 extension FieldReader {
-    fileprivate mutating func item(isUpgraded: Bool) throws(UnreadableClusterData) -> InboxItem {
+    fileprivate mutating func item(version: UInt8) throws(UnreadableClusterData) -> InboxItem {
         var item = try InboxItem(id: short(), message: blob())
         item.timer = try optionalName()
         item.due = try short()
@@ -209,15 +228,16 @@ extension FieldReader {
         item.attempts = try short()
         item.since = try short()
         item.reason = try blob(atMost: DurableLimit.reasonBytes)
-        guard isUpgraded else { return item }
+        guard version >= 1 else { return item }
         item.time = try short()
         item.failedOwners = try processes(atMost: InboxItem.failedOwnerLimit)
+        if version >= 2 { item.job = try optionalName() }
         return item
     }
 
     fileprivate mutating func processes(atMost limit: Int) throws(UnreadableClusterData) -> [ServerProcess] {
         var processes: [ServerProcess] = []
-        for _ in 0..<(try count(atMost: limit)) { processes.append(try .init(server: server(), process: number())) }
+        for _ in 0..<(try count(atMost: limit)) { processes.append(try process()) }
         return processes
     }
 }

@@ -85,7 +85,7 @@ extension DurableTable {
 
     /// An estimate. A commit that ends with a deletion counts as freeing space.
     ///
-    /// A job may add 4 KiB, for its status or its value. Otherwise a backlog that fills the memory could not end.
+    /// A job of release 0.3.0 may add a little, for its status or its value.
     func grows(_ commit: Commit) -> Bool {
         let isJob = map.isUpgraded && commit.actor.kind.isKindOfJob
         let actor = commit.actor
@@ -104,9 +104,11 @@ extension DurableTable {
                 bytes += InboxItem.overheadBytes + name.count + message.count
                 bytes -= inbox?.timer(named: name)?.sizeBytes ?? 0
             case .remember(_, let answer, _, _): bytes += RequestLog.overheadBytes + answer.count
+            case .startJob(let job): bytes += job.sizeBytes
             case .delete, .cancelTimer, .moveTimer, .postpone, .setAside, .attempt, .mayWait: break
+            case .cancelJob, .cancelOwnJobs: break
             }
         }
-        return bytes > (isJob ? 4096 : 0)
+        return bytes > (isJob ? JobLimit.smallReportBytes : 0)
     }
 }

@@ -6,6 +6,7 @@ import ConclaveFaultSites
 /// command copies only the shards that it changes.
 ///
 /// Until `map.isUpgraded`, each command does exactly what it does in release 0.2.0, whose servers may be members.
+/// Until `map.hasJobRecords`, the same holds for release 0.3.0.
 struct DurableTable: Sendable {
     struct Content: Sendable {
         var states: [ClusterName: StoredState] = [:]
@@ -40,6 +41,9 @@ struct DurableTable: Sendable {
     /// By the epoch of each membership that hosts a kind.
     var lanes: [UInt64: [Lane]] = [:]
     private(set) var shards: [ShardID: Content] = [:]
+    var jobs = JobTable()
+    /// The shards whose jobs are still to be converted, the next one last.
+    var oldJobShards: [ShardID] = []
     /// An estimate of the memory that `shards` takes.
     private(set) var sizeBytes = 0
     /// Not replicated: the machine takes them after each batch.
@@ -60,15 +64,18 @@ struct DurableTable: Sendable {
     mutating func follow(_ ownership: Ownership) {
         lanes = lanes.filter { ownership.membership(epoch: $0.key) != nil || PlantedBug.noEpochCheck.fires }
         map.follow(ownership, counter: &counter)
+        jobs.follow(ownership)
     }
 
     mutating func apply(_ command: DurableCommand, at now: Microseconds, _ ownership: Ownership)
         throws(UnreadableClusterData) -> ClusterAnswer
     {
         removeExpiredRequests(at: now)
+        defer { if !jobs.startersWithOutcomes.isEmpty { deliverOutcomes(at: now) } }
         switch command {
         case .host(let kind, let memberEpoch, let fields):
             guard ownership.membership(epoch: memberEpoch)?.phase == .active else { return .stale }
+            guard !map.hasJobRecords || !kind.isKindOfJob else { return .stale }
             guard map.kinds[kind] != nil || map.kinds.count < DurableLimit.kinds else { return .full }
             let others = map.kinds[kind]?.hosts.filter { $0 != memberEpoch } ?? []
             map.kinds[kind, default: ShardMap.Kind()].hosts = (others + [memberEpoch]).sorted()
@@ -94,6 +101,7 @@ struct DurableTable: Sendable {
         case .retry(let actor, let id):
             guard let old = changeInbox(of: actor, { $0.removeSetAside(id) }) else { return .absent }
             var item = makeSend(old.message, at: now)
+            item.job = old.job
             if let name = old.timer, inbox(of: actor)?.timer(named: name) == nil {
                 item.timer = name
                 item.interval = old.interval
@@ -104,7 +112,18 @@ struct DurableTable: Sendable {
             wake(actor)
             return .done
         case .discard(let actor, let id):
+            if jobs.hasOutcomes { jobs.startersWithOutcomes.append(actor) }
             return changeInbox(of: actor) { $0.removeSetAside(id) } == nil ? .absent : .done
+        case .reviewJobs:
+            reviewJobs(at: now, ownership)
+            return .done
+        case .jobs(let batch):
+            guard map.hasJobRecords else { return .stale }
+            jobs.apply(batch, at: now, ownership)
+            return .done
+        case .intervene(let intervention, let id):
+            if !map.hasJobRecords { reviewJobs(at: now, ownership) }
+            return intervene(intervention, inJob: id, at: now) ? .done : .absent
         }
     }
 
@@ -118,10 +137,12 @@ struct DurableTable: Sendable {
         // Most commits only save, and remember a request id. One pass without copies finds that.
         var result = CommitResult.applied
         var changesAnInbox = false
+        var startedKinds: [ClusterName] = []
         for index in commit.steps.indices {
             switch commit.steps[index] {
             case .save: break
             case .remember(_, _, _, let deadline): if deadline > 0, now >= deadline { return .tooLate }
+            case .startJob(let job): if !startedKinds.contains(job.id.kind) { startedKinds.append(job.id.kind) }
             default: changesAnInbox = true
             }
         }
@@ -138,7 +159,14 @@ struct DurableTable: Sendable {
         }
         guard mayGrow || !grows(commit) else { return .noSpace }
         for step in commit.steps { apply(step, to: actor, at: now, ownership) }
-        if changesAnInbox, commit.steps.contains(where: \.changesOwnInbox) { wake(actor) }
+        if changesAnInbox, commit.steps.contains(where: \.changesOwnInbox) {
+            wake(actor)
+            if jobs.hasOutcomes { jobs.startersWithOutcomes.append(actor) }
+        }
+        // The owner's runner needs no command of its own to claim them.
+        if !startedKinds.isEmpty, let owner = ownership.membership(epoch: map[actor.shard].owner)?.holder {
+            for kind in startedKinds { jobs.claim(kind, for: owner, at: now, ownership) }
+        }
         return result
     }
 
@@ -162,16 +190,16 @@ struct DurableTable: Sendable {
                 if isUpgraded { $0.removeSetAsideTimers(named: nil) }
             }
             noteExpiry(of: actor)
+            jobs.detachJobs(of: actor, cancels: false)
         case .consume(let id):
             guard let old = changeInbox(of: actor, { $0.remove(id) }), old.interval > 0 else { return }
             // Keeps the rhythm, and skips the times that have passed.
             let last = old.time > 0 ? old.time : old.due
             let due = last > now ? last + old.interval : now + old.interval - (now - last) % old.interval
             addTimer(old.timer, to: actor, due: due, interval: old.interval, old.message)
-        case .send(let receiver, let message):
-            let item = makeSend(message, at: now)
-            changeInbox(of: receiver) { $0.add(item) }
-            wake(receiver)
+        case .send(let receiver, let message) where map.hasJobRecords && receiver.kind.isKindOfJob:
+            sendToOldJob(receiver, message, at: now)
+        case .send(let receiver, let message): send(message, to: receiver, at: now)
         case .startTimer(let name, let delay, let interval, let message):
             apply(.cancelTimer(name), to: actor, at: now, ownership)
             addTimer(name, to: actor, due: now + delay, interval: interval, message)
@@ -197,6 +225,9 @@ struct DurableTable: Sendable {
             }
         case .attempt(let id): noteAttempt(id, of: actor, ownership)
         case .mayWait: break
+        case .startJob(let job): jobs.start(job, by: actor, at: now)
+        case .cancelJob(let id): intervene(.cancel, inJob: id, at: now)
+        case .cancelOwnJobs: jobs.detachJobs(of: actor, cancels: true)
         }
     }
 
@@ -249,6 +280,18 @@ struct DurableTable: Sendable {
         wakes.append((actor, inbox(of: actor)?.nextDue ?? .max))
     }
 
+    mutating func send(
+        _ message: [UInt8],
+        to receiver: ActorKey,
+        fromJob kind: ClusterName? = nil,
+        at now: Microseconds
+    ) {
+        var item = makeSend(message, at: now)
+        item.job = kind
+        changeInbox(of: receiver) { $0.add(item) }
+        wake(receiver)
+    }
+
     private mutating func makeSend(_ message: [UInt8], at now: Microseconds) -> InboxItem {
         var item = InboxItem(id: next(), message: message)
         if map.isUpgraded, !PlantedBug.timerFirst.fires { item.time = max(now, 1) }
@@ -287,6 +330,11 @@ struct DurableTable: Sendable {
         sizeBytes += inbox.sizeBytes
         if inbox.count > 0 { shards[actor.shard, default: Content()].inboxes[actor.key] = inbox }
         return result
+    }
+
+    mutating func removeIfEmpty(_ shard: ShardID) {
+        guard let content = shards[shard], content.forgottenThrough == 0 else { return }
+        if content.states.isEmpty, content.inboxes.isEmpty, content.requests.isEmpty { shards[shard] = nil }
     }
 
     // MARK: Request ids

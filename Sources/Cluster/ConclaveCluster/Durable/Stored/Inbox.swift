@@ -21,6 +21,8 @@ struct InboxItem: Equatable, Sendable {
     var since: UInt64
     /// Why it was set aside. Empty for other items.
     var reason: [UInt8] = []
+    /// The kind of the job whose outcome it is.
+    var job: ClusterName?
 
     init(id: UInt64, message: [UInt8]) {
         self.id = id

@@ -1,0 +1,72 @@
+import Conclave
+import ConclaveCoding
+
+/// One run of a job's work.
+public struct JobAttempt: Sendable {
+    /// The job's idempotency key. Pass it to the outside service, so that a repeated attempt has no second effect.
+    public let key: String
+    /// Counts the job's attempts from 1. An attempt that loses its server before it begins counts too.
+    public let number: Int
+    private let checkpoints: Checkpoints
+
+    /// Makes an attempt, for a test that calls the work itself. It keeps its checkpoint in memory.
+    public init(key: String, number: Int) { self.init(key: key, number: number, Checkpoints([], clock: nil)) }
+
+    init(key: String, number: Int, _ checkpoints: Checkpoints) {
+        self.key = key
+        self.number = number
+        self.checkpoints = checkpoints
+    }
+
+    /// Records how far the work has come. The next attempt can continue there, and operators see it as the progress.
+    ///
+    /// The call does not wait, so make it as often as you like. The server commits the latest checkpoint at most once
+    /// a second, and when the attempt fails or is cancelled. After a crash, the next attempt may get an earlier one.
+    ///
+    /// - Throws: `ClusterError`, with `limit` above 64 KiB, or with `invalid` if the value cannot be encoded and decoded
+    ///   again. `CancellationError` if the task is cancelled; the checkpoint is then still recorded.
+    public func saveCheckpoint(_ value: some Codable) throws {
+        checkpoints.replace(with: try encodeStored(value, as: "a checkpoint", limit: JobLimit.checkpointBytes))
+        try Task.checkCancellation()
+    }
+
+    /// The latest checkpoint of this attempt, or else of an earlier one. Nil if there is none.
+    ///
+    /// - Throws: `ClusterError`, with `incompatible` if the type cannot read all of it. To start over, use `try?`.
+    public func lastCheckpoint<Value: Codable>(as type: Value.Type) throws -> Value? {
+        guard case let bytes = checkpoints.latest, !bytes.isEmpty else { return nil }
+        do { return try WireFormat.decodeWhole(type, from: bytes, context: nil, encodingContext: nil) } catch {
+            throw ClusterError(.incompatible, "this build cannot read the job's checkpoint: \(error)")
+        }
+    }
+}
+
+/// The checkpoints of one attempt. Its work writes them, and its runner takes them.
+final class Checkpoints: Sendable {
+    private struct State {
+        var bytes: [UInt8]
+        var isNew = false
+        var savedAt: UInt64?
+    }
+
+    private let state: Guarded<State>
+    private let clock: ActorClock?
+
+    init(_ bytes: [UInt8], clock: ActorClock?) {
+        state = Guarded(State(bytes: bytes))
+        self.clock = clock
+    }
+
+    var latest: [UInt8] { state.withLock { $0.bytes } }
+
+    /// In nanoseconds of the clock. Nil until this attempt saves one.
+    var savedAt: UInt64? { state.withLock { $0.savedAt } }
+
+    func replace(with bytes: [UInt8]) {
+        let now = clock?.now.nanoseconds
+        state.withLock { $0 = State(bytes: bytes, isNew: true, savedAt: now) }
+    }
+
+    /// Empty unless one was saved since the last call.
+    func takeNew() -> [UInt8] { state.withLock { exchange(&$0.isNew, with: false) ? $0.bytes : [] } }
+}

@@ -1,0 +1,58 @@
+import Conclave
+
+/// Counts and logs what a runner reports. Each line names the job's starter, because the job's key is a random number.
+struct JobLog {
+    /// An outage makes all jobs fail. So of each trouble, only one line in 15 leases is a warning.
+    private enum Trouble { case retry, unreadable, missingServer }
+
+    private let parts: ClusterParts
+    private let counter = WorkCounter()
+    private var warnings: [Trouble: WarningLimit] = [:]
+
+    init(_ kind: ClusterName, _ parts: ClusterParts) {
+        self.parts = parts
+        parts.counters.withLock { [counter] in $0.attempts[KindName(kind).name] = counter }
+    }
+
+    mutating func note(_ result: JobReport.Result, of record: JobRecord) {
+        let job = record.job
+        switch result {
+        case .running, .released, .returned: break
+        case .outcome: if record.needsSlot { counter.add(hasFailed: false) }
+        case .failed(let reason, let next):
+            counter.add(hasFailed: true)
+            let reason = String(forLog: reason)
+            switch next {
+            case .retry: write(level(.retry), job, "has failed, and will be tried again: \(reason)")
+            case .pause: write(.error, job, "has no attempt left, and waits until an operator retries it: \(reason)")
+            case .end: write(.warning, job, "has failed, and gets no further attempt: \(reason)")
+            }
+        case .crashed where record.end != nil: write(.error, job, JobRecord.messageFailureText)
+        case .crashed:
+            if record.needsSlot { counter.add(hasFailed: true) }
+            write(.error, job, "has trapped or ended three processes, and gets no further attempt")
+        case .unreadable(let reason):
+            write(level(.unreadable), job, "waits for another build: \(String(forLog: reason))")
+        case .postponed:
+            let text = "has lost its server three times, and waits until that server rejoins or is removed"
+            write(level(.missingServer), job, text)
+        }
+    }
+
+    func write(_ level: LogLine.Level, _ job: StartedJob, _ text: String) {
+        let fields = [
+            "kind": job.id.kind.text, "key": job.id.key.text, "starterKind": job.starter.kind.text,
+            "starterKey": job.starter.key.text,
+        ]
+        parts.log(level, "the job \(job.id) of \(job.starter) \(text)", fields, printed: true)
+    }
+
+    private mutating func level(_ trouble: Trouble) -> LogLine.Level {
+        let interval = 15 * parts.times.lease
+        return warnings[trouble, default: WarningLimit()].allows(at: parts.now, every: interval) ? .warning : .debug
+    }
+}
+
+extension JobRecord {
+    static let messageFailureText = "has ended, but its type makes no message for the outcome. Fix that, and retry it"
+}

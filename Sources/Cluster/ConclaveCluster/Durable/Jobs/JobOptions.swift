@@ -1,0 +1,82 @@
+public import Conclave
+
+/// How one server runs the jobs of a kind. The options are not stored, so they also apply to earlier jobs.
+public struct JobOptions: Sendable {
+    /// How many of these jobs this server runs at the same time, 1 to 10,000. A job counts until its result is committed.
+    public var limit: Int
+    /// How long one attempt may take. An attempt that times out has failed.
+    public var timeout: Duration
+    /// Whether `timeout` starts again at each checkpoint. Work that makes progress may then run for any time.
+    public var checkpointRestartsTimeout: Bool
+    /// After this many failed attempts, the outcome is `failed`. If it is nil, attempts never end.
+    public var attempts: Int?
+    /// Whether a job waits for an operator when its attempts have run out, instead of failing.
+    ///
+    /// ``DurableDirectory/retryJob(_:of:timeout:)`` gives it that many attempts again. A ``JobFailure`` still ends it.
+    public var pausesAfterLastAttempt: Bool
+    /// The delay after a failed attempt, unless it has thrown ``JobRetry``. Its `quietTime` is not used.
+    public var backoff: RestartBackoff
+    /// How long a server that stops lets its attempts finish, before it cancels them; at most a day.
+    ///
+    /// All kinds wait at the same time. A shutdown gives them at most half of its time limit.
+    public var stopGrace: Duration
+    /// How long attempts continue after their server has lost its lease; at most a day.
+    ///
+    /// Other servers take the jobs of a server that has been away for about 8 s, so an attempt that continues may
+    /// overlap with the next one. With zero, a server cancels its attempts before another may begin them. Each stall of
+    /// a few seconds then restarts them.
+    public var stallGrace: Duration
+
+    /// Makes options. `ActorCluster.run` checks them.
+    public init(
+        limit: Int = 16,
+        timeout: Duration = .seconds(30),
+        checkpointRestartsTimeout: Bool = false,
+        attempts: Int? = nil,
+        pausesAfterLastAttempt: Bool = false,
+        backoff: RestartBackoff = RestartBackoff(.seconds(1), upTo: .seconds(100)),
+        stopGrace: Duration = .seconds(10),
+        stallGrace: Duration = .seconds(30)
+    ) {
+        self.limit = limit
+        self.timeout = timeout
+        self.checkpointRestartsTimeout = checkpointRestartsTimeout
+        self.attempts = attempts
+        self.pausesAfterLastAttempt = pausesAfterLastAttempt
+        self.backoff = backoff
+        self.stopGrace = stopGrace
+        self.stallGrace = stallGrace
+    }
+
+    func check() throws(ClusterError) {
+        func require(_ condition: Bool, _ text: @autoclosure () -> String) throws(ClusterError) {
+            if !condition { throw ClusterError(.invalid, text()) }
+        }
+        let slots = 1...JobLimit.slots
+        try require(slots.contains(limit), "a server runs 1 to 10,000 jobs of a kind at once, not \(limit)")
+        try require(timeout > .zero, "a job's timeout is above zero, not \(timeout)")
+        try require(attempts ?? 1 >= 1, "a job has at least one attempt, not \(attempts ?? 1)")
+        try require(attempts != nil || !pausesAfterLastAttempt, "pausesAfterLastAttempt needs a number of attempts")
+        try require(
+            backoff.minimum > .zero && backoff.minimum <= backoff.maximum && (0...1).contains(backoff.jitter),
+            "a backoff needs 0 < minimum <= maximum, and a jitter from 0 to 1"
+        )
+        for (name, time) in [("stopGrace", stopGrace), ("stallGrace", stallGrace)] {
+            try require((.zero ... .seconds(86_400)).contains(time), "\(name) is zero to one day, not \(time)")
+        }
+    }
+
+    /// The result of an attempt that has failed. The job's key decides the jitter.
+    func result(of error: any Error, _ record: JobRecord) -> JobReport.Result {
+        let reason = "\(error)".shortened
+        let failures = Int(clamping: record.failures)
+        if error is JobFailure { return .failed(reason, .end) }
+        guard failures + 1 < attempts ?? .max else { return .failed(reason, pausesAfterLastAttempt ? .pause : .end) }
+        let random = (UInt64(record.job.id.key.tag) << 32 &+ record.failures).mixed
+        let delay =
+            (error as? JobRetry)?.delay
+            ?? Backoff(minimum: backoff.minimum, maximum: backoff.maximum, jitter: backoff.jitter)
+            .delay(afterFailures: failures, random: random)
+        return .failed(reason, .retry(after: min(delay.microseconds, DurableLimit.number)))
+    }
+}

@@ -1,0 +1,61 @@
+import ConclaveFaultSites
+import Synchronization
+
+extension Turn {
+    /// Starts a job once this turn is committed. Exactly one outcome comes back to this actor as a message.
+    ///
+    /// The job waits until a server that has called `ActorCluster.run` for its type has a free slot. Jobs have no
+    /// order. If a later turn deletes this actor, that cancels the job.
+    ///
+    /// - Throws: `ClusterError`, with `limit` if the job exceeds 240 KiB.
+    @discardableResult
+    public mutating func start<Job: DurableJob>(_ job: Job) throws -> JobID where Job.Message == Actor.Message {
+        try start(JobKind(Job.self), with: job)
+    }
+
+    /// Starts a job of this kind, as ``start(_:)`` does.
+    @discardableResult
+    public mutating func start<Input, Value>(_ kind: JobKind<Input, Value, Actor.Message>, with input: Input) throws
+        -> JobID
+    {
+        let parts = cluster.parts
+        let id = JobID(key: parts.nextJobKey(), kind: kind.name)
+        let limit = parts.jobLimitBytes
+        let bytes = try encodeStored(input, as: "a job", limit: limit)
+        // If this fails, it fails again at a cancellation, and the log then says why.
+        let cancellation =
+            kind.preparesCancellation ? try? encodeStored(kind.message(input, .cancelled), limit: limit) : nil
+        let trace = parts.durable.instrument?.boundedTrace ?? ""
+        let job = StoredJob(try id.stored, bytes: bytes, trace: Array(trace.utf8), cancellation: cancellation ?? [])
+        try add(.startJob(job))
+        if PlantedBug.earlyJob.fires { cluster.startBeforeCommit(job) }
+        return id
+    }
+
+    /// Asks a job to end, once this turn is committed. Does nothing if the job already has its outcome.
+    ///
+    /// A running attempt is cancelled. If it still returns a value, the outcome is `done`, and otherwise `cancelled`.
+    public mutating func cancel(_ job: JobID) throws { try add(.cancelJob(job.stored)) }
+}
+
+extension JobID {
+    fileprivate var stored: ActorKey {
+        get throws { try ActorKey(job: key, of: kind) }
+    }
+}
+
+extension ActorKey {
+    init(job key: String, of kind: String) throws(ClusterError) {
+        try self.init(kind: ClusterName(ofJob: kind), key: ClusterName(key, as: "a job's key"))
+    }
+}
+
+extension ClusterParts {
+    /// Of an encoded job, and of the message for its outcome. A server of release 0.3.0 needs the rest of a call.
+    var jobLimitBytes: Int { min(JobLimit.bytes, durable.messageLimitBytes - 4096) }
+
+    /// The process is a random number. So a cluster that is restored from a backup repeats no key.
+    fileprivate func nextJobKey() -> String {
+        String(process, radix: 16) + "-" + String(lastJob.add(1, ordering: .relaxed).newValue, radix: 16)
+    }
+}

@@ -1,0 +1,181 @@
+/// What a runner tells the table about one claim.
+struct JobReport: Equatable, Sendable {
+    /// What follows a failed attempt.
+    enum Next: Equatable, Sendable {
+        case retry(after: Microseconds)
+        case pause
+        case end
+    }
+
+    enum Result: Equatable, Sendable {
+        /// The report has only a checkpoint.
+        case running
+        /// With the message for the starter.
+        case outcome([UInt8])
+        case failed([UInt8], Next)
+        /// The job's code has trapped, or the processes that it is blamed for have ended.
+        case crashed
+        /// The attempt was cancelled, through no fault of the job.
+        case released
+        /// No attempt has begun.
+        case returned
+        /// This build would lose a field of the job, or lacks one.
+        case unreadable([UInt8])
+        /// The job is blamed for a process that may only be cut off.
+        case postponed(Microseconds)
+    }
+
+    let key: ClusterName
+    let token: UInt64
+    var result: Result
+    /// Empty if there is no new one.
+    var checkpoint: [UInt8] = []
+    /// Whether the work still runs. If it ends its process later, no claim is lost.
+    var isAbandoned = false
+
+    /// At least the encoded size.
+    var sizeBytes: Int {
+        switch result {
+        case .outcome(let bytes), .failed(let bytes, _), .unreadable(let bytes):
+            32 + key.count + checkpoint.count + bytes.count
+        default: 32 + key.count + checkpoint.count
+        }
+    }
+
+    /// What it may add to the table.
+    var addedBytes: Int { if case .outcome(let message) = result { message.count } else { checkpoint.count } }
+}
+
+/// A runner's reports, and its request for jobs. Repeating a report changes nothing.
+struct JobBatch: Equatable, Sendable {
+    /// A batch ends with the report that reaches this size.
+    static let limitBytes = 1 << 20
+
+    let kind: ClusterName
+    let runner: ServerProcess
+    /// Higher than that of the runner's previous batch. A batch that was overtaken has no effect.
+    let sequence: UInt64
+    /// See `JobsOfKind.Runner`.
+    let slots: Int?
+    let reports: [JobReport]
+
+    var mayGrow: Bool { reports.contains { $0.addedBytes > JobLimit.smallReportBytes } }
+}
+
+/// What an operator can do with a job.
+package enum JobIntervention: Sendable {
+    /// Ends a pause, or the delay after a failed attempt.
+    case retry
+    /// As `Turn.cancel` does.
+    case cancel
+}
+
+extension FieldWriter {
+    mutating func put(_ process: ServerProcess) { put(process.server.rawValue, process.process) }
+
+    mutating func put(optional number: UInt64?) {
+        put(byte: number == nil ? 0 : 1)
+        if let number { put(number) }
+    }
+
+    mutating func put(slots: Int?) { put(count: slots.map { $0 + 1 } ?? 0) }
+
+    mutating func put(_ job: StoredJob) {
+        put(job.id)
+        for blob in [job.bytes, job.trace, job.cancellation] { put(blob: blob) }
+    }
+
+    mutating func put(_ batch: JobBatch) {
+        put(batch.kind)
+        put(batch.runner)
+        put(short: batch.sequence)
+        put(slots: batch.slots)
+        for report in batch.reports {
+            put(report.key)
+            put(short: report.token)
+            put(blob: report.checkpoint)
+            put(byte: report.isAbandoned ? 1 : 0)
+            put(report.result)
+        }
+    }
+
+    private mutating func put(_ result: JobReport.Result) {
+        let (code, blob, time): (UInt8, [UInt8]?, Microseconds?) =
+            switch result {
+            case .running: (1, nil, nil)
+            case .outcome(let message): (2, message, nil)
+            case .failed(let reason, .retry(let delay)): (3, reason, delay)
+            case .failed(let reason, .pause): (4, reason, nil)
+            case .failed(let reason, .end): (5, reason, nil)
+            case .crashed: (6, nil, nil)
+            case .released: (7, nil, nil)
+            case .returned: (8, nil, nil)
+            case .unreadable(let reason): (9, reason, nil)
+            case .postponed(let delay): (10, nil, delay)
+            }
+        put(byte: code)
+        if let blob { put(blob: blob) }
+        if let time { put(short: time) }
+    }
+}
+
+extension FieldReader {
+    mutating func process() throws(UnreadableClusterData) -> ServerProcess {
+        try ServerProcess(server: server(), process: number())
+    }
+
+    mutating func flag() throws(UnreadableClusterData) -> Bool { try count(atMost: 1) == 1 }
+
+    mutating func optionalNumber() throws(UnreadableClusterData) -> UInt64? { try flag() ? number() : nil }
+
+    mutating func slots() throws(UnreadableClusterData) -> Int? {
+        let count = try count(atMost: JobLimit.slots + 1)
+        return count == 0 ? nil : count - 1
+    }
+
+    mutating func reason() throws(UnreadableClusterData) -> [UInt8] { try blob(atMost: DurableLimit.reasonBytes) }
+
+    mutating func jobKind() throws(UnreadableClusterData) -> ClusterName {
+        let kind = try name()
+        try require(kind.isKindOfJob)
+        return kind
+    }
+
+    mutating func jobID() throws(UnreadableClusterData) -> ActorKey { try ActorKey(kind: jobKind(), key: name()) }
+
+    mutating func job() throws(UnreadableClusterData) -> StoredJob {
+        try StoredJob(jobID(), bytes: blob(), trace: blob(), cancellation: blob())
+    }
+
+    mutating func jobBatch() throws(UnreadableClusterData) -> JobBatch {
+        try JobBatch(kind: jobKind(), runner: process(), sequence: short(), slots: slots(), reports: reports())
+    }
+
+    private mutating func reports() throws(UnreadableClusterData) -> [JobReport] {
+        var reports: [JobReport] = []
+        while !isAtEnd {
+            var report = try JobReport(key: name(), token: short(), result: .running)
+            report.checkpoint = try blob(atMost: JobLimit.checkpointBytes)
+            report.isAbandoned = try flag()
+            report.result = try result()
+            reports.append(report)
+        }
+        return reports
+    }
+
+    private mutating func result() throws(UnreadableClusterData) -> JobReport.Result {
+        switch try byte() {
+        case 1: .running
+        case 2: try .outcome(blob())
+        case 3: try .failed(reason(), .retry(after: short()))
+        case 4: try .failed(reason(), .pause)
+        case 5: try .failed(reason(), .end)
+        case 6: .crashed
+        case 7: .released
+        case 8: .returned
+        case 9: try .unreadable(reason())
+        case 10: try .postponed(short())
+        default: throw UnreadableClusterData()
+        }
+    }
+}

@@ -1,0 +1,254 @@
+import RaftCore
+
+/// What a turn stores of a job. It never changes, and the table never looks into its bytes.
+final class StoredJob: Sendable {
+    /// The kind has `ClusterName.jobPrefix`, and the key is the idempotency key.
+    let id: ActorKey
+    let bytes: [UInt8]
+    /// See `DurableWork.trace`. Empty if there is none.
+    let trace: [UInt8]
+    /// The starter's message for the outcome `cancelled`. If it is empty, a server must make it from the job.
+    let cancellation: [UInt8]
+
+    init(_ id: ActorKey, bytes: [UInt8], trace: [UInt8] = [], cancellation: [UInt8] = []) {
+        self.id = id
+        self.bytes = bytes
+        self.trace = trace
+        self.cancellation = cancellation
+    }
+
+    /// With an estimate for its record and its entries in the indexes.
+    var sizeBytes: Int { 1024 + id.kind.count + bytes.count + trace.count + cancellation.count }
+}
+
+extension StoredJob: Equatable {
+    static func == (a: StoredJob, b: StoredJob) -> Bool {
+        a.id == b.id && a.bytes == b.bytes && a.trace == b.trace && a.cancellation == b.cancellation
+    }
+}
+
+/// A job with its starter. Ordered by the starter, and then the oldest first.
+final class StartedJob: Comparable, Sendable {
+    let stored: StoredJob
+    let starter: ActorKey
+    /// From the table's counter.
+    let number: UInt64
+    let startedAt: Microseconds
+
+    init(_ stored: StoredJob, starter: ActorKey, number: UInt64, startedAt: Microseconds) {
+        self.stored = stored
+        self.starter = starter
+        self.number = number
+        self.startedAt = startedAt
+    }
+
+    var id: ActorKey { stored.id }
+
+    static func == (a: StartedJob, b: StartedJob) -> Bool { a.number == b.number }
+
+    static func < (a: StartedJob, b: StartedJob) -> Bool {
+        a.starter == b.starter ? a.number < b.number : a.starter < b.starter
+    }
+}
+
+extension SortedSet<StartedJob> {
+    func oldest(of starter: ActorKey) -> StartedJob? {
+        first { $0.starter < starter }.flatMap { $0.starter == starter ? $0 : nil }
+    }
+}
+
+/// A process's right to run one job. It outlasts the process's lease: see `JobTable.review`.
+struct JobClaim: Equatable, Sendable {
+    let holder: ServerProcess
+    /// From the table's counter. Reports name it.
+    let token: UInt64
+    let grantedAt: Microseconds
+    /// `JobRecord.needsSlot` at that time.
+    let takesSlot: Bool
+}
+
+/// A claim whose process has not reported. The work may have ended that process.
+struct JobLoss: Equatable, Sendable {
+    /// What else the process ran. The raw value is stored.
+    enum Company: UInt8, Sendable {
+        /// The job was no suspect, or another suspect had begun after it.
+        case others
+        /// It was the last of several suspects to begin.
+        case earlierSuspects
+        case noSuspect
+    }
+
+    let process: ServerProcess
+    let company: Company
+}
+
+/// One job, from its start until its outcome is in the starter's inbox. A pure value.
+///
+///                 claim                  outcome                  room in the inbox
+///     waiting ───────────► running ─────────────► finished ─────────────────────────► (removed)
+///      ▲  ▲  ▲               │ │ │
+///      │  │  └───────────────┘ │ │ released or lost; or `end` is set, and a server must make its message
+///      │  └───── delayed ◄─────┘ │ failed
+///      └──────── paused ◄────────┘ no attempt is left, and the kind asks for an operator
+///
+/// A cancellation takes a job that does not run straight to `finished`, if its message is stored.
+struct JobRecord: Equatable, Sendable {
+    enum State: Equatable, Sendable {
+        case waiting
+        case delayed(until: Microseconds)
+        case running(JobClaim)
+        case paused
+        /// With the message for the starter.
+        case finished([UInt8])
+    }
+
+    /// An outcome without a value. Only the job's type can make its message.
+    enum End: Equatable, Sendable {
+        /// `lastError` has the text.
+        case failed
+        case cancelled
+        case crashed
+    }
+
+    /// Which servers get the job until a time. Afterwards all do.
+    struct Preference: Equatable, Sendable {
+        /// The server that has lost the job, so that work which crashes hits no second one. If it is nil, the job
+        /// prefers the servers that are not in `failedOn`.
+        let server: NodeID?
+        let until: Microseconds
+    }
+
+    let job: StartedJob
+    var state = State.waiting
+    /// Once it is set, no attempt follows.
+    var end: End?
+    var attempts: UInt64 = 0
+    var failures: UInt64 = 0
+    var lastError: [UInt8] = []
+    /// The server of the latest claim that has ended.
+    var lastServer: NodeID?
+    /// The servers on which it has failed since it last failed on all. Invariant: ascending.
+    var failedOn: [NodeID] = []
+    /// How many failures in a row were on a server that was in `failedOn` already.
+    var repeatedFailures: UInt64 = 0
+    var preference: Preference?
+    /// The processes whose build cannot read it. Invariant: ascending.
+    var unreadableFor: [UInt64] = []
+    /// Since the last failure or progress. Invariant: at most `JobLimit.losses`.
+    var losses: [JobLoss] = []
+    /// Empty if there is none.
+    var checkpoint: [UInt8] = []
+    /// Whether a claim was ever lost, or work was abandoned. All later attempts then run with trap isolation.
+    var needsIsolation = false
+    var isCancelled = false
+    /// Whether it has outlived a deletion of its starter. No later one cancels it.
+    var isDetached = false
+
+    var claim: JobClaim? { if case .running(let claim) = state { claim } else { nil } }
+
+    var isFinished: Bool { if case .finished = state { true } else { false } }
+
+    var sizeBytes: Int {
+        let outcomeBytes = if case .finished(let message) = state { message.count } else { 0 }
+        return job.stored.sizeBytes + job.starter.key.count + lastError.count + checkpoint.count + outcomeBytes
+    }
+
+    /// When the record changes by itself.
+    var changesAt: Microseconds? {
+        switch state {
+        case .delayed(let time): time
+        case .waiting: preference?.until
+        case .running, .paused, .finished: nil
+        }
+    }
+
+    // MARK: Suspects
+
+    /// How a job runs beside the suspects of its process. A suspect is a job that has lost two claims.
+    enum Separation: Sendable {
+        case none
+        /// It begins some time after the previous suspect, so that a crash points to it.
+        case staggered
+        case alone
+    }
+
+    var separation: Separation {
+        if losses.count < 2 || isBlamed { return .none }
+        return losses.count > 3 || losses.last?.company == .earlierSuspects ? .alone : .staggered
+    }
+
+    /// Whether it has lost three claims, the last one as the only suspect. It is `crashed` if those processes have ended.
+    var isBlamed: Bool { losses.count >= 3 && losses.last?.company == .noSuspect }
+
+    /// Whether a claim is for an attempt. Other claims only end the job, and must not wait for long work.
+    var needsSlot: Bool { end == nil && !isBlamed }
+
+    // MARK: Transitions
+
+    /// A job that runs ends only with its attempt, which may still return a value.
+    mutating func cancel() {
+        guard !isFinished else { return }
+        isCancelled = true
+        if claim == nil { makeWaiting() }
+    }
+
+    /// An operator ends a delay or a pause. The wait for a failed server remains, because the work may have ended it.
+    mutating func resume() {
+        switch state {
+        case .paused: failures = 0
+        case .delayed, .waiting: break
+        case .running, .finished: return
+        }
+        state = .waiting
+        unreadableFor = []
+        if preference?.server == nil { preference = nil }
+    }
+
+    /// Lets a server claim the job, unless it is cancelled and needs none.
+    mutating func makeWaiting() {
+        state = .waiting
+        guard isCancelled else { return }
+        if end == nil { endWithoutValue(.cancelled) }
+        if !job.stored.cancellation.isEmpty { state = .finished(job.stored.cancellation) }
+    }
+
+    mutating func endWithoutValue(_ end: End) {
+        self.end = end
+        state = .waiting
+        preference = nil
+        losses = []
+    }
+}
+
+/// The limits of jobs. They decide what a command does, so a change needs a new `machineVersion`.
+enum JobLimit {
+    /// Of a job, and of the message for its outcome.
+    static let bytes = 240 << 10
+    static let checkpointBytes = 64 << 10
+    /// The attempts of one kind on one server.
+    static let slots = 10_000
+    /// The claims of one kind on one server that take no slot.
+    static let endings = 64
+    static let losses = 5
+    /// What a report may add to a cluster that is short of space. Otherwise a backlog that fills it could not end.
+    static let smallReportBytes = 4096
+    /// How long a retry prefers other servers, by `JobRecord.repeatedFailures`.
+    static let avoidance: [Microseconds] = [4_000_000, 60_000_000, 600_000_000]
+    /// The time between two suspects, and the time over which many of them are spread instead.
+    static let stagger: (longest: Microseconds, total: Microseconds) = (5_000_000, 60_000_000)
+}
+
+extension ClusterName {
+    /// The kinds of all jobs start with it. Part of the stored format.
+    static let jobPrefix = "conclave.job/"
+    private static let jobHead = ClusterName(bytes: jobPrefix.utf8)
+
+    init(ofJob kind: String) throws(ClusterError) {
+        guard !kind.isEmpty, let name = ClusterName(bytes: (Self.jobPrefix + kind).utf8) else {
+            throw ClusterError(.invalid, "a job's kind has 1 to 242 bytes of UTF-8, not \(kind.utf8.count)")
+        }
+        self = name
+    }
+
+    var isKindOfJob: Bool { Self.jobHead.map(starts(with:)) == true }
+}

@@ -1,0 +1,158 @@
+import ConclaveFaultSites
+import RaftCore
+
+// Which process gets which job, and what its reports do. A process gets claims only in its own commands, which prove
+// that it lives.
+extension JobTable {
+    mutating func apply(_ batch: JobBatch, at now: Microseconds, _ ownership: Ownership) {
+        guard batch.sequence > kinds[batch.kind]?.runners[batch.runner]?.sequence ?? 0 else { return }
+        kinds[batch.kind, default: JobsOfKind()].runners[batch.runner] =
+            JobsOfKind.Runner(sequence: batch.sequence, slots: batch.slots)
+        changes.kinds.insert(batch.kind)
+        let runners = kinds[batch.kind]?.activeRunners(ownership) ?? []
+        for report in batch.reports {
+            let id = ActorKey(kind: batch.kind, key: report.key)
+            guard self[id]?.isFinished == false else { continue }
+            change(id) { $0.take(report, from: batch.runner, among: runners, at: now) }
+        }
+        claim(batch.kind, for: batch.runner, at: now, ownership)
+    }
+
+    /// Gives the process as many due jobs as it has room for, but only its share of them. So they spread over the
+    /// servers, and a process that still has room asks again.
+    mutating func claim(_ kind: ClusterName, for process: ServerProcess, at now: Microseconds, _ ownership: Ownership) {
+        ringAlarms(of: kind, at: now)
+        guard let runners = kinds[kind]?.activeRunners(ownership), runners.contains(process) else { return }
+        let share = ((kinds[kind]?.waitingCount ?? 0) + runners.count - 1) / runners.count
+        for _ in 0..<share {
+            let due = offers(of: kind, to: process, among: runners).filter { $0.time <= now }
+            guard let job = due.min(by: { $0.rank < $1.rank })?.job else { return }
+            let token = next()
+            change(job.id, endsTurn: !PlantedBug.unfairJobs.fires) {
+                $0.state = .running(JobClaim(holder: process, token: token, grantedAt: now, takesSlot: $0.needsSlot))
+                if $0.needsSlot { $0.attempts += 1 }
+            }
+        }
+    }
+
+    /// When the process should send a batch, to claim a job or to let a delay end. 0 means at once.
+    func claimsAt(_ kind: ClusterName, for process: ServerProcess, _ ownership: Ownership) -> Microseconds? {
+        guard let jobs = kinds[kind], case let runners = jobs.activeRunners(ownership), runners.contains(process)
+        else { return nil }
+        let times = offers(of: kind, to: process, among: runners).map(\.time)
+        return (times + [jobs.alarms.first?.time].compactMap { $0 }).min()
+    }
+
+    /// The first job of each queue from which the process may claim, and from when it may.
+    private func offers(of kind: ClusterName, to process: ServerProcess, among runners: [ServerProcess])
+        -> [(time: Microseconds, rank: UInt64, job: StartedJob)]
+    {
+        guard let jobs = kinds[kind], !jobs.queues.isEmpty, let slots = jobs.runners[process]?.slots else { return [] }
+        let claims = jobs.claims[process] ?? JobsOfKind.Claims()
+        return jobs.queues.compactMap { conditions, queue in
+            let hasRoom =
+                conditions.needsSlot
+                ? claims.takenSlots < slots : claims.keys.count - claims.takenSlots < JobLimit.endings
+            guard hasRoom, conditions.admits(process, among: runners), let first = queue.first,
+                let time = beginsAt(conditions.separation, on: process, waitingCount: queue.count)
+            else { return nil }
+            return (time, first.rank, first.job)
+        }
+    }
+
+    /// When a job may begin beside the suspects that the process runs. Nil if it must wait for their end.
+    private func beginsAt(_ separation: JobRecord.Separation, on process: ServerProcess, waitingCount: Int)
+        -> Microseconds?
+    {
+        guard separation != .none, let running = suspects[process]?.values else { return 0 }
+        guard separation == .staggered, !running.contains(where: \.isAlone) else { return nil }
+        let gap = min(JobLimit.stagger.longest, JobLimit.stagger.total / UInt64(waitingCount))
+        return running.map(\.claim.grantedAt).max().map { $0 + gap }
+    }
+
+    private mutating func ringAlarms(of kind: ClusterName, at now: Microseconds) {
+        while let alarm = kinds[kind]?.alarms.first, alarm.time <= now {
+            change(alarm.job.id) { if $0.state == .waiting { $0.preference = nil } else { $0.state = .waiting } }
+        }
+    }
+}
+
+extension JobsOfKind.Conditions {
+    fileprivate func admits(_ process: ServerProcess, among runners: [ServerProcess]) -> Bool {
+        guard !unreadableFor.contains(process.process), reservedFor ?? process.server == process.server else {
+            return false
+        }
+        return !avoids.contains(process.server)
+            || !runners.contains { !avoids.contains($0.server) && !unreadableFor.contains($0.process) }
+    }
+}
+
+extension JobRecord {
+    /// A value or a trap counts even if its claim has ended. Any other late report only shows that its process lives.
+    fileprivate mutating func take(
+        _ report: JobReport,
+        from process: ServerProcess,
+        among runners: [ServerProcess],
+        at now: Microseconds
+    ) {
+        if case .outcome(let message) = report.result { return state = .finished(message) }
+        let held = claim.flatMap { $0.token == report.token ? $0 : nil }
+        if report.isAbandoned { needsIsolation = true }
+        if report.result == .crashed, end == nil { return endWithoutValue(.crashed) }
+        guard let held else { return losses.removeAll { $0.process == process } }
+        if !report.checkpoint.isEmpty, report.checkpoint != checkpoint {
+            checkpoint = report.checkpoint
+            // Work that makes progress will end, even if it crashes now and then.
+            losses = []
+        }
+        if report.result == .running { return }
+        lastServer = process.server
+        state = .waiting
+        switch report.result {
+        case .outcome, .running, .released: break
+        case .returned: if held.takesSlot { attempts -= min(attempts, 1) }
+        case .unreadable(let reason):
+            if held.takesSlot { attempts -= min(attempts, 1) }
+            if end != .failed { lastError = reason }
+            let present = unreadableFor.filter { other in runners.contains { $0.process == other } }
+            unreadableFor = Set(present + [process.process]).sorted()
+            preference = nil
+        case .postponed(let delay): state = .delayed(until: min(now + delay, DurableLimit.number))
+        case .crashed:
+            // `message(for:)` is at fault, so only a new build helps.
+            state = .paused
+            losses = []
+        case .failed(let reason, let next):
+            if !isCancelled { fail(reason, next, on: process.server, among: runners, at: now) }
+        }
+        if isCancelled, state != .paused { makeWaiting() }
+    }
+
+    private mutating func fail(
+        _ reason: [UInt8],
+        _ next: JobReport.Next,
+        on server: NodeID,
+        among runners: [ServerProcess],
+        at now: Microseconds
+    ) {
+        failures += 1
+        lastError = reason
+        losses = []
+        preference = nil
+        switch next {
+        case .end: endWithoutValue(.failed)
+        case .pause: state = .paused
+        case .retry(let delay):
+            let due = min(now + delay, DurableLimit.number)
+            state = .delayed(until: due)
+            let others = runners.map(\.server).filter { $0 != server }
+            guard !others.isEmpty, !PlantedBug.stickyRetry.fires else { return }
+            repeatedFailures = failedOn.contains(server) ? repeatedFailures + 1 : 0
+            // Once it has failed everywhere, the fault is not a server's.
+            let kept = others.allSatisfy(failedOn.contains) ? [] : others.filter(failedOn.contains)
+            failedOn = (kept + [server]).sorted()
+            let time = JobLimit.avoidance[Int(min(repeatedFailures, UInt64(JobLimit.avoidance.count - 1)))]
+            preference = Preference(server: nil, until: min(due + time, DurableLimit.number))
+        }
+    }
+}

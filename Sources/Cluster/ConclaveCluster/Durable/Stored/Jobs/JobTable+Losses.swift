@@ -1,0 +1,89 @@
+// What becomes of the claims of a process that has lost its membership.
+//
+// Work that ends its process leaves no report. So lost claims are counted, as `TurnPlan` counts failed owners:
+//
+// 1. After one loss, a job runs again with trap isolation.
+// 2. After two, it is a suspect. The suspects of a process begin one after another, and other jobs do not wait for them.
+// 3. A suspect that is lost beside others runs apart from them: at once if it had begun last, and else after one more loss.
+// 4. A suspect that is lost apart from the others is blamed.
+//
+// Each attempt first waits for the failed server, so that the crashes hit one server and the majority remains.
+extension JobTable {
+    /// Call this after each change of the memberships. A process that is back was only cut off or paused.
+    mutating func follow(_ ownership: Ownership) {
+        func isBack(_ process: ServerProcess) -> Bool {
+            ownership.membership(of: process).map { $0.phase != .suspended } ?? false
+        }
+        absentSince = absentSince.filter { ownership.membership(of: $0.key) == nil }
+        for id in withLosses.sorted() where self[id]?.losses.contains(where: { isBack($0.process) }) == true {
+            change(id) {
+                $0.losses.removeAll { isBack($0.process) }
+                if $0.preference?.server != nil { $0.preference = nil }
+            }
+        }
+        for kind in Array(kinds.keys) {
+            // A runner with claims keeps its sequence number, so that an old checkpoint cannot replace a newer one.
+            let gone = kinds[kind]?.runners.keys.filter {
+                ownership.membership(of: $0) == nil && kinds[kind]?.claims[$0] == nil
+            }
+            for process in gone ?? [] { kinds[kind]?.runners[process] = nil }
+        }
+    }
+
+    /// When `review` has something to do.
+    func reviewsAt(_ ownership: Ownership) -> Microseconds? {
+        absentHolders(ownership).map { endsAt(claimsOf: $0, ownership) ?? 0 }.min()
+    }
+
+    /// Ends the claims of processes that have ended, or have had no membership for two leases.
+    ///
+    /// A stall ends a membership too. The wait lets that process rejoin and keep its attempts.
+    mutating func review(at now: Microseconds, _ ownership: Ownership) {
+        for process in absentHolders(ownership) {
+            let since = absentSince[process] ?? now
+            absentSince[process] = since
+            guard now >= endsAt(claimsOf: process, ownership) ?? 0 else { continue }
+            absentSince[process] = nil
+            lose(claimsOf: process, since: since, lease: ownership.lease)
+        }
+    }
+
+    private func absentHolders(_ ownership: Ownership) -> [ServerProcess] {
+        Set(kinds.values.flatMap(\.claims.keys)).filter { ownership.membership(of: $0) == nil }.sorted()
+    }
+
+    private func endsAt(claimsOf process: ServerProcess, _ ownership: Ownership) -> Microseconds? {
+        let hasRestarted = ownership.membership(of: process.server) != nil
+        return hasRestarted ? 0 : absentSince[process].map { $0 + 2 * ownership.lease }
+    }
+
+    private mutating func lose(claimsOf process: ServerProcess, since: Microseconds, lease: Microseconds) {
+        let running = suspects[process] ?? [:]
+        let last = running.max { $0.value.claim.token < $1.value.claim.token }?.key
+        let ids = kinds.flatMap { kind, jobs in (jobs.claims[process]?.keys ?? []).map { ActorKey(kind: kind, key: $0) }
+        }
+        for id in ids.sorted() {
+            let company: JobLoss.Company = id != last ? .others : running.count == 1 ? .noSuspect : .earlierSuspects
+            change(id) { record in
+                // The claim of a job that is blamed runs none of its code.
+                if !record.isBlamed {
+                    record.losses = (record.losses + [JobLoss(process: process, company: company)]).suffix(
+                        JobLimit.losses
+                    )
+                }
+                record.needsIsolation = true
+                record.lastServer = process.server
+                let until = min(since + lease * (record.losses.count < 2 ? 2 : 15), DurableLimit.number)
+                record.preference = record.isBlamed ? nil : JobRecord.Preference(server: process.server, until: until)
+                record.makeWaiting()
+            }
+        }
+    }
+}
+
+extension Ownership {
+    /// The longest lease of a member.
+    fileprivate var lease: Microseconds {
+        (memberships.map(\.leaseNanoseconds).max() ?? LeaseTimes.allowedNanoseconds.lowerBound) / 1000
+    }
+}

@@ -1,0 +1,121 @@
+import ConclaveFaultSites
+
+/// The jobs of a cluster. A pure value that every server replicates, as a part of `DurableTable`.
+///
+/// Each change takes a record out of all indexes, and adds it again. So the indexes follow from the records, and a
+/// replica that has restored a snapshot chooses the same jobs as any other.
+struct JobTable: Sendable {
+    /// What has changed since the machine last took it. Not replicated.
+    struct Changes: Sendable {
+        var kinds: Set<ClusterName> = []
+        /// Claims that have begun, ended or changed, perhaps repeatedly.
+        var claims: [(holder: ServerProcess, job: ActorKey)] = []
+    }
+
+    /// The last number of a job, rank of a starter or token of a claim.
+    var counter: UInt64 = 0
+    var kinds: [ClusterName: JobsOfKind] = [:]
+    /// Since when each process with claims has had no membership.
+    var absentSince: [ServerProcess: Microseconds] = [:]
+    /// By shards, so that after a copy for a snapshot a command copies only those that it changes. None is empty.
+    private(set) var records: [ShardID: [ClusterName: JobRecord]] = [:]
+    private(set) var sizeBytes = 0
+    /// The jobs that a deletion of their starter cancels or detaches.
+    private var attached = SortedSet<StartedJob>()
+    private var finished = SortedSet<StartedJob>()
+    private(set) var withLosses: Set<ActorKey> = []
+    /// The suspects that each process runs.
+    private(set) var suspects: [ServerProcess: [ActorKey: (claim: JobClaim, isAlone: Bool)]] = [:]
+    var changes = Changes()
+    /// The starters of jobs that have just finished. `DurableTable` empties it in each command.
+    var startersWithOutcomes: [ActorKey] = []
+
+    subscript(id: ActorKey) -> JobRecord? { records[id.shard]?[id.key] }
+
+    var hasOutcomes: Bool { !finished.isEmpty }
+
+    mutating func next() -> UInt64 {
+        counter += 1
+        return counter
+    }
+
+    // MARK: Steps of a turn
+
+    mutating func start(_ job: StoredJob, by starter: ActorKey, at now: Microseconds) {
+        guard self[job.id] == nil else { return }
+        add(JobRecord(job: StartedJob(job, starter: starter, number: next(), startedAt: now)))
+    }
+
+    /// Ends the bond between a starter that is deleted and its jobs.
+    mutating func detachJobs(of starter: ActorKey, cancels: Bool) {
+        while let job = attached.oldest(of: starter) {
+            change(job.id) {
+                $0.isDetached = true
+                if cancels { $0.cancel() }
+            }
+        }
+    }
+
+    /// Removes the starter's oldest job that has finished, and returns its kind and message.
+    mutating func takeOutcome(for starter: ActorKey) -> (kind: ClusterName, message: [UInt8])? {
+        guard let job = finished.oldest(of: starter), var record = remove(job.id, thenRank: nil),
+            case .finished(let message) = record.state
+        else { return nil }
+        if PlantedBug.secondOutcome.fires, record.attempts == 1 {
+            record.state = .waiting
+            add(record)
+        }
+        return (job.id.kind, message)
+    }
+
+    // MARK: Records
+
+    /// Returns false if there is no such job.
+    ///
+    /// - Parameter endsTurn: whether the starter moves to the end of its queue's rotation.
+    @discardableResult
+    mutating func change(_ id: ActorKey, endsTurn: Bool = false, _ change: (inout JobRecord) -> Void) -> Bool {
+        guard var record = remove(id, thenRank: endsTurn ? next() : nil) else { return false }
+        change(&record)
+        add(record)
+        return true
+    }
+
+    /// - Parameter rank: of its starter, if it comes from a snapshot.
+    mutating func add(_ record: JobRecord, rank: UInt64? = nil) {
+        let id = record.job.id
+        let rank = rank ?? next()
+        records[id.shard, default: [:]][id.key] = record
+        sizeBytes += record.sizeBytes
+        kinds[id.kind, default: JobsOfKind()].add(record, rank: rank)
+        changes.kinds.insert(id.kind)
+        if !record.losses.isEmpty { withLosses.insert(id) }
+        if record.isFinished {
+            finished.insert(record.job)
+            startersWithOutcomes.append(record.job.starter)
+        } else if !record.isDetached {
+            attached.insert(record.job)
+        }
+        guard let claim = record.claim else { return }
+        changes.claims.append((claim.holder, id))
+        guard record.separation != .none else { return }
+        suspects[claim.holder, default: [:]][id] = (claim, record.separation == .alone)
+    }
+
+    private mutating func remove(_ id: ActorKey, thenRank rank: UInt64?) -> JobRecord? {
+        guard let record = records[id.shard]?.removeValue(forKey: id.key) else { return nil }
+        if records[id.shard]?.isEmpty == true { records[id.shard] = nil }
+        sizeBytes -= record.sizeBytes
+        kinds[id.kind]?.remove(record, thenRank: rank)
+        if !record.losses.isEmpty { withLosses.remove(id) }
+        if record.isFinished { finished.remove(record.job) } else { attached.remove(record.job) }
+        guard let claim = record.claim else { return record }
+        changes.claims.append((claim.holder, id))
+        guard record.separation != .none else { return record }
+        suspects[claim.holder]?[id] = nil
+        if suspects[claim.holder]?.isEmpty == true { suspects[claim.holder] = nil }
+        // The next suspect may be of any kind.
+        changes.kinds.formUnion(kinds.keys)
+        return record
+    }
+}

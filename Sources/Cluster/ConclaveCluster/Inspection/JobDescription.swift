@@ -1,0 +1,66 @@
+import ConclaveCoding
+import ConclaveText
+import RaftCore
+
+// How jobs look to operators. Programs of release 0.3.0 read them as durable actors, so they keep that shape.
+
+extension JobRecord {
+    /// The stored state as JSON. The names of release 0.3.0 must stay.
+    ///
+    /// - Parameter jobJSON: replaces the stored form of the job.
+    func json(job jobJSON: String? = nil, among runners: [ServerProcess]) -> String {
+        func object(_ fields: KeyValuePairs<String, String?>) -> String {
+            "{" + fields.compactMap { name, value in value.map { "\"\(name)\":\($0)" } }.joined(separator: ",") + "}"
+        }
+        func text(_ bytes: [UInt8]) -> String? {
+            bytes.isEmpty ? nil : String(decoding: bytes, as: UTF8.self).jsonQuoted
+        }
+        func process(_ holder: ServerProcess) -> String {
+            object(["server": "\(holder.server.rawValue)", "process": "\(holder.process)", "epoch": "0"])
+        }
+        let notBefore = if case .delayed(let time) = state { time } else { job.startedAt }
+        let order = object([
+            "job": jobJSON ?? DurableDirectory.json(job.stored.bytes), "starterKind": text(job.starter.kind.bytes),
+            "starterKey": text(job.starter.key.bytes), "trace": text(job.stored.trace),
+        ])
+        let status = object([
+            "attempts": "\(attempts)", "failures": "\(failures)", "notBefore": "\(notBefore)",
+            "claim": claim.map { process($0.holder) },
+            "lost": "[" + losses.map { process($0.process) }.joined(separator: ",") + "]",
+            "isSuspect": "\(needsIsolation)", "isCancelled": "\(isCancelled)", "lastError": text(lastError),
+            "state": phase(among: runners).rawValue.jsonQuoted, "startedAt": "\(job.startedAt)",
+            "lastServer": lastServer.map { "\($0.rawValue)" },
+            "checkpoint": checkpoint.isEmpty ? nil : DurableDirectory.json(checkpoint),
+        ])
+        return object(["order": order, "status": status])
+    }
+
+    func phase(among runners: [ServerProcess]) -> JobFailureReport.State {
+        switch state {
+        case .waiting: JobsOfKind.isUnreadable(unreadableFor, for: runners) ? .unreadable : .waiting
+        case .delayed: .delayed
+        case .running: .running
+        case .paused: .paused
+        case .finished: .finished
+        }
+    }
+}
+
+extension DurableTable {
+    /// The servers that run this kind of job, ascending. Empty for the kind of a durable actor.
+    func runners(of kind: ClusterName, _ ownership: Ownership) -> [ServerProcess] {
+        jobs.kinds[kind]?.activeRunners(ownership).sorted() ?? []
+    }
+
+    /// The server of each shard. Jobs have no owners, so their runners count with equal parts.
+    func owners(of kind: ClusterName, _ ownership: Ownership) -> [NodeID] {
+        let runners = runners(of: kind, ownership)
+        guard runners.isEmpty else { return (0..<ShardID.count).map { runners[$0 % runners.count].server } }
+        return map.kinds[kind]?.shards.compactMap { ownership.membership(epoch: $0.owner)?.server } ?? []
+    }
+
+    /// The server that owns the actor or runs the job.
+    func server(of actor: ActorKey, _ ownership: Ownership) -> NodeID? {
+        jobs[actor]?.claim?.holder.server ?? ownership.membership(epoch: map[actor.shard].owner)?.server
+    }
+}
