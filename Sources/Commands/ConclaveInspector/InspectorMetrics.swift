@@ -40,7 +40,7 @@ struct InspectorMetrics {
             "Starts, cancellations and outcomes that were set aside.",
             byKind(jobs, \.setAside)
         )
-        add("failing_jobs", "Jobs with three or more failed attempts.", byKind(jobs, \.failingJobs))
+        add("failing_jobs", "Jobs that are paused, unreadable or keep failing.", byKind(jobs, \.failingJobs))
     }
 
     private mutating func add(_ name: String, _ help: String, _ value: Int) {

@@ -301,8 +301,8 @@ struct DurableInspectionTests {
         let targets = zip(["retry-job", "cancel-job"], jobs).map { path, job in
             "/api/\(path)?" + HTTPQuery.text(["kind": job.kind, "key": job.key])
         }
-        #expect(try viewer(3).send(targets[0], method: "POST").body?.contains("runs no jobs") == true)
-        #expect(try targets.map { try viewer().code($0, method: "POST") } == [200, 200])
+        // That server does not run the kind.
+        #expect(try targets.map { try viewer(3).code($0, method: "POST") } == [200, 200])
         try simulation.advance(by: .seconds(2))
         #expect(try show("a").stateJSON?.contains(#""outcomes":[{"done""#) == true)
         #expect(try show("b").stateJSON?.contains(#""outcomes":[{"cancelled""#) == true)

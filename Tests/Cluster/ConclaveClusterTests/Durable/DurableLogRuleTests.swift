@@ -37,7 +37,7 @@ import Testing
                 sequence: UInt64(commands.count),
                 commits: commits.bytes[...]
             )
-            batch.isUpgraded = isUpgraded
+            batch.version = isUpgraded ? 1 : 0
             guard case .committed(let results) = try apply(DurableCommand.commit(batch).encoded, at: time) else {
                 return nil
             }
@@ -178,7 +178,7 @@ import Testing
 }
 
 extension ActorClusterOptions {
-    fileprivate func with(inboxLimit: Int) -> Self {
+    func with(inboxLimit: Int) -> Self {
         var options = self
         options.durable.inboxLimit = inboxLimit
         return options

@@ -157,10 +157,24 @@ private let hangsOnce: JobWorld.Work = { job, attempt, cluster in
         #expect(try world.attempts.count == 2 && world.storedJobs().isEmpty)
     }
 
-    @Test("the outcome for a starter that has deleted itself reaches the value of init()")
-    func deletedStarter() throws {
-        let world = try JobWorld(servers: 1, timeout: .seconds(1), hangsOnce)
-        try world.start(["a"])
+    @Test(
+        "a deletion cancels the jobs of earlier turns, unless it keeps them",
+        .proves("job-9"),
+        arguments: [false, true]
+    )
+    func deletedStarter(keepsJobs: Bool) throws {
+        let world = try JobWorld(servers: 1, limit: 1, JobWorld.taking(.seconds(3)))
+        try world.start(["runs", "waits"])
+        _ = try world.ask { .delete(starting: [Errand(name: "last")], keepsJobs: keepsJobs, $0) }
+        let earlier = ["runs", "waits"].map { ($0, [keepsJobs ? JobOutcome.done($0) : .cancelled]) }
+        let expected = Dictionary(uniqueKeysWithValues: earlier + [("last", [.done("last")])])
+        #expect(try world.outcomes(after: .seconds(10)) == expected)
+    }
+
+    @Test("a job that has outlived a deletion outlives the next one too", .proves("job-9"))
+    func deletedTwice() throws {
+        let world = try JobWorld(servers: 1, JobWorld.taking(.seconds(3)))
+        _ = try world.ask { .delete(starting: [Errand(name: "a")], $0) }
         _ = try world.ask { .delete($0) }
         #expect(try world.outcomes(after: .seconds(4)) == ["a": [.done("a")]])
     }
@@ -190,9 +204,9 @@ private let hangsOnce: JobWorld.Work = { job, attempt, cluster in
         }
     }
 
-    @Test("a server that is cut off cancels its work first, and that is no crash", .proves("job-3"))
+    @Test("without stallGrace, a server that is cut off cancels its work first", .proves("job-3"))
     func partitions() throws {
-        let world = try JobWorld { job, attempt, cluster in
+        let world = try JobWorld(jobs: JobOptions(timeout: .seconds(600), stallGrace: .zero)) { job, attempt, cluster in
             if attempt.number <= 4 { try await cluster.system.clock.sleep(for: .seconds(3600)) }
             return job.name
         }
@@ -200,7 +214,7 @@ private let hangsOnce: JobWorld.Work = { job, attempt, cluster in
         for number in 1...4 {
             let attempt = try #require(world.attempts.first { $0.number == number })
             world.servers.partition([attempt.server])
-            try world.simulation.advance(by: .seconds(6))
+            try world.simulation.advance(by: .seconds(number.isMultiple(of: 2) ? 6 : 12))
             world.servers.heal()
             try world.simulation.advance(by: .seconds(6))
         }
@@ -210,16 +224,17 @@ private let hangsOnce: JobWorld.Work = { job, attempt, cluster in
         }
     }
 
-    @Test("a server that stops cancels its work, and another continues at once", .proves("job-3"))
+    @Test("without stopGrace, a stop cancels the work, and another server continues", .proves("job-3"))
     func gracefulStop() throws {
-        let world = try JobWorld(hangsOnce)
+        let world = try JobWorld(jobs: JobOptions(stopGrace: .zero), hangsOnce)
         try world.start(["a"])
         let server = world.attempts[0].server
         try world.simulation.run { await world.servers.stop(server) }
+        #expect(try #require(world.attempts[0].endedAt) - world.attempts[0].beganAt < .milliseconds(300))
         #expect(try world.outcomes(after: .seconds(1)) == ["a": [.done("a")]])
     }
 
-    @Test("running jobs continue when a joining server takes their shards", .proves("job-3"))
+    @Test("running jobs continue when a server joins", .proves("job-3"))
     func joining() throws {
         let world = try JobWorld(servers: 1) { job, _, cluster in
             try await cluster.system.clock.sleep(for: .seconds(10))
@@ -284,20 +299,20 @@ private let hangsOnce: JobWorld.Work = { job, attempt, cluster in
         #expect(world.attempts.count == 13)
     }
 
-    @Test("the memory limit allows a job 4 KiB, so that jobs can free the memory")
+    @Test("the memory limit allows a job of release 0.3.0 4 KiB, as that release does")
     func memoryLimit() throws {
         var table = DurableTable()
         func grows(_ kind: String, _ steps: [CommitStep] = [.save(StoredState(version: 0, bytes: [1]))]) throws -> Bool
         {
             try table.grows(Commit(actor: ActorKey(kind: kind, key: "a"), epoch: 1, steps: steps))
         }
-        #expect(try grows(JobActor<Errand>.kind), "as in release 0.2.0")
+        #expect(try grows("conclave.job/errand"), "as in release 0.2.0")
         table.map.isUpgraded = true
-        #expect(try !grows(JobActor<Errand>.kind) && grows(Errands.kind))
+        #expect(try !grows("conclave.job/errand") && grows(Errands.kind))
         let starter = try ActorKey(kind: Errands.kind, key: "s")
         for (count, isRefused) in [(3000, false), (5000, true)] {
             let outcome = CommitStep.send(starter, Array(repeating: 0, count: count))
-            #expect(try grows(JobActor<Errand>.kind, [outcome, .delete]) == isRefused)
+            #expect(try grows("conclave.job/errand", [outcome, .delete]) == isRefused)
         }
     }
 
@@ -316,6 +331,16 @@ private let hangsOnce: JobWorld.Work = { job, attempt, cluster in
             }?.reason
         }
         #expect([reason(limit: 0), reason(limit: 10_001), reason(timeout: .zero)] == [.invalid, .invalid, .invalid])
+        let refused = [
+            JobOptions(pausesAfterLastAttempt: true), JobOptions(stopGrace: .seconds(-1)),
+            JobOptions(stallGrace: .seconds(86_401)),
+        ]
+        for options in refused {
+            let error = #expect(throws: ClusterError.self) {
+                try cluster.run(Errand.self, options: options) { _, _ in "" }
+            }
+            #expect(error?.reason == .invalid)
+        }
         #expect(reason(attempts: 0) == .invalid && reason() == .nameTaken)
     }
 

@@ -46,19 +46,21 @@ import Testing
             }
         }
 
-        @Test("an outcome whose message traps is set aside, and frees its slot")
+        @Test("a job whose message traps is paused, and frees its slot")
         func trapInMessage() async {
             await #expect(processExitsWith: .success) {
                 let cluster = try await startServer(ActorSystem("traps", workers: 2, trapIsolation: .upTo(2)))
                 try cluster.run(Errand.self, limit: 1) { job, _ in
-                    if job.name == Errand.trapsUnlessDone { throw JobFailure("refused") }
+                    if job.name == Errand.trapsIfFailed { throw JobFailure("refused") }
                     return job.name
                 }
-                _ = try await cluster.host(Errands.self).ask("first", timeout: long) {
-                    .start([Errand(name: Errand.trapsUnlessDone)], $0)
+                let keys = try await cluster.host(Errands.self).ask("first", timeout: long) {
+                    .start([Errand(name: Errand.trapsIfFailed)], $0)
                 }
                 // Each query takes a round of Raft.
-                while try await cluster.durableActors.setAsideMessages(timeout: long).isEmpty {}
+                while try await cluster.durableActors.actor(keys[0], of: "conclave.job/errand", timeout: long)
+                    .stateJSON?.contains(#""state":"paused""#) != true
+                {}
                 let outcomes = try await outcomes(of: [Errand(name: "a")], in: cluster)
                 precondition(outcomes == ["a": [.done("a")]], "\(outcomes)")
             }

@@ -6,12 +6,12 @@ import Testing
 
 struct Errand: DurableJob {
     static let kind = "errand"
-    static let trapsUnlessDone = "traps unless done"
+    static let trapsIfFailed = "traps if failed"
     let name: String
     var padding: [UInt8] = []
 
     func message(for outcome: JobOutcome<String>) -> Errands.Message {
-        precondition(name != Self.trapsUnlessDone || outcome == .done(name), "the test's message traps")
+        if case .failed = outcome { precondition(name != Self.trapsIfFailed, "the test's message traps") }
         return .ended(name, outcome)
     }
 }
@@ -23,7 +23,7 @@ struct Errands: DurableBehavior {
     enum Message: Codable {
         case start([Errand], throwsAfterwards: Bool = false, Reply<[String]>)
         case cancel(String, Reply<Done>)
-        case delete(Reply<Done>)
+        case delete(starting: [Errand] = [], keepsJobs: Bool = false, Reply<Done>)
         case ended(String, JobOutcome<String>)
     }
 
@@ -39,8 +39,9 @@ struct Errands: DurableBehavior {
         case .cancel(let name, let reply):
             if let job = jobs[name] { try turn.cancel(job) }
             reply()
-        case .delete(let reply):
-            turn.delete()
+        case .delete(let errands, let keepsJobs, let reply):
+            for errand in errands { try turn.start(errand) }
+            if keepsJobs { turn.delete(keepingJobs: true) } else { turn.delete() }
             reply()
         case .ended(let name, let outcome): outcomes[name, default: []].append(outcome)
         }
@@ -78,11 +79,22 @@ struct JobWorld: Sendable {
         options: (inout ActorClusterOptions) -> Void = { _ in },
         _ work: @escaping Work
     ) throws {
+        let jobs = JobOptions(limit: limit, timeout: timeout, attempts: attempts)
+        try self.init(seed: seed, servers: count, jobs: jobs, options: options, work)
+    }
+
+    init(
+        seed: UInt64 = 1,
+        servers count: Int = 3,
+        jobs: JobOptions,
+        options: (inout ActorClusterOptions) -> Void = { _ in },
+        _ work: @escaping Work
+    ) throws {
         simulation = Simulation(seed: seed)
         servers = try SimulatedActorCluster(simulation, servers: count, options: options) {
             [record, weak simulation] cluster in
             cluster.system.onLog(from: .warning) { line in record.lines.withLock { $0.append(line) } }
-            try cluster.run(Errand.self, limit: limit, timeout: timeout, attempts: attempts) {
+            try cluster.run(Errand.self, options: jobs) {
                 [weak simulation, weak cluster] job, attempt in
                 guard let cluster, let now = simulation?.time else { throw CancellationError() }
                 let entry = Attempt(
@@ -109,6 +121,7 @@ struct JobWorld: Sendable {
 
     var attempts: [Attempt] { record.attempts.withLock { $0 } }
     var warnings: [String] { record.lines.withLock { $0.map(\.text) } }
+    var lines: [LogLine] { record.lines.withLock { $0 } }
     var running: [NodeID] { servers.servers.filter { servers.cluster(on: $0) != nil } }
 
     func cluster(_ server: NodeID? = nil) throws -> ActorCluster {
@@ -140,10 +153,26 @@ struct JobWorld: Sendable {
         return try simulation.run { try await cluster.wait(for: Errands.self, key: "s") { _ in true } }.outcomes
     }
 
+    /// What operators see of a job.
+    func json(of key: String) throws -> String {
+        let directory = try cluster().durableActors
+        return try simulation.run { try await directory.actor(key, of: "conclave.job/errand").stateJSON ?? "" }
+    }
+
     /// The keys of the jobs that have no outcome yet.
     func storedJobs() throws -> [String] {
         let directory = try cluster().durableActors
         return try simulation.run { try await directory.keys(of: "conclave.job/errand") }
+    }
+}
+
+extension JobWorld {
+    /// Work that takes this long, and returns the errand's name.
+    static func taking(_ time: Duration) -> Work {
+        { job, _, cluster in
+            try await cluster.system.clock.sleep(for: time)
+            return job.name
+        }
     }
 }
 

@@ -1,10 +1,11 @@
 import ConclaveCoding
 import ConclaveSimulation
+import ConclaveTestSupport
 import Testing
 
 @testable import ConclaveCluster
 
-/// A build of `Errand` that cannot read the stored ones.
+/// A build of `Errand` that needs another field.
 private struct OtherErrand: DurableJob {
     static let kind = Errand.kind
     let number: Int
@@ -12,60 +13,167 @@ private struct OtherErrand: DurableJob {
     func message(for outcome: JobOutcome<String>) -> Errands.Message { .ended("\(number)", outcome) }
 }
 
+/// A build of `Errand` that would ignore a field.
+private struct OlderErrand: DurableJob {
+    static let kind = Errand.kind
+    let name: String
+
+    func message(for outcome: JobOutcome<String>) -> Errands.Message { .ended(name, outcome) }
+}
+
+/// Records each call of `message(for:)`.
+private struct Certain: DurableJob {
+    static let kind = "certain"
+    static let preparesCancellation = false
+    static let outcomes = SharedValue<[JobOutcome<Int>]>([])
+
+    func message(for outcome: JobOutcome<Int>) -> Careful.Message {
+        Self.outcomes.value.append(outcome)
+        return .ended
+    }
+}
+
+private struct Careful: DurableBehavior {
+    static let kind = "careful"
+    enum Message: Codable { case start(Reply<String>), ended }
+    var hasEnded = false
+
+    mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
+        if case .start(let reply) = message { reply(try turn.start(Certain()).key) } else { hasEnded = true }
+    }
+}
+
+private struct Tally<Value: Codable & Sendable>: DurableBehavior {
+    static var kind: String { "tally" }
+    static var count: JobKind<Int, Value, Message> { JobKind("count", input: Int.self, outcome: Message.ended) }
+
+    enum Message: Codable {
+        case count(Reply<Done>)
+        case ended(JobOutcome<Value>)
+    }
+
+    var outcomeCount = 0
+
+    mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
+        switch message {
+        case .count(let reply):
+            try turn.start(Self.count, with: 7)
+            reply()
+        case .ended: outcomeCount += 1
+        }
+    }
+}
+
 /// Jobs that outlive the build that has started them.
 @Suite struct StoredJobTests {
-    @Test("jobs wait for a build that can run them, and so do their cancellations", arguments: [false, true])
-    func laterBuild(isUnreadable: Bool) throws {
+    enum Build: CaseIterable { case withoutWork, needingField, ignoringField }
+
+    @Test(
+        "jobs wait for a build that can run them, but their cancellations do not",
+        .proves("job-8"),
+        arguments: Build.allCases
+    )
+    func laterBuild(build: Build) throws {
         let simulation = Simulation(seed: 1)
         let isFixed = SharedValue(false)
+        let warnings = SharedValue<[String]>([])
         let servers = try SimulatedActorCluster(simulation, servers: 1) { cluster in
+            cluster.system.onLog(from: .warning) { warnings.value.append($0.text) }
             if isFixed.value {
-                try cluster.run(Errand.self) { job, _ in job.name }
-            } else if isUnreadable {
+                try cluster.run(Errand.self) { _, attempt in "attempt \(attempt.number)" }
+            } else if build == .needingField {
                 try cluster.run(OtherErrand.self) { _, _ in "wrong" }
+            } else if build == .ignoringField {
+                try cluster.run(OlderErrand.self) { _, _ in "wrong" }
             }
             return try cluster.host(Errands.self)
+        }
+        func outcomes() throws -> [String: [JobOutcome<String>]] {
+            let cluster = try #require(servers.cluster(on: NodeID(1)))
+            return try simulation.run { try await cluster.wait(for: Errands.self, key: "s") { _ in true } }.outcomes
         }
         try simulation.advance(by: .seconds(3))
         let errands = try #require(servers.program(on: NodeID(1)))
         try simulation.run {
             _ = try await errands.ask("s") { .start([Errand(name: "a"), Errand(name: "b")], $0) }
+            await simulation.sleep(for: .seconds(1))
             _ = try await errands.ask("s") { .cancel("b", $0) }
         }
-        try simulation.advance(by: .seconds(10))
+        try simulation.advance(by: .seconds(45))
+        #expect(try outcomes() == ["b": [.cancelled]])
+        let cause = build == .withoutWork ? "no server runs this kind" : "no server's build can read them"
+        #expect(warnings.value.count { $0.contains(#"errand" wait, 1 in all, because \#(cause)"#) } == 1)
         isFixed.value = true
         servers.kill(NodeID(1))
         try servers.restart(NodeID(1))
-        try simulation.advance(by: .seconds(20))
-        let cluster = try #require(servers.cluster(on: NodeID(1)))
-        let state = try simulation.run { try await cluster.wait(for: Errands.self, key: "s") { _ in true } }
-        #expect(state.outcomes == ["a": [.done("a")], "b": [.cancelled]])
+        try simulation.advance(by: .seconds(10))
+        #expect(try outcomes() == ["a": [.done("attempt 1")], "b": [.cancelled]])
     }
 
-    @Test("a job, its messages, its id and its outcomes keep their stored form")
+    @Test("a job that one build cannot read runs on a server with another", .proves("job-8"))
+    func mixedBuilds() throws {
+        let simulation = Simulation(seed: 1)
+        let servers = try SimulatedActorCluster(simulation, servers: 3) { cluster in
+            if cluster.id == NodeID(3) {
+                try cluster.run(Errand.self, limit: 1) { job, _ in job.name }
+            } else {
+                try cluster.run(OlderErrand.self) { _, _ in "wrong" }
+            }
+        }
+        try simulation.advance(by: .seconds(3))
+        let cluster = try #require(servers.cluster(on: NodeID(1)))
+        let names = (0..<10).map { "\($0)" }
+        let state = try simulation.run {
+            _ = try await cluster.host(Errands.self).ask("s") { .start(names.map { Errand(name: $0) }, $0) }
+            return try await cluster.wait(for: Errands.self, key: "s") { $0.outcomes.count == 10 }
+        }
+        #expect(state.outcomes.allSatisfy { $0.value == [.done($0.key)] })
+    }
+
+    @Test("an outcome that its starter's build cannot read is kept, with the job's kind as the reason")
+    func changedValue() throws {
+        let simulation = Simulation(seed: 1)
+        let servers = try SimulatedActorCluster(simulation, servers: 1, options: { $0.lease = .seconds(60) }) {
+            cluster in
+            try cluster.run(Tally<String>.count) { number, _ in "\(number)" }
+            return try cluster.host(Tally<Int>.self)
+        }
+        let cluster = try #require(servers.cluster(on: NodeID(1)))
+        let setAside = try simulation.run {
+            _ = try await cluster.host(Tally<Int>.self).ask("t", timeout: .seconds(200)) { .count($0) }
+            await simulation.sleep(for: .seconds(1000))
+            return try await cluster.durableActors.setAsideMessages()
+        }
+        #expect(setAside.map(\.messageJSON) == [#"{"ended":{"_0":{"done":{"_0":"7"}}}}"#])
+        #expect(setAside.first?.reason.hasPrefix(#"the outcome of a job of the kind "conclave.job/count""#) == true)
+    }
+
+    @Test("a type that prepares no cancellation makes messages only for outcomes that happen")
+    func unprepared() throws {
+        let simulation = Simulation(seed: 1)
+        let servers = try SimulatedActorCluster(simulation, servers: 1) { try $0.host(Careful.self) }
+        let cluster = try #require(servers.cluster(on: NodeID(1)))
+        try simulation.run {
+            let key = try await cluster.host(Careful.self).ask("c") { .start($0) }
+            try await cluster.durableActors.cancelJob(key, of: Certain.kind)
+            await simulation.sleep(for: .seconds(1))
+            #expect(Certain.outcomes.value.isEmpty)
+            try cluster.run(Certain.self) { _, _ in 1 }
+            _ = try await cluster.wait(for: Careful.self, key: "c") { $0.hasEnded }
+        }
+        #expect(Certain.outcomes.value == [.cancelled])
+    }
+
+    @Test("a job's id and its outcomes keep their stored form")
     func storedForm() throws {
-        typealias Message = JobActor<Errand>.Message
-        let order = JobOrder(job: Errand(name: "a"), starterKind: "k", starterKey: "s", trace: "t")
-        let stored = #"{"job":{"name":"a","padding":[]},"starterKind":"k","starterKey":"s","trace":"t"}"#
         func json(_ value: some Encodable) throws -> String {
             try WireFormat.json(encodeDurable(value)) { "\"\($0)\"" }
         }
-        let ends: [JobStatus.End] = [.done([1]), .failed("x"), .cancelled, .crashed]
         let outcomes: [JobOutcome<Int>] = [.done(1), .failed(JobFailure("x")), .cancelled, .crashed]
-        let id = JobID(key: "1-2", kind: "errand")
-        let claim = JobClaim(server: 1, process: 2, epoch: 3)
-        let messages = [Message.start(order), .cancel, .deliver(order, .crashed)]
-        let forms = try [json(messages), json(ends), json(outcomes), json(id), json(JobActor<Errand>()), json(claim)]
-        let expected = [
-            #"[{"start":{"_0":ORDER}},{"cancel":{}},{"deliver":{"_0":ORDER,"_1":{"crashed":{}}}}]"#,
-            #"[{"done":{"_0":[1]}},{"failed":{"_0":"x"}},{"cancelled":{}},{"crashed":{}}]"#,
-            #"[{"done":{"_0":1}},{"failed":{"_0":{"description":"x"}}},{"cancelled":{}},{"crashed":{}}]"#,
-            #"{"key":"1-2","kind":"errand"}"#,
-            #"{"status":{"attempts":0,"failures":0,"notBefore":0,"lost":[],"isSuspect":false,"isCancelled":false}}"#,
-            #"{"server":1,"process":2,"epoch":3}"#,
-        ]
-        #expect(forms.map { $0.replacing(stored, with: "ORDER") } == expected)
-        // Digests of the names of the state's fields, also of those that are nil.
-        #expect(declaredFields(of: JobActor<Errand>.self).reduce(0, ^) == 16793644927621803344)
+        #expect(
+            try json(outcomes)
+                == #"[{"done":{"_0":1}},{"failed":{"_0":{"description":"x"}}},{"cancelled":{}},{"crashed":{}}]"#
+        )
+        #expect(try json(JobID(key: "1-2", kind: "errand")) == #"{"key":"1-2","kind":"errand"}"#)
     }
 }

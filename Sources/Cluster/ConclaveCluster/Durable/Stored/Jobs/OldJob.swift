@@ -1,7 +1,7 @@
 import ConclaveCoding
 import RaftCore
 
-/// Jobs as release 0.3.0 stores them: each is a durable actor. See "Jobs of format 4" in Internals/Formats.md.
+/// Jobs as release 0.3.0 stores them: each is a durable actor. See "Jobs of release 0.3.0" in Internals/Formats.md.
 enum OldJob {
     private struct Order: Decodable {
         let starterKind: String

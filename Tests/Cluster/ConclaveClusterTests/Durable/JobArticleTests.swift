@@ -1,0 +1,146 @@
+// The code of the article "Jobs".
+
+import ConclaveCluster
+import ConclaveSimulation
+import ConclaveTestSupport
+import Foundation
+import Testing
+
+private let charge = JobKind("charge", input: Int.self, outcome: Invoice.Message.charged)
+
+private struct Invoice: DurableBehavior {
+    static let kind = "invoice"
+    enum Message: Codable { case pay(cents: Int), charged(JobOutcome<String>) }
+    var outcome: JobOutcome<String>?
+
+    mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
+        switch message {
+        case .pay(let cents): try turn.start(charge, with: cents)
+        case .charged(let outcome): self.outcome = outcome
+        }
+    }
+}
+
+private let report = JobKind("report", input: Date.self, outcome: Nightly.Message.reported)
+
+private struct Nightly: DurableBehavior {
+    static let kind = "nightly"
+    enum Message: Codable { case begin, due, reported(JobOutcome<Done>) }
+    var next: Date?
+    var isBusy = false
+
+    mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
+        switch message {
+        case .begin: guard next == nil else { return }
+        case .due where isBusy: try turn.log("skipped a report, because the last one is busy", level: .warning)
+        case .due:
+            try turn.start(report, with: next ?? turn.now)
+            isBusy = true
+        case .reported: return isBusy = false
+        }
+        var calendar = Calendar(identifier: .gregorian)
+        calendar.timeZone = TimeZone(identifier: "Europe/Berlin")!
+        next = calendar.nextDate(after: turn.now, matching: DateComponents(hour: 3), matchingPolicy: .nextTime)
+        if let next { try turn.startTimer("next", at: next, send: .due) }
+    }
+}
+
+private let importFile = JobKind("import", input: String.self, outcome: Catalog.Message.imported)
+
+private struct Catalog: DurableBehavior {
+    static let kind = "catalog"
+    enum Message: Codable { case load(String), imported(JobOutcome<Int>) }
+    var outcome: JobOutcome<Int>?
+
+    mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
+        switch message {
+        case .load(let path): try turn.start(importFile, with: path)
+        case .imported(let outcome): self.outcome = outcome
+        }
+    }
+}
+
+private struct Services {
+    let clock: ActorClock
+    let written: SharedValue<[Int]>
+
+    func charge(_ cents: Int, idempotencyKey: String) async throws -> String { "receipt for \(cents)" }
+
+    func rows(of path: String, from start: Int, limit: Int) async throws -> Range<Int> {
+        try await clock.sleep(for: .seconds(10))
+        return start..<min(start + limit, 9500)
+    }
+
+    func upsert(_ rows: Range<Int>) async throws { written.value.append(rows.lowerBound) }
+}
+
+@Suite struct JobArticleTests {
+    @Test("the short form of a job runs")
+    func shortForm() throws {
+        let simulation = Simulation(seed: 1)
+        let servers = try SimulatedActorCluster(simulation, servers: 1) { cluster in
+            let bank = Services(clock: cluster.system.clock, written: SharedValue([]))
+            try cluster.run(charge) { cents, attempt in try await bank.charge(cents, idempotencyKey: attempt.key) }
+        }
+        let cluster = try #require(servers.cluster(on: NodeID(1)))
+        try cluster.host(Invoice.self).send(.pay(cents: 500), to: "i")
+        let invoice = try simulation.run { try await cluster.wait(for: Invoice.self, key: "i") { $0.outcome != nil } }
+        #expect(invoice.outcome == .done("receipt for 500"))
+    }
+
+    @Test("an import outlasts its timeout, and continues after a crash")
+    func longImport() throws {
+        let simulation = Simulation(seed: 1)
+        let written = SharedValue<[Int]>([])
+        let servers = try SimulatedActorCluster(simulation, servers: 1) { cluster in
+            let files = Services(clock: cluster.system.clock, written: written)
+            let database = files
+            let options = JobOptions(limit: 2, timeout: .seconds(60), checkpointRestartsTimeout: true)
+            try cluster.run(importFile, options: options) { path, attempt in
+                var count = try attempt.lastCheckpoint(as: Int.self) ?? 0
+                while case let rows = try await files.rows(of: path, from: count, limit: 1000), !rows.isEmpty {
+                    try await database.upsert(rows)
+                    count += rows.count
+                    try attempt.saveCheckpoint(count)
+                }
+                return count
+            }
+            return try cluster.host(Catalog.self)
+        }
+        servers.program(on: NodeID(1))?.send(.load("a.csv"), to: "c")
+        try simulation.advance(by: .seconds(77))
+        servers.cutPower(NodeID(1))
+        try servers.restart(NodeID(1))
+        let cluster = try #require(servers.cluster(on: NodeID(1)))
+        let catalog = try simulation.run {
+            try await cluster.wait(for: Catalog.self, key: "c", timeout: .seconds(60)) { $0.outcome != nil }
+        }
+        #expect(catalog.outcome == .done(9500) && written.value == (0..<10).map { $0 * 1000 })
+    }
+
+    @Test("a schedule runs at 03:00 in its time zone, and skips a day while the last run is busy")
+    func schedule() throws {
+        let simulation = Simulation(seed: 1)
+        let dates = SharedValue<[Date]>([])
+        // A long lease makes the days cheap.
+        let servers = try SimulatedActorCluster(simulation, servers: 1, options: { $0.lease = .seconds(120) }) {
+            cluster in
+            try cluster.run(report, options: JobOptions(timeout: .seconds(2 * 86_400))) {
+                [clock = cluster.system.clock] date, _ in
+                dates.value.append(date)
+                if dates.value.count == 1 { try await clock.sleep(for: .seconds(25 * 3600)) }
+                return Done()
+            }
+            return try cluster.host(Nightly.self)
+        }
+        for _ in 0..<2 { servers.program(on: NodeID(1))?.send(.begin, to: "reports") }
+        for _ in 0..<80 where dates.value.count < 2 { try simulation.advance(by: .seconds(3600)) }
+        var calendar = Calendar(identifier: .gregorian)
+        calendar.timeZone = try #require(TimeZone(identifier: "Europe/Berlin"))
+        try #require(dates.value.map { calendar.component(.hour, from: $0) } == [3, 3])
+        #expect(calendar.dateComponents([.day], from: dates.value[0], to: dates.value[1]).day == 2)
+    }
+
+    @Test("the article's code is compiled")
+    func codeIsCompiled() throws { try expectExamples(of: "Jobs", in: #filePath) }
+}
