@@ -107,7 +107,7 @@ private struct Services {
             }
             return try cluster.host(Catalog.self)
         }
-        servers.program(on: NodeID(1))?.send(.load("a.csv"), to: "c")
+        try #require(servers.cluster(on: NodeID(1))).host(Catalog.self).send(.load("a.csv"), to: "c")
         try simulation.advance(by: .seconds(77))
         servers.cutPower(NodeID(1))
         try servers.restart(NodeID(1))
@@ -122,19 +122,22 @@ private struct Services {
     func schedule() throws {
         let simulation = Simulation(seed: 1)
         let dates = SharedValue<[Date]>([])
-        // A long lease makes the days cheap.
-        let servers = try SimulatedActorCluster(simulation, servers: 1, options: { $0.lease = .seconds(120) }) {
-            cluster in
-            try cluster.run(report, options: JobOptions(timeout: .seconds(2 * 86_400))) {
-                [clock = cluster.system.clock] date, _ in
-                dates.value.append(date)
-                if dates.value.count == 1 { try await clock.sleep(for: .seconds(25 * 3600)) }
+        let isBusy = SharedValue(true)
+        let servers = try SimulatedActorCluster(simulation, servers: 1) { cluster in
+            try cluster.run(report) { [clock = cluster.system.clock] date, attempt in
+                if attempt.number == 1 { dates.value.append(date) }
+                while isBusy.value { try await clock.sleep(for: .seconds(1)) }
                 return Done()
             }
-            return try cluster.host(Nightly.self)
+            try cluster.host(Nightly.self).send(.begin, to: "reports")
         }
-        for _ in 0..<2 { servers.program(on: NodeID(1))?.send(.begin, to: "reports") }
-        for _ in 0..<80 where dates.value.count < 2 { try simulation.advance(by: .seconds(3600)) }
+        var busyHours = 0
+        for _ in 0..<40 where dates.value.count < 2 {
+            try simulation.advance(by: .seconds(4))
+            servers.machine(of: NodeID(1)).jumpClock(by: .seconds(2 * 3600))
+            busyHours += 2 * dates.value.count
+            isBusy.value = busyHours < 30
+        }
         var calendar = Calendar(identifier: .gregorian)
         calendar.timeZone = try #require(TimeZone(identifier: "Europe/Berlin"))
         try #require(dates.value.map { calendar.component(.hour, from: $0) } == [3, 3])

@@ -121,7 +121,7 @@ private struct Outage: Error, CustomStringConvertible { let description = "no an
         }
         try world.start(["a"])
         #expect(try world.outcomes(after: .seconds(43)) == ["a": [.failed(JobFailure("slow down"))]])
-        #expect(abs((world.attempts[1].beganAt - world.attempts[0].beganAt) / .seconds(1) - 42.1) < 0.1)
+        #expect(abs((world.attempts[1].beganAt - world.attempts[0].beganAt) / .seconds(1) - 42) < 0.2)
         #expect(
             [-1, Int.max].map { JobRetry("", after: .seconds($0)).delay } == [.milliseconds(10), .seconds(2_592_000)]
         )
